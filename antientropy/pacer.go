@@ -53,7 +53,7 @@ type PaceConfig struct {
 }
 
 // Pacer is one for all background work of a shard. A unit of work asks for its bytes,
-// read and shipped, and begins when its ticket is granted. The rate follows the
+// those that it reads or takes in, and begins when its ticket is granted. The rate follows the
 // foreground's p99: down by a quarter in each window over the target, up by a step in
 // each window below it in which the rate was made use of (AIMD), between floor and
 // ceiling. What is not used is given back, so that work which begins does so at the floor

@@ -154,6 +154,13 @@ func (s *Schedule) Met(pair Pair, ticket uint64) bool {
 	return p != nil && p.met >= ticket
 }
 
+// Stands tells whether a ticket can still be met: the pair is the one that it was given for,
+// which has not gone, or come anew, since.
+func (s *Schedule) Stands(pair Pair, ticket uint64) bool {
+	p := s.find(pair)
+	return p != nil && p.urgent >= ticket
+}
+
 // Due is an exchange to begin.
 type Due struct {
 	Pair

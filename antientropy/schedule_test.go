@@ -227,6 +227,9 @@ func TestWantIsMetByWhatBeginsAfter(t *testing.T) {
 	if !s.Met(pair, ticket) {
 		t.Fatal("not met")
 	}
+	if !s.Stands(pair, ticket) || s.Stands(pair, ticket+1) {
+		t.Error("a ticket does not stand while its pair does")
+	}
 	if d, _ := s.Next(3 * time.Minute); d.Thorough {
 		t.Error("still thorough")
 	}

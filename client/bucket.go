@@ -30,7 +30,7 @@ func (b *Bucket) call(o op, key string) *call {
 }
 
 // Get reads a key. It fails with ErrNotFound where there is no value; the *Error then
-// has the Context to write with, if the key was deleted.
+// has the Context to write with, as a Value has.
 func (b *Bucket) Get(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
 	return b.read(ctx, b.call(opGet, key), opts)
 }
@@ -116,7 +116,7 @@ func (k *call) name() {
 
 // Update reads a key, gives what it saw to change, and writes what that returns in
 // its place: siblings become one again. A key that is not there is a Value without
-// Data and Context. It is not a compare-and-set: a concurrent Update makes a sibling,
+// Data. It is not a compare-and-set: a concurrent Update makes a sibling,
 // which the next one is given (in a strong bucket, Swap is). Nothing is written when change fails.
 func (b *Bucket) Update(ctx context.Context, key string, change func(*Value) ([]byte, error), opts ...PutOption) (*Result, error) {
 	v, err := b.Get(ctx, key)

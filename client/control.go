@@ -59,8 +59,9 @@ type ClusterStatus struct {
 	Nodes       []struct {
 		Name       string `json:"name"`
 		SID        string `json:"sid"`
-		State      string `json:"state"` // as the Raft group has it
-		Alive      bool   `json:"alive"` // as gossip has it
+		State      string `json:"state"`      // what it serves: up, building, starting, refused, suspect, draining, down, stopped
+		Alive      bool   `json:"alive"`      // as gossip has it
+		DownSince  string `json:"down_since"` // RFC 3339; "" while it runs, or unknown
 		Zone       string `json:"zone"`
 		Version    string `json:"version"`
 		API        string `json:"api"`
@@ -222,7 +223,7 @@ func bucketPath(name string) string { return string(appendEscaped([]byte(buckets
 // properties is as good; with others it is ErrConflict.
 func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, error) {
 	ask := bucketJSON{Name: cfg.Name, Mode: cfg.Mode, Conflict: cfg.Conflict, N: unlessZero(cfg.N), R: unlessZero(cfg.R), W: unlessZero(cfg.W),
-		TTLMS: unlessZero(cfg.TTL.Milliseconds())}
+		TTLMS: unlessZero(ttlMS(cfg.TTL))}
 	if cfg.Strict {
 		ask.Sloppy = new(bool)
 	}
@@ -233,7 +234,7 @@ func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, 
 func (b *Buckets) Update(ctx context.Context, name string, ch BucketChange) (*BucketConfig, error) {
 	ask := bucketJSON{R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
 	if ch.TTL != nil {
-		ms := ch.TTL.Milliseconds()
+		ms := ttlMS(*ch.TTL)
 		ask.TTLMS = &ms
 	}
 	return b.change(ctx, name, "PATCH", bucketPath(name), &ask)

@@ -36,7 +36,8 @@ func parseOutcome(s string) Outcome {
 
 // Sentinels for errors.Is. Each stands for one code of the contract or a family.
 var (
-	// ErrNotFound: the key has no value. The *Error has the Context to write with.
+	// ErrNotFound: the key has no value. The *Error has the Context to write with: a write
+	// that carries it replaces nothing that was written meanwhile.
 	ErrNotFound = errors.New("the key has no value")
 	// ErrBucketNotFound: there is no such bucket.
 	ErrBucketNotFound = errors.New("there is no such bucket")
@@ -86,7 +87,7 @@ type Error struct {
 	Detail     string        // one sentence for a person
 	Quorum     *QuorumReport // nil: the request did not get that far
 
-	Context   Context // of a deleted key: write with it
+	Context   Context // ErrNotFound in an eventual bucket: what the read has seen, to write with
 	ETag      ETag    // ErrPreconditionFailed: the current one; "": the key holds nothing
 	Owners    []string
 	Ring      uint64

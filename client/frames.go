@@ -287,6 +287,8 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 		p.counted = r.Strong.Count
 	}
 	switch {
+	case r.Status == 300 || r.Status == 409 && r.Siblings > 1 && !q.op.write(): // frames say 300 where HTTP says 409
+		p.siblings = framesSiblings(r.Values)
 	case r.Status >= 400:
 		p.requestID = hex.EncodeToString(r.RequestID[:])
 		p.fault = framesFault(r, p)
@@ -297,8 +299,6 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 		if p.value = r.Value; p.value == nil {
 			p.value = []byte{}
 		}
-	case r.Status == 300:
-		p.siblings = framesSiblings(r.Values)
 	}
 }
 

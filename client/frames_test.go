@@ -141,8 +141,11 @@ func TestTransportsAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		var h, f response
-		if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
-			t.Fatalf("%s %s: %v", q.op, q.key, err)
+		for again := true; again; again = h.ring != f.ring { // it changes by itself, too
+			h, f = response{}, response{}
+			if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
+				t.Fatalf("%s %s: %v", q.op, q.key, err)
+			}
 		}
 		byFrames.close()
 		for _, p := range []*response{&h, &f} {

@@ -226,7 +226,7 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 		return p.parseCounter(body)
 	case p.status == 200 && !q.op.write():
 		p.value, p.size = body, int64(len(body))
-	case p.status == 300:
+	case p.status == 300 || p.status == 409 && p.count > 1 && !q.op.write(): // 300: a node of an older build
 		if q.op == opHead {
 			return nil
 		}

@@ -131,7 +131,7 @@ func appendQuery(b []byte, sep byte, q *request) []byte {
 	}
 	if q.ttl != 0 {
 		b = append(append(b, sep), "ttl="...)
-		b = append(strconv.AppendInt(b, q.ttl.Milliseconds(), 10), "ms"...)
+		b = append(strconv.AppendInt(b, int64(q.ttl), 10), "ns"...)
 	}
 	return b
 }

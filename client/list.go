@@ -29,6 +29,7 @@ type Item struct {
 	Siblings    int    // values there are; 1 as a rule
 	Data        []byte // with Values, where there is one value
 	Values      []Sibling
+	Context     Context // with Values, in an eventual bucket: to write with
 }
 
 // listMax bounds one page: 16 values at their hard cap as base64, and more of them
@@ -44,6 +45,7 @@ type pageJSON struct {
 		ContentType string        `json:"content_type"`
 		Value       []byte        `json:"value"`
 		Values      []siblingJSON `json:"values"`
+		Context     Context       `json:"context"`
 	} `json:"keys"`
 	Cursor   string `json:"cursor"`
 	Complete bool   `json:"complete"`
@@ -121,7 +123,7 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 
 func (p *pageJSON) item(i int) (Item, error) {
 	row := &p.Keys[i]
-	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value}
+	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: row.Context}
 	if row.Values != nil {
 		item.Values = siblingList(row.Values)
 	}

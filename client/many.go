@@ -36,7 +36,7 @@ func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) 
 		return out, nil
 	}
 	query := string(appendQuery(nil, '?', &k.req))
-	b.rounds(ctx, len(keys),
+	b.rounds(ctx, upTo(len(keys)),
 		func(items []int) []*chunk {
 			return b.chunks(opGet, items, func(i int) string { return keys[i] }, func(int) int { return 0 })
 		},
@@ -144,7 +144,7 @@ type Operation struct {
 	Delete      bool // else it is a put of Data
 	Data        []byte
 	ContentType string        // "": application/octet-stream
-	TTL         time.Duration // 0: the bucket's
+	TTL         time.Duration // 0: the bucket's; Forever: none
 	Context     Context       // what the write replaces; "": what its coordinator holds
 
 	// Of strong buckets: the write is done only if the key is as these want it.
@@ -175,7 +175,7 @@ type operationJSON struct {
 }
 
 // Batch writes many keys in few requests. It is not atomic: each operation has a
-// result of its own, in the order of ops. W, PW, Sloppy and the like hold for all; With
+// result of its own, in the order of ops. Those on one key are done in that order. W, PW, Sloppy and the like hold for all; With
 // and IdempotencyKey are refused, as are IfMatch and IfAbsent, which an Operation has for
 // itself. Operations that were not applied are tried again; one whose outcome is unknown
 // is repeated in a strong bucket, where it acts once, else only together with its whole
@@ -196,14 +196,30 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	defer cancel()
 	ids := b.batchIDs(k, ops)
 	query := string(appendQuery(nil, '?', &k.req))
-	b.rounds(ctx, len(ops),
-		func(items []int) []*chunk {
-			return b.chunks(opPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
-		},
-		func(ctx context.Context, c *chunk) ([]int, *Error) {
-			return b.writeChunk(ctx, c, query, ops, ids, k.once, out)
-		})
+	for _, items := range inTurn(ops) {
+		b.rounds(ctx, items,
+			func(items []int) []*chunk {
+				return b.chunks(opPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
+			},
+			func(ctx context.Context, c *chunk) ([]int, *Error) {
+				return b.writeChunk(ctx, c, query, ops, ids, k.once, out)
+			})
+	}
 	return out, nil
+}
+
+// inTurn deals operations out so that each part has a key once: what is written to a key
+// later must not be overtaken, by another request or by another try.
+func inTurn(ops []Operation) (parts [][]int) {
+	times := make(map[string]int, len(ops))
+	for i := range ops {
+		n := times[ops[i].Key]
+		if times[ops[i].Key]++; n == len(parts) {
+			parts = append(parts, nil)
+		}
+		parts[n] = append(parts[n], i)
+	}
+	return parts
 }
 
 // batchIDs names each operation on its own, where that makes a repeat of it act once;
@@ -283,7 +299,7 @@ func (d *Done) fail(f *Error) {
 }
 
 func (o *Operation) json() operationJSON {
-	j := operationJSON{Op: "put", ContentType: o.ContentType, TTLMS: o.TTL.Milliseconds(), Context: o.Context, IfMatch: o.IfMatch}
+	j := operationJSON{Op: "put", ContentType: o.ContentType, TTLMS: ttlMS(o.TTL), Context: o.Context, IfMatch: o.IfMatch}
 	if o.IfAbsent {
 		j.IfNoneMatch = "*"
 	}

@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Options choose, for one call, how many replicas it waits for and how. Which call
 // takes which option is checked by the compiler.
@@ -115,16 +118,29 @@ type withOption Context
 func (t withOption) applyPut(c *call)    { c.req.context = Context(t) }
 func (t withOption) applyDelete(c *call) { c.req.context = Context(t) }
 
-// With names what the write replaces: the Context of the read that it follows. A
-// write without one replaces what its coordinating node holds.
+// With names what the write replaces: the Context of the read that it follows, be it a
+// Value's or that of an *Error with ErrNotFound. A write without one, or with "", replaces
+// what its coordinating node holds.
 func With(t Context) WriteOption { return withOption(t) }
 
 type ttlOption time.Duration
 
 func (d ttlOption) applyPut(c *call) { c.req.ttl = time.Duration(d) }
 
-// TTL lets the value expire after d, from 1 ms to 100 years.
-func TTL(d time.Duration) PutOption { return ttlOption(d) }
+// Forever is the TTL of a value that never expires, whatever its bucket's default is. Nodes of
+// older builds keep it for the hundred years that this says.
+const Forever = 100 * 365 * 24 * time.Hour
+
+// TTL lets the value expire after d, from 1 ms to 100 years. 0 is Forever.
+func TTL(d time.Duration) PutOption {
+	if d == 0 {
+		d = Forever
+	}
+	return ttlOption(d)
+}
+
+// ttlMS is a time to live in milliseconds; less than one does not become 0, which is for ever.
+func ttlMS(d time.Duration) int64 { return cmp.Or(d.Milliseconds(), int64(cmp.Compare(d, 0))) }
 
 type typeOption string
 

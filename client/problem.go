@@ -78,7 +78,7 @@ type siblingJSON struct {
 	HLC         string `json:"hlc"`
 }
 
-// parseSiblings reads the body of a 300.
+// parseSiblings reads the body of an answer that has several values.
 func (p *response) parseSiblings(body []byte) error {
 	var s struct {
 		Siblings []siblingJSON `json:"siblings"`

@@ -31,7 +31,7 @@ func TestRoundTrip(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
 	ctx := context.Background()
-	if _, err := b.Get(ctx, "k"); !errors.Is(err, ErrNotFound) || errors.Is(err, ErrUnavailable) || fault(t, err).Context != "" {
+	if _, err := b.Get(ctx, "k"); !errors.Is(err, ErrNotFound) || errors.Is(err, ErrUnavailable) || fault(t, err).Context == "" {
 		t.Fatalf("a key that never was: %v", err)
 	}
 	put, err := b.Put(ctx, "k", []byte("one"), ContentType("text/plain"), W(2))
@@ -224,6 +224,80 @@ func TestSiblings(t *testing.T) {
 	}
 }
 
+// The error of a key that is not there has the context of having seen nothing. Whoever writes
+// with it replaces nobody who did the same; the client does not use it by itself.
+func TestFirstWritesByContext(t *testing.T) {
+	c := realClient(t)
+	b := bucketOf(t, c, BucketConfig{})
+	ctx := context.Background()
+	seen := func(err error) Context {
+		t.Helper()
+		f := fault(t, err)
+		if !errors.Is(err, ErrNotFound) || f.Context == "" {
+			t.Fatalf("%+v", f)
+		}
+		return f.Context
+	}
+	_, byGet := b.Get(ctx, "k")
+	_, byHead := b.Head(ctx, "k")
+	first := []Context{seen(byGet), seen(byHead), seen(must(b.GetMany(ctx, []string{"k"}))[0].Err), must(b.Delete(ctx, "k")).Context}
+	for i, with := range first {
+		if _, err := b.Put(ctx, "k", fmt.Append(nil, i), With(with)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if done := must(b.Batch(ctx, []Operation{{Key: "k", Data: []byte("batch"), Context: first[0]}})); done[0].Err != nil {
+		t.Fatal(done[0].Err)
+	}
+	v := must(b.Get(ctx, "k", All()))
+	if v.Count != len(first)+1 {
+		t.Errorf("%d of %d first writes are left", v.Count, len(first)+1)
+	}
+	for item, err := range b.List(ctx, ListOptions{Values: true}) {
+		if err != nil || len(item.Values) == 0 || item.Context == "" {
+			t.Errorf("%+v %v", item, err)
+		}
+	}
+	if _, err := b.Put(ctx, "k", []byte("blind")); err != nil {
+		t.Fatal(err)
+	}
+	if v = must(b.Get(ctx, "k", All())); string(v.Data) != "blind" {
+		t.Errorf("a write without a context left %+v", v)
+	}
+	s := c.Session()
+	if _, err := b.In(s).Get(ctx, "none"); !errors.Is(err, ErrNotFound) || len(s.keys) != 0 {
+		t.Errorf("%v; the session remembers %d keys of which it has seen nothing", err, len(s.keys))
+	}
+}
+
+// In a bucket whose values expire a write may want its own for good, by each way.
+func TestForever(t *testing.T) {
+	c := realClient(t)
+	b := bucketOf(t, c, BucketConfig{TTL: time.Millisecond})
+	ctx := context.Background()
+	for key, err := range map[string]error{
+		"default": second(b.Put(ctx, "default", nil)), "zero": second(b.Put(ctx, "zero", nil, TTL(0))), "ever": second(b.Put(ctx, "ever", nil, TTL(Forever))),
+		"batch":         must(b.Batch(ctx, []Operation{{Key: "batch", TTL: Forever}}))[0].Err,
+		"batch default": must(b.Batch(ctx, []Operation{{Key: "batch default"}}))[0].Err,
+	} {
+		if err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	for _, expires := range []string{"default", "batch default"} {
+		for _, err := b.Get(ctx, expires); !errors.Is(err, ErrNotFound); _, err = b.Get(ctx, expires) { // a millisecond is soon over
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, stays := range []string{"zero", "ever", "batch"} {
+		if _, err := b.Get(ctx, stays); err != nil {
+			t.Errorf("%s: %v", stays, err)
+		}
+	}
+}
+
 // A session carries its tokens, key by key, and joins them.
 func TestSession(t *testing.T) {
 	c := realClient(t)
@@ -253,6 +327,29 @@ func TestSession(t *testing.T) {
 	}
 	if _, err := sb.Get(ctx, "k", R(1)); !errors.Is(err, ErrNotFound) {
 		t.Errorf("a deleted key: %v", err)
+	}
+}
+
+// Who writes a key twice in one batch means the second to last, however the batch is cut up.
+func TestBatchWritesAKeyInOrder(t *testing.T) {
+	b := bucketOf(t, realClient(t), BucketConfig{})
+	ctx := context.Background()
+	const keys = 40
+	var ops []Operation
+	for round := range 4 {
+		for i := range keys {
+			ops = append(ops, Operation{Key: fmt.Sprint("k", i), Data: fmt.Append(nil, round), Delete: round == 2})
+		}
+	}
+	for i, d := range must(b.Batch(ctx, ops)) {
+		if d.Err != nil {
+			t.Fatal(i, d.Err)
+		}
+	}
+	for i := range keys {
+		if v, err := b.Get(ctx, fmt.Sprint("k", i)); err != nil || string(v.Data) != "3" {
+			t.Errorf("k%d: %v %v", i, v, err)
+		}
 	}
 }
 

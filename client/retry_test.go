@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +31,8 @@ var verdicts = []struct {
 	{"key_not_found", 404, "", ""},
 	{"bucket_not_found not_found", 404, "not_applied", ""},
 	{"method_not_allowed", 405, "not_applied", ""},
-	{"conflict sibling_limit idempotency_in_flight", 409, "not_applied", ""},
+	{"siblings", 409, "", ""}, // without the values that make it an answer
+	{"conflict sibling_limit limit_reached idempotency_in_flight", 409, "not_applied", ""},
 	{"idempotency_expired", 409, "unknown", ""},
 	{"precondition_failed", 412, "not_applied", ""},
 	{"value_too_large", 413, "not_applied", ""},
@@ -147,7 +149,7 @@ func TestUnknownIsRepeatedAsTheSameWrite(t *testing.T) {
 			}
 			for _, x := range got {
 				if x.header.Get("Idempotency-Key") != key || x.header.Get("Quorate-Context") != "AQ-seen" || x.body != "v" ||
-					x.header.Get("Content-Type") != "text/x" || x.query != "w=2&pw=1&sloppy=false&ttl=1000ms" || x.path != "/v1/kv/b/k" {
+					x.header.Get("Content-Type") != "text/x" || x.query != "w=2&pw=1&sloppy=false&ttl=1000000000ns" || x.path != "/v1/kv/b/k" {
 					t.Errorf("%+v", x)
 				}
 			}
@@ -356,6 +358,7 @@ func TestBadAnswers(t *testing.T) {
 		"cut head":        "HTTP/1.1 200 OK\r\nContent-",
 		"redirect":        "HTTP/1.1 307 Moved\r\nLocation: /x\r\nContent-Length: 0\r\n\r\n",
 		"no siblings":     "HTTP/1.1 300 Multiple\r\nContent-Length: 2\r\n\r\n{}",
+		"none of two":     "HTTP/1.1 409 Conflict\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}",
 		"coding":          "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n",
 		"status":          "HTTP/1.1 0x0 OK\r\n\r\n",
 		"endless preface": strings.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 3000),
@@ -442,5 +445,39 @@ func TestErrorText(t *testing.T) {
 				t.Errorf("%v is %v: %v", err, x, got)
 			}
 		}
+	}
+}
+
+// An operation of a batch that is tried again does not overtake a later one on the same key.
+func TestBatchRetriesInOrder(t *testing.T) {
+	f := newFake(t, 1)
+	var written []string
+	refused := false
+	f.set(func(_ *fakeNode, w http.ResponseWriter, _ *http.Request) {
+		all := f.requests()
+		var ask struct {
+			Operations []operationJSON `json:"operations"`
+		}
+		if err := json.Unmarshal([]byte(all[len(all)-1].body), &ask); err != nil {
+			t.Error(err)
+		}
+		var out resultsJSON
+		for _, o := range ask.Operations {
+			if !refused {
+				refused = true
+				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &problemJSON{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
+				continue
+			}
+			written = append(written, string(*o.Value))
+			out.Results = append(out.Results, resultJSON{Status: 204})
+		}
+		_ = json.NewEncoder(w).Encode(&out)
+	})
+	done, err := f.client().Bucket("b").Batch(context.Background(), []Operation{{Key: "k", Data: []byte("first")}, {Key: "k", Data: []byte("second")}})
+	if err != nil || done[0].Err != nil || done[1].Err != nil {
+		t.Fatal(err, done)
+	}
+	if !slices.Equal(written, []string{"first", "second"}) {
+		t.Errorf("written in this order: %q", written)
 	}
 }

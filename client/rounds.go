@@ -45,13 +45,18 @@ func (b *Bucket) chunks(o op, items []int, key func(int) string, size func(int) 
 	return out
 }
 
-// rounds runs chunks until no item of them wants another try. send gives the items
-// to try again and the error that made them so.
-func (b *Bucket) rounds(ctx context.Context, n int, deal func([]int) []*chunk, send func(context.Context, *chunk) ([]int, *Error)) {
+// upTo are the numbers below n.
+func upTo(n int) []int {
 	items := make([]int, n)
 	for i := range items {
 		items[i] = i
 	}
+	return items
+}
+
+// rounds runs chunks until no item of them wants another try. send gives the items
+// to try again and the error that made them so.
+func (b *Bucket) rounds(ctx context.Context, items []int, deal func([]int) []*chunk, send func(context.Context, *chunk) ([]int, *Error)) {
 	k := &call{req: request{op: opMulti}}
 	k.deadline, _ = ctx.Deadline()
 	for len(items) > 0 {
@@ -130,7 +135,7 @@ type resultsJSON struct {
 
 // fault is why a key failed, nil when it did not.
 func (r *resultJSON) fault(o op, bucket string) *Error {
-	if r.Status < 400 {
+	if r.Status < 400 || len(r.Siblings) > 1 {
 		return nil
 	}
 	var f *Error

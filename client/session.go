@@ -58,8 +58,12 @@ func (s *Session) token(bucket, key string) Context {
 }
 
 // saw adds a token of an answer to what the session has seen of the key. A write
-// without a context gives one of its own alone, so the tokens are joined.
+// without a context gives one of its own alone, so the tokens are joined. Who has seen
+// nothing asks for nothing.
 func (s *Session) saw(bucket, key string, t Context) {
+	if c, err := version.ParseContext(string(t)); err == nil && len(c.Seen) == 0 {
+		return
+	}
 	k := sessionKey{bucket, key}
 	s.mu.Lock()
 	defer s.mu.Unlock()

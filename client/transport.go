@@ -120,13 +120,13 @@ type request struct {
 
 // response is a node's verdict. A transport fills the fields the answer has.
 type response struct {
-	status int    // as HTTP has it: 200, 201, 204, 300, 304, or 400 and above
+	status int    // as HTTP has it: 200, 201, 204, 300 or 409 with siblings, 304, or 400 and above
 	fault  *Error // with status 400 and above: what the problem document says
 
 	value       []byte    // status 200, not of opHead
 	contentType string    // status 200
 	size        int64     // status 200: bytes of the value, of opHead too
-	siblings    []Sibling // status 300, newest first
+	siblings    []Sibling // newest first, when there are several
 	count       int       // siblings there are; 0 and 1 are the same
 
 	counted int64  // status 200 of a counter

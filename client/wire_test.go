@@ -230,7 +230,7 @@ func TestReceipt(t *testing.T) {
 // FuzzReceive: no answer, however broken, makes the client panic, hang or take more
 // than its bounds; what net/http reads too, it reads as the same status and body.
 func FuzzReceive(f *testing.F) {
-	for _, seed := range []string{cannedGet, cannedPut, "HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
+	for _, seed := range []string{cannedGet, cannedPut, "HTTP/1.1 409 X\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n", "HTTP/1.0 200 OK\r\n\r\nx", "HTTP/1.1 100 C\r\n\r\nHTTP/1.1 204 N\r\n\r\n"} {
 		f.Add([]byte(seed), uint8(opGet))
 	}
@@ -246,7 +246,8 @@ func FuzzReceive(f *testing.F) {
 			}
 			return
 		}
-		if p.status >= 400 && p.fault == nil || p.status < 400 && p.fault != nil || p.status == 300 && q.op != opHead && len(p.siblings) < 2 {
+		several := p.status == 300 || p.status == 409 && p.fault == nil && p.count > 1 && !q.op.write()
+		if p.status >= 400 && p.fault == nil && !several || p.status < 400 && p.fault != nil || several && q.op != opHead && len(p.siblings) < 2 {
 			t.Fatalf("%+v", p)
 		}
 		method := map[op]string{opGet: "GET", opHead: "HEAD", opPut: "PUT", opDelete: "DELETE"}[q.op]

@@ -8,24 +8,82 @@ import (
 	"strconv"
 )
 
-// AdvertiseAddr gives the host:port under which others reach a listener bound to
-// bind. A bind address that names an interface is returned as it is; for an
-// unspecified one (0.0.0.0, ::, or no host) the machine's first private address is
-// taken, else its first global one, else loopback.
-func AdvertiseAddr(bind string) (string, error) {
-	host, port, err := net.SplitHostPort(bind)
+// Unspecified tells whether bind listens on all addresses of the machine (0.0.0.0, ::, or
+// no host), so that it names none under which others reach it.
+func Unspecified(bind string) bool {
+	host, _, err := net.SplitHostPort(bind)
+	if err != nil {
+		return false
+	}
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// AdvertiseAddr gives the host:port under which others reach a listener bound to bind: an
+// address that names an interface as it is, else host with its port.
+func AdvertiseAddr(bind, host string) (string, error) {
+	_, port, err := net.SplitHostPort(bind)
 	if err != nil {
 		return "", fmt.Errorf("address %q: %w", bind, err)
 	}
-	ip, err := netip.ParseAddr(host)
-	if host != "" && (err != nil || !ip.IsUnspecified()) {
+	if !Unspecified(bind) {
 		return bind, nil
 	}
-	own, err := ownAddr()
-	if err != nil {
-		return "", fmt.Errorf("address %q: which address others reach this machine at: %w", bind, err)
+	return net.JoinHostPort(host, port), nil
+}
+
+// OwnHost finds the address under which others reach this machine, and says how: the one
+// from which the join addresses are reached, else the one of the default route. A machine
+// has many addresses, and those of container bridges, which others cannot reach, look like
+// the right ones. Only then the first private address counts, the first global one, loopback.
+func OwnHost(ctx context.Context, join []string) (host, how string, err error) {
+	var to []netip.AddrPort
+	for _, addr := range join {
+		if ips, err := resolve(ctx, addr); err == nil { // who cannot be found now is joined later
+			to = append(to, ips...)
+		}
 	}
-	return net.JoinHostPort(own.String(), port), nil
+	if ip, ok := sourceOf(to, route); ok {
+		return ip.String(), "the join addresses are reached from it", nil
+	}
+	if ip, ok := sourceOf(anywhere, route); ok {
+		return ip.String(), "the default route begins at it", nil
+	}
+	ip, err := ownAddr()
+	if err != nil {
+		return "", "", fmt.Errorf("which address others reach this machine at: %w", err)
+	}
+	return ip.String(), "it is the first of this machine's", nil
+}
+
+// anywhere are addresses for documentation (RFC 5737, RFC 3849): no machine has them, so
+// that the way to them is the default route.
+var anywhere = []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
+
+// sourceOf is the address from which most of the others are reached; the first of equals.
+// Loopback does not count: a machine reaches itself by it, and its own name often leads there.
+func sourceOf(to []netip.AddrPort, route func(netip.AddrPort) (netip.Addr, error)) (best netip.Addr, ok bool) {
+	count := map[netip.Addr]int{}
+	for _, a := range to {
+		ip, err := route(a)
+		if err != nil || ip.IsLoopback() || ip.IsUnspecified() || ip.IsLinkLocalUnicast() {
+			continue
+		}
+		if count[ip]++; !ok || count[ip] > count[best] {
+			best, ok = ip, true
+		}
+	}
+	return best, ok
+}
+
+// route asks the system which of its addresses a packet to a would come from. None is sent.
+func route(a netip.AddrPort) (netip.Addr, error) {
+	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(a))
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer c.Close()
+	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone(""), nil
 }
 
 // ownAddr prefers private over global over loopback, IPv4 within each.
@@ -102,13 +160,16 @@ func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
 	return out, nil
 }
 
-// isOwn tells whether a resolved --join address is this node's own listener.
-func isOwn(a netip.AddrPort, advertised netip.AddrPort, bound netip.AddrPort) bool {
-	if a == advertised || a == bound {
+// isOwn tells whether a resolved address is this node's own listener.
+func (g *Gossip) isOwn(a netip.AddrPort) bool {
+	if a == g.advertised || a == g.bound {
 		return true
 	}
-	if a.Port() != bound.Port() || !bound.Addr().IsUnspecified() {
+	if a.Port() != g.bound.Port() || !g.bound.Addr().IsUnspecified() {
 		return false
+	}
+	if a.Addr().IsLoopback() { // all of 127.0.0.0/8, where a host's own name often leads
+		return true
 	}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {

@@ -12,23 +12,29 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/limitlog"
 )
 
 // Config of Start. Meta and Log are required.
 type Config struct {
 	Bind      string   // host:port for TCP and UDP; port 0: any
-	Advertise string   // host:port told to others; empty: from Bind, see AdvertiseAddr
+	Advertise string   // host:port told to others; empty: Bind, or where that names none, see OwnHost
 	Join      []string // gossip addresses, retried for ever; one's own is ignored
 
 	Meta     func() Meta     // what this node says of itself; quick, called at Start and Refresh
 	OnChange func(*View)     // on a goroutine of its own, always the newest view; may block
 	Ring     func() []string // gossip addresses of the ring's members, for the rejoin loop
+
+	// Foreign hears of each member of another cluster that is refused, and where it
+	// gossips. Quick, and calls nothing here; nil: nobody does.
+	Foreign func(m Meta, addr string)
 
 	Transport memberlist.Transport // tests; nil: TCP and UDP at Bind
 	// Via, for tests, gives the address to dial or send to in place of one; nil: itself.
@@ -45,6 +51,7 @@ type Gossip struct {
 	pace       pace
 	list       *memberlist.Memberlist
 	table      *table
+	seeds      []*seed // Config.Join
 	bound      netip.AddrPort
 	advertised netip.AddrPort
 
@@ -118,10 +125,10 @@ func Start(cfg Config) (*Gossip, error) {
 	changed := make(chan struct{}, 1)
 	g := &Gossip{
 		cfg: cfg, log: cfg.Log, ctx: ctx, cancel: cancel, changed: changed, refresh: make(chan struct{}, 1),
-		tried: make(chan struct{}),
-		pace:  pace{200 * time.Millisecond, 250 * time.Millisecond, 5 * time.Second, 10 * time.Second},
-		table: &table{self: meta.SID, log: cfg.Log, changed: changed, members: map[hashring.SID]entry{},
-			named: map[hashring.SID]time.Time{}},
+		tried: make(chan struct{}), seeds: newSeeds(cfg.Join),
+		pace: pace{200 * time.Millisecond, 250 * time.Millisecond, 5 * time.Second, 10 * time.Second},
+		table: &table{self: meta.SID, log: limitlog.New(cfg.Log), changed: changed, members: map[hashring.SID]Member{},
+			foreign: cfg.Foreign, copies: map[string]time.Time{}},
 	}
 	if cfg.Fast {
 		g.pace = pace{20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
@@ -176,9 +183,13 @@ func (g *Gossip) open() error {
 func (g *Gossip) setAdvertise(c *memberlist.Config) error {
 	adv := g.cfg.Advertise
 	if adv == "" {
-		var err error
-		if adv, err = AdvertiseAddr(g.bound.String()); err != nil {
-			return err
+		adv = g.bound.String()
+		if Unspecified(adv) {
+			host, _, err := OwnHost(g.ctx, g.cfg.Join)
+			if err != nil {
+				return err
+			}
+			adv = net.JoinHostPort(host, strconv.Itoa(int(g.bound.Port())))
 		}
 	}
 	addrs, err := resolve(g.ctx, adv)
@@ -204,6 +215,10 @@ func (g *Gossip) Addr() string { return g.advertised.String() }
 // JoinTried is closed once every --join address has been tried, and View shows who
 // was found: until then "no cluster is seen" says nothing.
 func (g *Gossip) JoinTried() <-chan struct{} { return g.tried }
+
+// Copies are peer addresses that go with this node's store id and are not this node's: a
+// copy of the data directory may run there, or the store did before it moved.
+func (g *Gossip) Copies() []string { return g.table.copiesNow() }
 
 // Port is the port of both sockets.
 func (g *Gossip) Port() int { return int(g.bound.Port()) }

@@ -3,10 +3,12 @@ package gossip
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -278,24 +280,49 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestAdvertiseAddr(t *testing.T) {
-	for bind, want := range map[string]string{"127.0.0.1:7401": "127.0.0.1:7401", "host.example:1": "host.example:1", "[::1]:5": "[::1]:5"} {
-		if got, err := AdvertiseAddr(bind); err != nil || got != want {
+	for bind, want := range map[string]string{"127.0.0.1:7401": "127.0.0.1:7401", "host.example:1": "host.example:1", "[::1]:5": "[::1]:5",
+		"0.0.0.0:7401": "h:7401", ":7401": "h:7401", "[::]:7401": "h:7401"} {
+		if got, err := AdvertiseAddr(bind, "h"); err != nil || got != want {
 			t.Errorf("%s: %q %v", bind, got, err)
 		}
 	}
-	for _, bind := range []string{"0.0.0.0:7401", ":7401", "[::]:7401"} {
-		got, err := AdvertiseAddr(bind)
-		host, port, _ := net.SplitHostPort(got)
-		if ip := net.ParseIP(host); err != nil || port != "7401" || ip == nil || ip.IsUnspecified() {
-			t.Errorf("%s: %q %v", bind, got, err)
-		}
-	}
-	if _, err := AdvertiseAddr("nonsense"); err == nil {
+	if _, err := AdvertiseAddr("nonsense", "h"); err == nil {
 		t.Error("no port must be an error")
+	}
+	host, how, err := OwnHost(t.Context(), []string{"no-such-host.invalid:1", "127.0.0.1:7401"})
+	if ip := net.ParseIP(host); err != nil || ip == nil || ip.IsUnspecified() || how == "" {
+		t.Errorf("%q %q %v", host, how, err)
 	}
 	a := start(t, 1, 1, func(c *Config) { c.Bind = "0.0.0.0:0" })
 	b := start(t, 2, 1, joining(fmt.Sprintf("127.0.0.1:%d", a.Port())))
 	eventually(t, "joined through an interface", func() bool { return a.View().Others() == 1 && b.View().Others() == 1 })
+}
+
+// Of several addresses that one counts from which the others are reached, not the first
+// private one, which may be a container bridge's.
+func TestSourceOf(t *testing.T) {
+	ways := map[string]string{"10.1.0.1": "10.1.0.7", "10.1.0.2": "10.1.0.7", "172.17.0.2": "172.17.0.1", "127.0.1.1": "127.0.0.1", "fe80::1": "fe80::2"}
+	way := func(a netip.AddrPort) (netip.Addr, error) {
+		if from, ok := ways[a.Addr().String()]; ok {
+			return netip.MustParseAddr(from), nil
+		}
+		return netip.Addr{}, errors.New("no route to host")
+	}
+	for _, c := range []struct{ to, want string }{
+		{"172.17.0.2 10.1.0.1 10.1.0.2", "10.1.0.7"},
+		{"127.0.1.1 10.1.0.1", "10.1.0.7"}, // one's own name, as many systems resolve it
+		{"192.0.2.1 172.17.0.2", "172.17.0.1"},
+		{"127.0.1.1 fe80::1 192.0.2.1", ""},
+		{"", ""},
+	} {
+		var to []netip.AddrPort
+		for _, ip := range strings.Fields(c.to) {
+			to = append(to, netip.AddrPortFrom(netip.MustParseAddr(ip), 7401))
+		}
+		if got, ok := sourceOf(to, way); ok != (c.want != "") || ok && got.String() != c.want {
+			t.Errorf("%s: %v %t, want %s", c.to, got, ok, c.want)
+		}
+	}
 }
 
 func TestOwnAddresses(t *testing.T) {
@@ -309,10 +336,18 @@ func TestOwnAddresses(t *testing.T) {
 		}
 		got := false
 		for _, ip := range ips {
-			got = got || isOwn(ip, a.advertised, a.bound)
+			got = got || a.isOwn(ip)
 		}
 		if got != own {
 			t.Errorf("%s: own=%v", addr, got)
 		}
 	}
+}
+
+// A wrong --join is named, with what is wrong.
+func TestWrongJoinIsNamed(t *testing.T) {
+	a := start(t, 1, 1, joining("no-such-host.invalid:7401"))
+	eventually(t, "a line in the log", func() bool {
+		return strings.Contains(a.logs.String(), "check --join") && strings.Contains(a.logs.String(), "no-such-host.invalid:7401: ")
+	})
 }

@@ -13,14 +13,13 @@ import (
 // join tries the --join addresses for ever: an address is left alone while a live
 // member has it, or while it once led to members that are still there.
 func (g *Gossip) join() {
-	if len(g.cfg.Join) == 0 {
+	if len(g.seeds) == 0 {
 		close(g.tried)
 		return
 	}
-	led := make([]bool, len(g.cfg.Join))
 	wait := g.pace.joinFirst
 	for round := 0; ; round++ {
-		tried, failed := g.joinRound(led)
+		tried, failed := g.joinRound()
 		if g.ctx.Err() != nil {
 			return
 		}
@@ -28,8 +27,8 @@ func (g *Gossip) join() {
 			g.rebuild()
 			close(g.tried)
 		}
-		if failed > 0 && g.View().Others() == 0 && wait == g.pace.joinMost {
-			g.log.Info("no other node reached yet; --join addresses are tried on", "failed", failed, "of", len(g.cfg.Join))
+		if len(failed) > 0 && g.View().Others() == 0 && wait == g.pace.joinMost {
+			g.log.Warn("no other node is reached: check --join; its addresses are tried on", "failed", failed, "of", len(g.seeds))
 		}
 		if !g.wait(jitter(wait)) {
 			return
@@ -41,29 +40,45 @@ func (g *Gossip) join() {
 }
 
 // joinRound tries all addresses at once, so that one black hole delays no other.
-func (g *Gossip) joinRound(led []bool) (tried, failed int) {
+func (g *Gossip) joinRound() (tried int, failed []string) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	others := g.View().Others() > 0
-	for i, addr := range g.cfg.Join {
-		if led[i] && others {
+	v := g.View()
+	for _, s := range g.seeds {
+		if s.led && v.Others() > 0 && (g.table.hasCluster() || len(g.members(v, s)) > 0) {
 			continue
 		}
 		wg.Go(func() {
-			done, err := g.joinOne(addr)
+			done, err := g.joinSeed(s)
 			mu.Lock()
 			defer mu.Unlock()
-			if led[i] = done; !done {
+			if s.led = done; !done {
 				tried++
 			}
 			if err != nil {
-				failed++
-				g.log.Debug("gossip: join address not reached, will be tried again", "address", addr, "error", err)
+				failed = append(failed, s.addr+": "+err.Error())
+				g.log.Debug("gossip: join address not reached, will be tried again", "address", s.addr, "error", err)
 			}
 		})
 	}
 	wg.Wait()
 	return tried, failed
+}
+
+// joinSeed is joinOne for a --join address; it remembers where that leads.
+func (g *Gossip) joinSeed(s *seed) (bool, error) {
+	addrs, err := resolve(g.ctx, s.addr)
+	if err != nil {
+		return false, err
+	}
+	s.mu.Lock()
+	s.at = addrs
+	s.mu.Unlock()
+	done, err := g.joinAt(s.addr, addrs)
+	if done {
+		g.identify(s)
+	}
+	return done, err
 }
 
 // joinOne is true when the address needs no more trying: it is this node's own, a
@@ -73,19 +88,21 @@ func (g *Gossip) joinOne(addr string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	return g.joinAt(addr, addrs)
+}
+
+func (g *Gossip) joinAt(addr string, addrs []netip.AddrPort) (bool, error) {
 	for _, a := range addrs {
-		if isOwn(a, g.advertised, g.bound) || g.View().aliveAt(a.String()) {
+		if _, alive := g.View().aliveAt(a.String()); alive || g.isOwn(a) {
 			return true, nil
 		}
 	}
+	err := errors.New("it has no address")
 	for _, a := range addrs {
 		if _, err = g.list.Join([]string{a.String()}); err == nil {
 			g.log.Debug("gossip: joined", "address", addr)
 			return true, nil
 		}
-	}
-	if err == nil {
-		err = errors.New("it has no address")
 	}
 	return false, oneLine(err)
 }
@@ -105,7 +122,9 @@ func (g *Gossip) rejoin() {
 		g.table.poke() // lets views forget who is long gone
 		var absent []string
 		for _, addr := range g.cfg.Ring() {
-			if ap, err := netip.ParseAddrPort(addr); err == nil && (isOwn(ap, g.advertised, g.bound) || g.View().aliveAt(ap.String())) {
+			if ap, err := netip.ParseAddrPort(addr); err == nil && g.isOwn(ap) {
+				continue
+			} else if _, alive := g.View().aliveAt(addr); alive {
 				continue
 			}
 			if _, _, err := net.SplitHostPort(addr); err == nil {

@@ -32,7 +32,7 @@ func newLogger(l *slog.Logger) *log.Logger {
 var (
 	logPrefix = []byte("memberlist: ")
 	// quiet lines repeat what gossip has logged itself, with names.
-	quiet = [][]byte{[]byte("ignoring alive message"), []byte(ErrForeign.Error()), []byte("Conflicting address"), []byte("Refuting")}
+	quiet = [][]byte{[]byte("ignoring alive message"), []byte(ErrForeign.Error()), []byte("Conflicting address"), []byte("Refuting"), []byte("ping for unexpected node")}
 )
 
 func (w *logWriter) Write(line []byte) (int, error) {

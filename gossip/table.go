@@ -3,12 +3,14 @@ package gossip
 import (
 	"errors"
 	"fmt"
-	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/limitlog"
 )
 
 const (
@@ -17,10 +19,6 @@ const (
 	membersMax = 1024
 	// goneKept is how long a dead or departed member stays in the view.
 	goneKept = time.Hour
-	// foreignEvery is how often one foreign cluster is named in the log.
-	foreignEvery = time.Minute
-	// foreignMax bounds the memory of what was logged.
-	foreignMax = 64
 )
 
 // ErrForeign is a member of another cluster.
@@ -31,22 +29,16 @@ var ErrForeign = errors.New("member of another cluster")
 // the mutex is held for map operations only.
 type table struct {
 	self    hashring.SID
-	log     *slog.Logger
+	log     *limitlog.Logger
 	changed chan<- struct{} // capacity 1
+	foreign func(Meta, string)
 
-	mu       sync.Mutex
-	own      Meta
-	encoded  []byte // of own
-	leaving  bool
-	members  map[hashring.SID]entry
-	named    map[hashring.ClusterID]time.Time // foreign clusters logged
-	conflict time.Time                        // last conflict logged
-}
-
-type entry struct {
-	Member
+	mu      sync.Mutex
+	own     Meta
+	encoded []byte // of own
 	leaving bool
-	since   time.Time
+	members map[hashring.SID]Member
+	copies  map[string]time.Time // peer addresses at which this store was seen beside this process
 }
 
 func (t *table) setOwn(m Meta) (changed bool, err error) {
@@ -59,6 +51,12 @@ func (t *table) setOwn(m Meta) (changed bool, err error) {
 	changed = string(b) != string(t.encoded)
 	t.own, t.encoded = m, b
 	return changed, nil
+}
+
+func (t *table) hasCluster() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.own.Cluster.IsZero()
 }
 
 func (t *table) setLeaving() error {
@@ -83,15 +81,15 @@ func (t *table) view(now time.Time) *View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	members := make([]Member, 0, len(t.members))
-	for sid, e := range t.members {
-		if e.State != Alive && now.Sub(e.since) > goneKept {
+	for sid, m := range t.members {
+		if m.State != Alive && now.Sub(m.Since) > goneKept {
 			delete(t.members, sid)
 			continue
 		}
-		if foreign(t.own.Cluster, e.Cluster) {
+		if foreign(t.own.Cluster, m.Cluster) {
 			continue // taken in while this node had no cluster yet
 		}
-		members = append(members, e.Member)
+		members = append(members, m)
 	}
 	return NewView(t.self, members)
 }
@@ -154,17 +152,13 @@ func (t *table) NotifyMerge(peers []*memberlist.Node) error {
 	return refused
 }
 
-// refuse names both clusters in the log, once per interval. mu is held.
+// refuse names both clusters in the log. mu is held.
 func (t *table) refuse(m Meta, addr string) error {
-	now := time.Now()
-	if last, ok := t.named[m.Cluster]; !ok || now.Sub(last) >= foreignEvery {
-		if len(t.named) >= foreignMax {
-			clear(t.named)
-		}
-		t.named[m.Cluster] = now
-		t.log.Warn("gossip refused a node of another cluster: check --join", "own_cluster", t.own.Cluster.String(),
-			"other_cluster", m.Cluster.String(), "other_node", m.Node, "other_gossip", addr)
+	if t.foreign != nil {
+		t.foreign(m, addr)
 	}
+	t.log.Warn("cluster "+m.Cluster.String(), "gossip refused a node of another cluster: check --join", "own_cluster", t.own.Cluster.String(),
+		"other_cluster", m.Cluster.String(), "other_node", m.Node, "other_gossip", addr)
 	return fmt.Errorf("%w: own %s, theirs %s", ErrForeign, t.own.Cluster, m.Cluster)
 }
 
@@ -181,8 +175,12 @@ func (t *table) put(n *memberlist.Node, s State) {
 	if s == Dead && leaving {
 		s = Left
 	}
+	e := Member{Meta: m, Gossip: n.Address(), State: s}
+	if s != Alive {
+		e.Since = time.Now()
+	}
 	t.mu.Lock()
-	t.members[m.SID] = entry{Member: Member{Meta: m, Gossip: n.Address(), State: s}, leaving: leaving, since: time.Now()}
+	t.members[m.SID] = e
 	t.mu.Unlock()
 	t.poke()
 }
@@ -191,9 +189,31 @@ func (t *table) put(n *memberlist.Node, s State) {
 func (t *table) NotifyConflict(existing, other *memberlist.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := time.Now(); now.Sub(t.conflict) >= foreignEvery {
-		t.conflict = now
-		t.log.Warn("gossip: one store id at two addresses; a copied data directory, or a restart at a new address",
-			"sid", existing.Name, "at", existing.Address(), "also_at", other.Address())
+	if m, _, err := decodeMeta(other.Meta); err == nil && m.SID == t.self {
+		t.copied(m.Peer)
 	}
+	t.log.Warn("store "+existing.Name, "gossip: one store id at two addresses; a copied data directory, or a restart at a new address",
+		"sid", existing.Name, "at", existing.Address(), "also_at", other.Address())
+}
+
+const (
+	// copiesMax bounds the memory of where this store was seen.
+	copiesMax = 16
+	// copiesKept is how long it lasts: members tell each other all they know every 10 s.
+	copiesKept = time.Minute
+)
+
+// copied remembers that somebody gossips this node's store id elsewhere: another process
+// that runs a copy of the store, or what is left of its former address. mu is held.
+func (t *table) copied(peer string) {
+	if _, known := t.copies[peer]; known || len(t.copies) < copiesMax {
+		t.copies[peer] = time.Now()
+	}
+}
+
+func (t *table) copiesNow() (peers []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.copies, func(_ string, at time.Time) bool { return time.Since(at) > copiesKept })
+	return slices.Sorted(maps.Keys(t.copies))
 }

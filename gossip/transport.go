@@ -6,17 +6,31 @@ import (
 	"log"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// transport is memberlist's own network transport with dials that end when the
-// node stops, so that an unreachable --join address cannot hold up a stop.
+// transport is memberlist's own network transport with dials and streams that end when
+// the node stops, so that a silent --join address cannot hold up a stop, and with
+// streams that are bounded and checked.
 type transport struct {
 	*memberlist.NetTransport
-	ctx context.Context
-	via func(string) string // Config.Via
+	ctx      context.Context
+	via      func(string) string // Config.Via
+	accepted *streams
+	stopped  sync.Once
+}
+
+// StreamCh gives the streams that others have opened.
+func (t *transport) StreamCh() <-chan net.Conn { return t.accepted.out }
+
+// Shutdown may be called again.
+func (t *transport) Shutdown() error {
+	err := t.NetTransport.Shutdown()
+	t.stopped.Do(t.accepted.stop)
+	return err
 }
 
 // portTries: UDP and TCP must get the same port; with port 0 the kernel's choice
@@ -43,7 +57,7 @@ func listen(ctx context.Context, bind string, via func(string) string, l *log.Lo
 		})
 		if err == nil {
 			bound := netip.AddrPortFrom(ip, uint16(nt.GetAutoBindPort()))
-			return &transport{NetTransport: nt, ctx: ctx, via: via}, bound, nil
+			return &transport{NetTransport: nt, ctx: ctx, via: via, accepted: newStreams(nt.StreamCh())}, bound, nil
 		}
 		if i+1 >= tries {
 			return nil, netip.AddrPort{}, fmt.Errorf("gossip address %s: %w", bind, err)
@@ -53,7 +67,12 @@ func listen(ctx context.Context, bind string, via func(string) string, l *log.Lo
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	d := net.Dialer{Timeout: timeout}
-	return d.DialContext(t.ctx, "tcp", t.via(addr))
+	c, err := d.DialContext(t.ctx, "tcp", t.via(addr))
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(t.ctx, func() { _ = c.Close() }) // a probe waits for an answer that may never come
+	return &guarded{Conn: c, closed: func() { stop() }}, nil
 }
 
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {

@@ -4,6 +4,8 @@ import (
 	"io"
 	"log"
 	"net"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,5 +61,53 @@ func TestVia(t *testing.T) {
 	defer c.Close()
 	if c.RemoteAddr().String() != tcp.Addr().String() {
 		t.Errorf("dialled %v", c.RemoteAddr())
+	}
+}
+
+// Where datagrams get lost and streams do not, as behind many firewalls, memberlist asks by
+// streams, and nobody who lives is called dead.
+func TestStreamsWithoutDatagrams(t *testing.T) {
+	var detours sync.Map // where a node is, and a port that only forwards streams to it
+	via := func(c *Config) {
+		c.Via = func(addr string) string {
+			if at, ok := detours.Load(addr); ok {
+				return at.(string)
+			}
+			return addr
+		}
+	}
+	a := start(t, 1, 1, via)
+	b := start(t, 2, 1, func(c *Config) { via(c); joining(a.Addr())(c) })
+	for _, m := range []*member{a, b} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		go forward(l, m.Addr())
+		detours.Store(m.Addr(), l.Addr().String())
+	}
+	eventually(t, "asked by streams", func() bool { return strings.Contains(a.logs.String(), "over TCP but UDP probes failed") })
+	if !a.View().Alive(b.meta.SID) || strings.Contains(a.logs.String(), "no message of a quorate node") {
+		t.Error(a.logs.String())
+	}
+}
+
+func forward(l net.Listener, to string) {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer c.Close()
+			d, err := net.Dial("tcp", to)
+			if err != nil {
+				return
+			}
+			defer d.Close()
+			go func() { _, _ = io.Copy(d, c) }()
+			_, _ = io.Copy(c, d)
+		}()
 	}
 }

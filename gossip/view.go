@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"sort"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 )
@@ -33,6 +34,7 @@ type Member struct {
 	Meta
 	Gossip string // host:port of its gossip
 	State  State
+	Since  time.Time // Dead and Left: when that was found
 }
 
 // View is who is there, as this node sees it: itself included, members of another
@@ -62,17 +64,17 @@ func (v *View) Alive(sid hashring.SID) bool {
 	return ok && m.State == Alive
 }
 
-// aliveAt tells whether a live member other than this node has the gossip address.
-func (v *View) aliveAt(addr string) bool {
+// aliveAt is the live member other than this node that has the gossip address.
+func (v *View) aliveAt(addr string) (sid hashring.SID, ok bool) {
 	if v == nil {
-		return false
+		return sid, false
 	}
 	for i := range v.Members {
 		if m := &v.Members[i]; m.State == Alive && m.Gossip == addr && m.SID != v.Self {
-			return true
+			return m.SID, true
 		}
 	}
-	return false
+	return sid, false
 }
 
 // Others is the number of live members beside this node.

@@ -30,6 +30,7 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 	if err := next.apply(c); err != nil {
 		return nil, err
 	}
+	next.shorten()
 	return &next, nil
 }
 
@@ -109,7 +110,7 @@ func (s *State) createBucket(b Bucket) error {
 		return refuse(ErrExists, "bucket %s has other properties", b.Name)
 	}
 	if len(s.Buckets) >= MaxBuckets {
-		return refuse(ErrTooMany, "%d buckets is the most", MaxBuckets)
+		return refuse(ErrTooMany, "%d buckets is the most that a cluster has: delete one, or keep what belongs to many users in one bucket, under keys that begin with the user", MaxBuckets)
 	}
 	if b.Mode == Strong {
 		if s.Feature < FeatureStrong {
@@ -150,6 +151,9 @@ func set[T any](to, from *T) {
 }
 
 func (s *State) setBucket(b Bucket) error {
+	if err := s.mayHave(&b, s.aim()); err != nil {
+		return err
+	}
 	next := make(map[string]Bucket, len(s.Buckets)+1)
 	maps.Copy(next, s.Buckets)
 	next[b.Name] = b
@@ -170,4 +174,13 @@ func (s *State) deleteBucket(name string) error {
 // find gives the place of a store in Stores, or where it belongs.
 func (s *State) find(sid SID) (int, bool) {
 	return slices.BinarySearchFunc(s.Stores, sid, func(st Store, sid SID) int { return st.SID.Compare(sid) })
+}
+
+// Store finds a registered store, retired ones included.
+func (s *State) Store(sid SID) (*Store, bool) {
+	i, ok := s.find(sid)
+	if !ok {
+		return nil, false
+	}
+	return &s.Stores[i], true
 }

@@ -13,6 +13,14 @@ func (s *State) applyBuild(c Command) error {
 		return s.strong(c.Strong)
 	case KindForce:
 		return s.force(c.Force)
+	case KindPlaces:
+		return s.places(c.Places)
+	case KindSetReplicas:
+		return s.setReplicas(c.SetReplicas)
+	case KindRebalance:
+		return s.rebalance(c.Rebalance)
+	case KindSilence:
+		return s.silence(c.Silence)
 	}
 	if s.Feature < FeatureBuilding {
 		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", c.Kind, FeatureBuilding, s.Feature)
@@ -59,8 +67,8 @@ func (s *State) replaceStore(c *ReplaceStore) error {
 // this very boot, may take the place of a store that was retired before.
 func (s *State) admit(st Store) error {
 	st.State = StoreUp
-	if st.FeatureMax < s.Feature {
-		return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+	if err := s.speaks(&st); err != nil {
+		return err
 	}
 	i, known := s.find(st.SID)
 	switch {
@@ -77,10 +85,14 @@ func (s *State) admit(st Store) error {
 // takePlaces gives every place of one store to another, as building.
 func (s *State) takePlaces(from, to SID) {
 	s.editPartitions()
+	s.forgetRetired(from)
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		i := slices.Index(part.Replicas, from)
 		if i < 0 {
+			if part.concerns(from) {
+				s.newStage(p)
+			}
 			continue
 		}
 		part.built(from)
@@ -89,6 +101,8 @@ func (s *State) takePlaces(from, to SID) {
 			part.Replicas = slices.Delete(part.Replicas, i, i+1)
 		} else {
 			part.Replicas[i] = to
+			part.forget(to)
+			part.Left = less(part.Left, to)
 			if !s.nobodyLeft(part, i) {
 				part.build(to)
 			}
@@ -128,10 +142,13 @@ func (s *State) grow(c *Grow) error {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		case slices.Contains(part.Replicas, pl.SID):
 			return refuse(ErrSame, "partition %d has store %s", pl.Partition, pl.SID.Short())
-		case len(part.Replicas) >= s.Replicas:
+		case len(part.Replicas) >= s.aim():
 			return refuse(ErrTooMany, "partition %d has %d replicas", pl.Partition, len(part.Replicas))
 		case len(part.Building) > 0:
 			return refuse(ErrUnsettled, "partition %d is building %s", pl.Partition, part.Building[0].Short())
+		}
+		if err := part.mayReturn(pl.Partition, pl.SID); err != nil {
+			return err
 		}
 		part.Replicas = append(slices.Clone(part.Replicas), pl.SID)
 		part.build(pl.SID)
@@ -207,8 +224,15 @@ func (s *State) purgeOne(c *PurgeRound) error {
 // a round is only sound while every owner holds everything and can say so. "" when
 // nobody does.
 func (s *State) unsettled(part *Partition) (sid SID, how string) {
-	if len(part.Building) > 0 {
+	switch {
+	case len(part.Building) > 0:
 		return part.Building[0], Building.String()
+	case part.Moving != nil && !plant.Is(plant.PurgeWhileMoving): // V9
+		return part.Moving.To, Joining.String()
+	case part.Leaving:
+		return part.Replicas[len(part.Replicas)-1], "leaving"
+	case len(part.Absent) > 0 && !plant.Is(plant.PurgeWhileAbsent):
+		return part.Absent[0], "absent"
 	}
 	for _, sid := range part.Replicas {
 		i, _ := s.find(sid) // State.Check: every replica is registered

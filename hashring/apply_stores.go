@@ -5,8 +5,8 @@ import "slices"
 func (s *State) register(c *Register) error {
 	st := c.Store
 	st.State = StoreUp
-	if st.FeatureMax < s.Feature {
-		return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+	if err := s.speaks(&st); err != nil {
+		return err
 	}
 	if s.Feature < FeatureNonce && (st.Nonce != 0 || c.ExpectsNonce != 0) {
 		return refuse(ErrNotSupported, "a nonce needs feature level %d, the cluster is at %d", FeatureNonce, s.Feature)
@@ -32,6 +32,17 @@ func (s *State) register(c *Register) error {
 	return s.addStore(i, st)
 }
 
+// speaks refuses a store that does not fit the cluster's feature level.
+func (s *State) speaks(st *Store) error {
+	if st.FeatureMax < s.Feature {
+		return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+	}
+	if st.Capacity != 0 && s.Feature < FeatureMoves {
+		return refuse(ErrNotSupported, "a capacity needs feature level %d, the cluster is at %d", FeatureMoves, s.Feature)
+	}
+	return nil
+}
+
 // addStore puts a newcomer into its place, unless its node name is taken.
 func (s *State) addStore(i int, st Store) error {
 	if err := s.freeName(&st); err != nil {
@@ -41,6 +52,7 @@ func (s *State) addStore(i int, st Store) error {
 		return refuse(ErrTooMany, "%d stores is the most", MaxStores)
 	}
 	s.Stores = slices.Insert(slices.Clone(s.Stores), i, st)
+	s.Accepted = false // what was accepted did not count on this one
 	return nil
 }
 
@@ -107,6 +119,10 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	}
 	st := s.Stores[i]
 	switch {
+	case c.Boot != 0 && s.Feature < FeatureRefound:
+		return refuse(ErrNotSupported, "a boot count needs feature level %d, the cluster is at %d", FeatureRefound, s.Feature)
+	case c.Boot != 0 && c.Boot != st.Boot:
+		return refuse(ErrStaleEpoch, "store %s is at boot %d, %d was expected", c.SID.Short(), st.Boot, c.Boot)
 	case st.State == c.State:
 		return refuse(ErrSame, "store %s is %s", c.SID.Short(), c.State)
 	case st.State == StoreRetired:
@@ -115,34 +131,44 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	was := st.State
 	st.State = c.State
 	if s.Feature >= FeatureBuilding {
-		if err := s.serviceChange(&st, was); err != nil {
+		if err := s.mayChange(&st, was); err != nil {
 			return err
 		}
 	}
 	s.setStore(i, st)
+	if s.Feature >= FeatureBuilding {
+		s.serviceChange(&st, was)
+	}
 	return nil
 }
 
-// serviceChange begins a new stage wherever st stops to count as an owner.
-func (s *State) serviceChange(st *Store, was StoreState) error {
+// mayChange refuses a state that st cannot have after the one it was in.
+func (s *State) mayChange(st *Store, was StoreState) error {
 	switch {
 	case was == StoreSuspect && st.State != StoreRetired:
 		return refuse(ErrInvalid, "store %s is suspect: a new store takes its place", st.SID.Short()).because(st)
 	case st.State == StoreRetired:
-		if err := s.LastFull(st.SID); err != nil {
-			return err
-		}
+		return s.LastFull(st.SID)
+	case st.State == StoreDraining && s.Feature >= FeatureMoves:
+		return s.mayDrain(st.SID)
 	}
-	if was.serves() == st.State.serves() {
-		return nil
+	return nil
+}
+
+// serviceChange begins a new stage wherever st, as it is now, stops to count as an owner.
+func (s *State) serviceChange(st *Store, was StoreState) {
+	if was.serves() == st.State.serves() && st.State != StoreRetired {
+		return
 	}
 	s.editPartitions()
+	if st.State == StoreRetired {
+		s.forgetRetired(st.SID)
+	}
 	for p := range s.Partitions {
-		if slices.Contains(s.Partitions[p].Replicas, st.SID) {
+		if was.serves() != st.State.serves() && s.Partitions[p].concerns(st.SID) {
 			s.newStage(p)
 		}
 	}
-	return nil
 }
 
 func (s *State) setFeature(level uint16) error {

@@ -14,17 +14,21 @@ func (s *State) strong(c *StrongChanges) error {
 		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindStrong, FeatureStrong, s.Feature)
 	}
 	s.editPartitions()
-	var first error
-	done := 0
-	for i := range c.Changes {
-		err := s.strongOne(&c.Changes[i])
-		if err == nil {
-			done++
+	return anyOf(c.Changes, s.strongOne)
+}
+
+// anyOf carries out those changes of a batch that are not refused. If all are, its error is the
+// first one's.
+func anyOf[T any](changes []T, do func(*T) error) (first error) {
+	done := false
+	for i := range changes {
+		if err := do(&changes[i]); err == nil {
+			done = true
 		} else if first == nil {
 			first = err
 		}
 	}
-	if done > 0 {
+	if done {
 		return nil
 	}
 	return first

@@ -25,7 +25,7 @@ func registerCommand(st Store) Command {
 
 func TestApplyRefusals(t *testing.T) {
 	three := ringOf(t, 20, 3, 0, []Store{storeOf("a", ""), storeOf("b", ""), storeOf("c", "")})
-	three = must(t, three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("c"), StoreRetired}})
+	three = must(t, three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("c"), State: StoreRetired}})
 	with := func(name string, change func(*Store)) Command {
 		st := storeOf(name, "")
 		change(&st)
@@ -37,7 +37,7 @@ func TestApplyRefusals(t *testing.T) {
 		return Command{Kind: KindFirstRing, FirstRing: &FirstRing{partitions, stores}}
 	}
 	noRing := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "")))
-	draining := must(t, noRing, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("a"), StoreDraining}})
+	draining := must(t, noRing, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreDraining}})
 
 	for name, c := range map[string]struct {
 		state *State
@@ -94,10 +94,10 @@ func TestApplyRefusals(t *testing.T) {
 		"update, unknown":           {three, update(UpdateBucket{Name: "b"}), ErrUnknownBucket},
 		"update r too large":        {three, update(UpdateBucket{Name: "default", R: ptr(4)}), ErrInvalid},
 		"delete, unknown":           {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"b"}}, ErrUnknownBucket},
-		"state of an unknown store": {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("x"), StoreDown}}, ErrUnknownStore},
-		"state unknown":             {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("a"), "asleep"}}, ErrInvalid},
-		"state as it is":            {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("a"), StoreUp}}, ErrSame},
-		"retired is final":          {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("c"), StoreUp}}, ErrRetired},
+		"state of an unknown store": {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("x"), State: StoreDown}}, ErrUnknownStore},
+		"state unknown":             {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: "asleep"}}, ErrInvalid},
+		"state as it is":            {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreUp}}, ErrSame},
+		"retired is final":          {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("c"), State: StoreUp}}, ErrRetired},
 		"feature as it is":          {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{1}}, ErrSame},
 		"feature back":              {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{0}}, ErrInvalid},
 		"feature nobody speaks":     {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{2}}, ErrInvalid},
@@ -147,7 +147,7 @@ func TestRegisterKeepsWhatTheGroupKnows(t *testing.T) {
 	} {
 		s := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "z1")))
 		if before != StoreUp {
-			s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf("a"), before}})
+			s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: before}})
 		}
 		again := storeOf("a", "z2")
 		again.Boot, again.State, again.Peer = 7, StoreRetired, "elsewhere:1"
@@ -204,7 +204,7 @@ func TestFeatureRisesOnceAllSpeakIt(t *testing.T) {
 	if _, err := s.Apply(99, raise); !errors.Is(err, ErrInvalid) {
 		t.Errorf("with an old binary: %v", err)
 	}
-	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{old.SID, StoreRetired}})
+	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: old.SID, State: StoreRetired}})
 	if s = must(t, s, raise); s.Feature != 3 {
 		t.Errorf("feature %d", s.Feature)
 	}
@@ -368,7 +368,7 @@ func drawCommand(t *rapid.T) Command {
 		return Command{Kind: kind, DeleteBucket: &DeleteBucket{name.Draw(t, "name")}}
 	case KindSetStoreState:
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired, "odd"}
-		return Command{Kind: kind, SetStoreState: &SetStoreState{sidOf(name.Draw(t, "sid")), rapid.SampledFrom(states).Draw(t, "state")}}
+		return Command{Kind: kind, SetStoreState: &SetStoreState{SID: sidOf(name.Draw(t, "sid")), State: rapid.SampledFrom(states).Draw(t, "state")}}
 	default:
 		return Command{Kind: KindSetFeature, SetFeature: &SetFeature{rapid.Uint16Range(0, 3).Draw(t, "feature")}}
 	}

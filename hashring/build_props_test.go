@@ -124,7 +124,7 @@ func (h *history) draw(t *rapid.T) Command {
 		return growCommand(places...)
 	case "state":
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired}
-		return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{store.SID, rapid.SampledFrom(states).Draw(t, "state")}}
+		return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: store.SID, State: rapid.SampledFrom(states).Draw(t, "state")}}
 	case "purge":
 		c := PurgeRound{Partition: uint32(p), Epoch: part.PlanEpoch(), Clock: drawClock(t, "cut"), TimeMS: rapid.Int64Range(0, 9).Draw(t, "ms"), Generation: 1}
 		if part.Purge != nil {

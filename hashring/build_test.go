@@ -51,7 +51,7 @@ func filledCommand(places ...Place) Command {
 func purgeCommand(c ...PurgeRound) Command { return Command{Kind: KindPurge, Purge: &PurgeRounds{c}} }
 
 func stateCommand(name string, state StoreState) Command {
-	return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf(name), state}}
+	return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf(name), State: state}}
 }
 
 func TestBuildRefusals(t *testing.T) {
@@ -167,8 +167,8 @@ func TestAWideOwnerIsNotANarrowOne(t *testing.T) {
 	s := modernRing(t, 1, 4, 0, "a", "b", "c", "d")
 	s = must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
 	list := s.Partitions[0].Replicas
-	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{list[0], StoreSuspect}})
-	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{list[1], StoreSuspect}})
+	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: list[0], State: StoreSuspect}})
+	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: list[1], State: StoreSuspect}})
 	if err := s.LastFull(list[3]); err != nil {
 		t.Errorf("the fourth: %v", err)
 	}

@@ -44,7 +44,8 @@ func (c *Command) check() error {
 	set := 0
 	for _, member := range []bool{c.Init != nil, c.Register != nil, c.FirstRing != nil, c.CreateBucket != nil,
 		c.UpdateBucket != nil, c.DeleteBucket != nil, c.SetStoreState != nil, c.SetFeature != nil,
-		c.ReplaceStore != nil, c.Grow != nil, c.Filled != nil, c.Purge != nil, c.Strong != nil, c.Force != nil} {
+		c.ReplaceStore != nil, c.Grow != nil, c.Filled != nil, c.Purge != nil, c.Strong != nil, c.Force != nil,
+		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.Silence != nil} {
 		if member {
 			set++
 		}
@@ -82,6 +83,17 @@ func (c *Command) check() error {
 		return c.Strong.check()
 	case c.Kind == KindForce && c.Force != nil:
 		return c.Force.check()
+	case c.Kind == KindPlaces && c.Places != nil:
+		return c.Places.check()
+	case c.Kind == KindSetReplicas && c.SetReplicas != nil:
+		return checkReplicas(c.SetReplicas.Replicas)
+	case c.Kind == KindRebalance && c.Rebalance != nil:
+		return nil
+	case c.Kind == KindSilence && c.Silence != nil:
+		if c.Silence.SinceMS < 0 {
+			return refuse(ErrInvalid, "silent since %d", c.Silence.SinceMS)
+		}
+		return nil
 	}
 	return refuse(ErrInvalid, "unknown command %q, or not its member", clip(string(c.Kind)))
 }
@@ -90,8 +102,12 @@ func (c *Init) check() error {
 	if c.Cluster.IsZero() {
 		return refuse(ErrInvalid, "a cluster needs an id")
 	}
-	if c.Replicas < 1 || c.Replicas > MaxReplicas {
-		return refuse(ErrInvalid, "%d replicas, not 1 to %d", c.Replicas, MaxReplicas)
+	return checkReplicas(c.Replicas)
+}
+
+func checkReplicas(n int) error {
+	if n < 1 || n > MaxReplicas {
+		return refuse(ErrInvalid, "%d replicas, not 1 to %d", n, MaxReplicas)
 	}
 	return nil
 }
@@ -126,6 +142,8 @@ func (s *Store) check() error {
 		return refuse(ErrInvalid, "zone name %q", clip(s.Zone))
 	case s.Boot == 0:
 		return refuse(ErrInvalid, "boot counts begin at 1")
+	case s.Capacity > MaxCapacity:
+		return refuse(ErrInvalid, "a capacity of %d hundredths, %d is the most", s.Capacity, MaxCapacity)
 	}
 	for _, address := range []string{s.API, s.Gossip, s.Peer, s.Frames} {
 		if len(address) > MaxAddress || !plain(address) {
@@ -223,8 +241,14 @@ func (s *State) Check() error {
 	if err := (&Init{Cluster: s.Cluster, Replicas: s.Replicas, Feature: s.Feature}).check(); err != nil {
 		return err
 	}
-	if s.Version == 0 {
-		return refuse(ErrInvalid, "ring version 0")
+	if s.Version == 0 || s.Group > s.Version || s.Group != 0 && s.Feature < FeatureRefound {
+		return refuse(ErrInvalid, "ring version %d, Raft group %d", s.Version, s.Group)
+	}
+	if s.Fewer < 0 || s.Fewer >= s.Replicas || s.Fewer != 0 && s.Feature < FeatureMoves {
+		return refuse(ErrInvalid, "%d replicas are to become %d at feature level %d", s.Replicas, s.Fewer, s.Feature)
+	}
+	if (s.Paused || s.Accepted) && s.Feature < FeatureMoves {
+		return refuse(ErrInvalid, "moves are paused or accepted at feature level %d", s.Feature)
 	}
 	if err := s.checkStores(); err != nil {
 		return err
@@ -256,6 +280,9 @@ func (s *State) checkStores() error {
 		}
 		if i > 0 && s.Stores[i-1].SID.Compare(st.SID) >= 0 {
 			return refuse(ErrInvalid, "store %s out of order", st.SID.Short())
+		}
+		if (st.Capacity != 0 || st.SilentMS != 0) && s.Feature < FeatureMoves || st.SilentMS < 0 {
+			return refuse(ErrInvalid, "store %s has a capacity, or is silent since %d, at feature level %d", st.SID.Short(), st.SilentMS, s.Feature)
 		}
 		if st.State == StoreRetired {
 			continue

@@ -1,12 +1,16 @@
 package hashring
 
+import "slices"
+
 // checkStages holds the invariants of what FeatureBuilding added; below that level
 // none of it may be there.
 //  1. The building stores are some of the list's, in its order; there is a session,
 //     not above the ring version, exactly while somebody is building.
 //  2. A purge clock is sorted and within its share; generations begin at 1.
 //  3. A loss is not above the ring version, and at FeatureLoss.
-//  4. A successor is another registered store of the same node, of a retired store
+//  4. A place moves from a full store of the list to one in service outside it; those
+//     that have left are sorted, not retired, and not in the list; at FeatureMoves.
+//  5. A successor is another registered store of the same node, of a retired store
 //     that is in no list (checkPartitions); following successors ends.
 func (s *State) checkStages() error {
 	for p := range s.Partitions {
@@ -30,8 +34,13 @@ func (part *Partition) checkStage(s *State, p int) error {
 		return refuse(ErrInvalid, "partition %d has a stage or a purge at feature level %d", p, s.Feature)
 	case !inOrder(part.Building, part.Replicas):
 		return refuse(ErrInvalid, "the building stores of partition %d are not its own, in order", p)
-	case (part.Session != 0) != (len(part.Building) > 0), part.Session > s.Version:
+	case (part.Session != 0) != part.staged(), part.Session > s.Version:
 		return refuse(ErrInvalid, "partition %d has session %d, %d building stores, ring version %d", p, part.Session, len(part.Building), s.Version)
+	}
+	if err := part.checkMove(s, p); err != nil {
+		return err
+	}
+	switch {
 	case part.Purge == nil:
 		return nil
 	case part.Purge.Generation == 0 || part.Purge.TimeMS < 0:
@@ -70,4 +79,31 @@ func (s *State) checkSuccessor(st *Store) error {
 		}
 	}
 	return refuse(ErrInvalid, "the successors of store %s do not end", st.SID.Short())
+}
+
+func (part *Partition) checkMove(s *State, p int) error {
+	if part.Moving == nil && len(part.Absent)+len(part.Left) == 0 && !part.Leaving && part.Sole == 0 {
+		return nil
+	}
+	if s.Feature < FeatureMoves || part.Leaving && !s.mayLeave(part) {
+		return refuse(ErrInvalid, "partition %d has a move, a store that leaves or one that is absent, at feature level %d", p, s.Feature)
+	}
+	if part.Sole > s.Version || part.Sole != 0 && len(part.Absent) == 0 {
+		return refuse(ErrInvalid, "partition %d waits since ring %d for the store that had its first place, at ring %d, and %d are absent", p, part.Sole, s.Version, len(part.Absent))
+	}
+	if m := part.Moving; m != nil {
+		after := *part
+		if s.endMove(&after); after.Moving == nil || slices.Contains(part.Absent, m.To) || slices.Contains(part.Left, m.To) {
+			return refuse(ErrInvalid, "partition %d: a place cannot move from store %s to %s", p, m.From.Short(), m.To.Short())
+		}
+	}
+	for _, list := range [][]SID{part.Absent, part.Left} {
+		for i, sid := range list {
+			at, ok := s.find(sid)
+			if !ok || s.Stores[at].State == StoreRetired || slices.Contains(part.Replicas, sid) || i > 0 && list[i-1].Compare(sid) >= 0 {
+				return refuse(ErrInvalid, "partition %d: store %s cannot have left", p, sid.Short())
+			}
+		}
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 const (
 	commandFormat = 1
 	stateFormat   = 1
+	changeFormat  = 1
 )
 
 // Bounds of the decoders' input.

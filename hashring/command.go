@@ -5,11 +5,13 @@ import "time"
 // Bounds of the ring state: every node holds all of it in memory and every Raft
 // snapshot carries it, so it must stay small.
 const (
-	// MaxPartitions: the fallback table has partitions * stores entries.
+	// MaxPartitions: each has 100 to 250 bytes in the state, and its own exchanges.
 	MaxPartitions = 4096
 	// MaxStores counts retired stores too: their boot counts are kept for ever, so
 	// that a disk that comes back from the past is refused.
 	MaxStores = 1024
+	// MaxCapacity of a store, in hundredths: a hundred usual ones.
+	MaxCapacity = 100 * usualCapacity
 	// MaxBuckets: a bucket is a mode and its defaults, not a tenant's folder.
 	MaxBuckets = 1024
 	// MaxReplicas: more copies cost a round trip each and save nothing.
@@ -56,6 +58,12 @@ const (
 
 	// From FeatureLoss on.
 	KindForce CommandKind = "force"
+
+	// From FeatureMoves on.
+	KindPlaces      CommandKind = "places"
+	KindSetReplicas CommandKind = "set_replicas"
+	KindRebalance   CommandKind = "rebalance"
+	KindSilence     CommandKind = "silence"
 )
 
 // FeatureBuilding is the feature level from which there are building replicas and
@@ -75,6 +83,14 @@ const FeatureLoss uint16 = 5
 // FeatureLease is the feature level from which primaries may ask for leases, and reads may
 // go by them. Below it nobody does.
 const FeatureLease uint16 = 6
+
+// FeatureRefound is the feature level from which a ring may name its Raft group
+// (State.Group), and SetStoreState the start that it means.
+const FeatureRefound uint16 = 7
+
+// FeatureMoves is the feature level from which places of replica lists move between
+// stores, lists shrink, and stores have a capacity.
+const FeatureMoves uint16 = 8
 
 // FeatureNonce is the feature level from which registrations carry the nonce of their
 // start (Store.Nonce, Register.ExpectsNonce). Below it a nonce is refused, because
@@ -99,6 +115,10 @@ type Command struct {
 	Purge         *PurgeRounds   `json:"purge,omitempty"`
 	Strong        *StrongChanges `json:"strong,omitempty"`
 	Force         *Force         `json:"force,omitempty"`
+	Places        *Places        `json:"places,omitempty"`
+	SetReplicas   *SetReplicas   `json:"set_replicas,omitempty"`
+	Rebalance     *Rebalance     `json:"rebalance,omitempty"`
+	Silence       *Silence       `json:"silence,omitempty"`
 }
 
 // Init makes the cluster: its id, the length of replica lists, the feature level.
@@ -153,6 +173,9 @@ type DeleteBucket struct {
 type SetStoreState struct {
 	SID   SID        `json:"sid"`
 	State StoreState `json:"state"`
+	// Boot is the registered boot count that the proposer saw; another one is
+	// ErrStaleEpoch. 0: not checked, as below FeatureRefound.
+	Boot uint64 `json:"boot,omitempty"`
 }
 
 // SetFeature raises the feature level; all stores in service must speak it.

@@ -75,8 +75,8 @@ func (c *ReplaceStore) check() error {
 
 // checkNew holds the rules of a store that is to be registered.
 func (s *Store) checkNew() error {
-	if !s.Successor.IsZero() {
-		return refuse(ErrInvalid, "store %s is registered with a successor", s.SID.Short())
+	if !s.Successor.IsZero() || s.SilentMS != 0 {
+		return refuse(ErrInvalid, "store %s is registered with a successor, or as silent", s.SID.Short())
 	}
 	return s.check()
 }

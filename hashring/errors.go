@@ -60,6 +60,8 @@ var (
 	ErrUnsettled error = &Refusal{Code: "unsettled"}
 	// ErrTooMany: a bound of this package is reached.
 	ErrTooMany error = &Refusal{Code: "too_many"}
+	// ErrNoRoom: the other stores, their zones or their disks cannot carry it.
+	ErrNoRoom error = &Refusal{Code: "no_room"}
 	// ErrMalformed: bytes that are no command or state of a version known here.
 	ErrMalformed = errors.New("malformed ring data")
 )

@@ -57,6 +57,7 @@ func must(tb rapid.TB, s *State, c Command) *State {
 	if err != nil {
 		tb.Fatalf("%s: %v", c.Kind, err)
 	}
+	mustFollow(tb, s, next)
 	return next
 }
 

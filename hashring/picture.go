@@ -96,6 +96,9 @@ func (s *State) drawPartition(part *Partition) string {
 		if slices.Contains(part.Building, sid) {
 			fmt.Fprintf(&out, "(building, session %d)", part.Session)
 		}
+		if m := part.Moving; m != nil && m.From == sid {
+			out.WriteString("(moving to " + s.nodeName(m.To) + ")")
+		}
 	}
 	if g := part.Purge; g != nil {
 		fmt.Fprintf(&out, "  purge %d: %d actors, before %d ms", g.Generation, len(g.Clock), g.TimeMS)
@@ -164,19 +167,31 @@ func (s *State) drawStores(w *tabwriter.Writer) {
 	}
 }
 
-// PlanPicture draws a plan, one move a line.
+// PlanPicture draws a plan, one change a line.
 func (s *State) PlanPicture(p Plan) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%d moves at ring %d\n", len(p.Moves), p.Version)
-	for _, m := range p.Moves {
-		from, to := "nobody", "nobody"
-		if !m.From.IsZero() {
-			from = s.nodeName(m.From)
+	fmt.Fprintf(&out, "%d changes at ring %d", len(p.Changes)+len(p.Grow), p.Version)
+	for _, n := range []struct {
+		n    int
+		what string
+	}{{p.Moving, "moving"}, {p.Later, "later"}, {p.Stuck, "without a store to go to"}, {len(p.Long), "lists too long"}, {len(p.Silent), "stores silent for good"}} {
+		if n.n > 0 {
+			fmt.Fprintf(&out, ", %d %s", n.n, n.what)
 		}
-		if !m.To.IsZero() {
-			to = s.nodeName(m.To)
+	}
+	if p.Held {
+		out.WriteString(": too many to rebuild")
+	}
+	out.WriteByte('\n')
+	for _, c := range p.Changes {
+		fmt.Fprintf(&out, "p%d epoch %d: %s %s", c.Partition, c.Epoch, c.Kind, s.nodeName(c.From))
+		if !c.To.IsZero() {
+			out.WriteString(" -> " + s.nodeName(c.To))
 		}
-		fmt.Fprintf(&out, "p%d epoch %d place %d: %s -> %s\n", m.Partition, m.Epoch, m.Position, from, to)
+		out.WriteByte('\n')
+	}
+	for _, pl := range p.Grow {
+		fmt.Fprintf(&out, "p%d epoch %d: + %s\n", pl.Partition, pl.Epoch, s.nodeName(pl.SID))
 	}
 	return out.String()
 }

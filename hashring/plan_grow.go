@@ -2,7 +2,8 @@ package hashring
 
 // PlanGrow gives the places with which replica lists that are shorter than
 // State.Replicas grow, one a list; a list that is building somebody waits until that
-// one is full. Cut the result into batches of MaxPlaces for Grow.
+// one is full. Cut the result into batches of MaxPlaces for Grow. From FeatureMoves on
+// PlanBalance plans this too, together with the moves.
 //
 // A list takes a store that is up, alive and not in it, from a zone that it lacks if
 // there is one, and the loads come out as even as these rules allow. The new place is
@@ -14,36 +15,29 @@ func PlanGrow(s *State, alive func(SID) bool) []Place {
 	if s.Feature < FeatureBuilding || len(s.Partitions) == 0 {
 		return nil
 	}
-	w := newPlanner(s)
-	w.takes = func(x int) bool { return s.Stores[x].State == StoreUp && alive(s.Stores[x].SID) }
-	var slots []slot
+	l := newLayout(s, func(st *Store) (takes, now bool) { return true, st.State == StoreUp && alive(st.SID) })
 	for p := range s.Partitions {
-		part := &s.Partitions[p]
-		if len(part.Replicas) >= s.Replicas || len(part.Building) > 0 {
-			continue
+		for i := range l.lists[p] {
+			l.lists[p][i].held = true
 		}
-		if at := len(part.Replicas); w.appendBest(p, at) {
-			slots = append(slots, slot{p, at})
+		if part := &s.Partitions[p]; len(part.Building) == 0 {
+			l.lengthen(p, min(s.Replicas, len(part.Replicas)+1))
 		}
 	}
-	w.level(slots)
-	places := make([]Place, 0, len(slots))
-	for _, m := range w.plan().Moves {
-		places = append(places, Place{Partition: m.Partition, Epoch: m.Epoch, SID: m.To})
+	l.seatAll()
+	l.even()
+	var places []Place
+	for p, list := range l.lists {
+		if last := list[len(list)-1]; last.was == nobody && last.at != nobody {
+			places = append(places, Place{Partition: uint32(p), Epoch: s.Partitions[p].PlanEpoch(), SID: l.stores[last.at].sid})
+		}
 	}
 	return places
 }
 
-// appendBest gives list p the best store for its place i, one past its end.
-func (w *planner) appendBest(p, i int) bool {
-	best := gone
-	for y := range w.s.Stores {
-		if w.mayTake(p, i, y) && (best == gone || w.better(p, i, y, best)) {
-			best = y
-		}
+// lengthen gives list p empty places until it has n.
+func (l *layout) lengthen(p, n int) {
+	for len(l.lists[p]) < n {
+		l.lists[p] = append(l.lists[p], seat{was: nobody, home: nobody, way: nobody, at: nobody})
 	}
-	if best != gone {
-		w.put(p, i, best)
-	}
-	return best != gone
 }

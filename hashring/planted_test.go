@@ -4,6 +4,10 @@ package hashring
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/internal/plant"
@@ -34,6 +38,61 @@ func TestPlantedForce(t *testing.T) {
 		},
 		plant.ForceForgets:    func() bool { return must(t, s, forceCommand(s, "a")).Partitions[0].Loss == 0 },
 		plant.ForceKeepsClock: func() bool { return len(must(t, s, forceCommand(s, "a")).Partitions[0].Purge.Clock) > 0 },
+	} {
+		for _, b := range []plant.Bug{plant.None, bug} {
+			plant.Set(b)
+			if wrong() != (b != plant.None) {
+				t.Errorf("%q with %q", bug, b)
+			}
+		}
+		plant.Set(plant.None)
+	}
+}
+
+// The planner's bugs show in the scenarios.
+func TestPlantedPlans(t *testing.T) {
+	defer plant.Set(plant.None)
+	files, err := filepath.Glob("testdata/scenarios/*.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, bug := range append(plant.Plans(), plant.None) {
+		plant.Set(bug)
+		found := ""
+		for _, file := range files {
+			b, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if want := strings.ReplaceAll(string(b), "\r\n", "\n"); play(want) != want {
+				found += " " + filepath.Base(file)
+			}
+		}
+		if (found != "") != (bug != plant.None) {
+			t.Errorf("%q is found by%s", bug, found)
+		}
+	}
+}
+
+// What the ring state refuses of moves, and what it begins with a stage.
+func TestPlantedMoves(t *testing.T) {
+	defer plant.Set(plant.None)
+	idle := movingRing(t, 3)
+	copying := step(t, idle, PlaceCopy, "b", "d")
+	aborted := step(t, copying, PlaceAbort, "b", "d")
+	takes := func(s *State, c Command) bool { _, err := s.Apply(s.Version+1, c); return err == nil }
+	old := stepCommand(copying, PlaceJoint, "b", "d")
+	old.Places.Changes[0].Session--
+	for bug, wrong := range map[plant.Bug]func() bool{
+		plant.MoveOldSession: func() bool { return takes(copying, old) },
+		plant.MoveStandsIn:   func() bool { return slices.Contains(NewRing(copying).Fallbacks(0, 3), sidOf("d")) },
+		plant.MoveKeepsEpoch: func() bool {
+			return must(t, idle, stepCommand(idle, PlaceCopy, "b", "d")).Partitions[0].Epoch == idle.Partitions[0].Epoch
+		},
+		plant.LeftoversKept: func() bool { return takes(aborted, stepCommand(aborted, PlaceCopy, "b", "d")) },
+		plant.PurgeWhileMoving: func() bool {
+			return takes(copying, purgeCommand(PurgeRound{Epoch: copying.Partitions[0].Epoch, Generation: 1, Clock: Clock{{1, 5}}}))
+		},
 	} {
 		for _, b := range []plant.Bug{plant.None, bug} {
 			plant.Set(b)

@@ -1,63 +1,119 @@
 package hashring
 
+import (
+	"maps"
+	"slices"
+)
+
 // Ring is a State with what lookups need, computed once. It is immutable and safe
-// for any number of readers; no method but PreferenceString allocates.
+// for any number of readers; no method but PreferenceString and Fallbacks allocates.
 type Ring struct {
 	*State
 	stores    map[SID]*Store
 	nodes     map[string]*Store // stores that are not retired, by node name
 	buckets   map[string]*Bucket
 	ids       map[BucketID]*Bucket
-	stand     []standIns       // per partition
 	standings []standing       // per partition
+	lists     [][]int          // replica lists as indices into Stores, for walks
 	joint     map[uint32][]SID // members, of partitions in a joint configuration
+	since     since
+	sums      *sums // from FeatureMoves on
 }
 
-// standIns are the stores of one partition in the order in which they are asked:
-// its replica list, then everybody else, without stores that take no new data.
-type standIns struct {
-	order []SID
-	// skip[n] is how many of the first n owners are in order: the stand-ins of a
-	// bucket with n owners begin there.
-	skip []int
+// since are the ring versions with which something was last new to this node.
+type since struct {
+	stores, buckets uint64
+	partitions      []uint64
 }
 
 // NewRing computes the lookups of s; nil stands for the empty state.
-func NewRing(s *State) *Ring {
+func NewRing(s *State) *Ring { return (*Ring)(nil).Next(s) }
+
+// Next is NewRing(s) for a state that has come of r's: what is as it was is not computed
+// again. r may be nil.
+func (r *Ring) Next(s *State) *Ring {
 	if s == nil {
 		s = &State{}
 	}
-	r := &Ring{
-		State:   s,
-		stores:  make(map[SID]*Store, len(s.Stores)),
-		nodes:   make(map[string]*Store, len(s.Stores)),
-		buckets: make(map[string]*Bucket, len(s.Buckets)),
-		ids:     make(map[BucketID]*Bucket, len(s.Buckets)),
+	if r == nil {
+		r = &Ring{State: &State{}}
 	}
-	for i := range s.Stores {
-		st := &s.Stores[i]
+	next := &Ring{State: s, since: since{stores: r.since.stores, buckets: r.since.buckets}}
+	if next.stores, next.nodes = r.stores, r.nodes; r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
+		next.findStores()
+	}
+	if next.buckets, next.ids = r.buckets, r.ids; r.buckets == nil || !maps.Equal(r.Buckets, s.Buckets) {
+		next.findBuckets()
+	}
+	next.findPartitions(r)
+	if s.Feature >= FeatureMoves {
+		next.sums = next.sumsAfter(r)
+	}
+	return next
+}
+
+func (r *Ring) findStores() {
+	r.since.stores = r.Version
+	r.stores, r.nodes = make(map[SID]*Store, len(r.Stores)), make(map[string]*Store, len(r.Stores))
+	for i := range r.Stores {
+		st := &r.Stores[i]
 		r.stores[st.SID] = st
 		if st.State != StoreRetired {
 			r.nodes[st.Node] = st
 		}
 	}
-	for name, b := range s.Buckets {
+}
+
+func (r *Ring) findBuckets() {
+	r.since.buckets = r.Version
+	r.buckets, r.ids = make(map[string]*Bucket, len(r.Buckets)), make(map[BucketID]*Bucket, len(r.Buckets))
+	for name, b := range r.Buckets {
 		r.buckets[name] = &b
 		r.ids[b.ID] = &b
 	}
-	r.stand = newWalker(s).all()
-	r.standings = make([]standing, len(s.Partitions))
-	for p := range s.Partitions {
-		r.standings[p] = standingOf(s, &s.Partitions[p])
-		if c := s.Partitions[p].Strong; c != nil && len(c.Sets) > 1 {
+}
+
+// findPartitions computes the partitions that are not as old has them. What they are
+// computed from is their entry and the states of stores.
+func (r *Ring) findPartitions(old *Ring) {
+	r.standings, r.since.partitions, r.lists = make([]standing, len(r.Partitions)), make([]uint64, len(r.Partitions)), make([][]int, len(r.Partitions))
+	known := len(old.Partitions) == len(r.Partitions) && old.sameStates(r.State)
+	keptStores := r.KeptStores(old)
+	for p := range r.Partitions {
+		part := &r.Partitions[p]
+		if known && old.Partitions[p].same(part) {
+			r.standings[p], r.since.partitions[p] = old.standings[p], old.since.partitions[p]
+		} else {
+			r.standings[p], r.since.partitions[p] = standingOf(r.State, part), r.Version
+		}
+		if keptStores && r.Kept(uint32(p), old) {
+			r.lists[p] = old.lists[p]
+		} else {
+			r.lists[p] = r.indices(part.Replicas)
+		}
+		if c := part.Strong; c != nil && len(c.Sets) > 1 {
 			if r.joint == nil {
 				r.joint = map[uint32][]SID{}
 			}
 			r.joint[uint32(p)] = c.Members()
 		}
 	}
-	return r
 }
+
+// Kept tells whether partition p, and what its owners are to it, is as old has it, an older
+// ring that this one has come of: whoever has followed that one need not look at p again. It
+// may say no where nothing has changed.
+func (r *Ring) Kept(p uint32, old *Ring) bool {
+	return r.cameOf(old) && r.since.partitions[p] <= old.Version
+}
+
+// KeptStores tells the same of all stores.
+func (r *Ring) KeptStores(old *Ring) bool { return r.cameOf(old) && r.since.stores <= old.Version }
+
+// KeptBuckets tells the same of all buckets.
+func (r *Ring) KeptBuckets(old *Ring) bool { return r.cameOf(old) && r.since.buckets <= old.Version }
+
+func (r *Ring) cameOf(old *Ring) bool { return old != nil && old.Version < r.Version }
 
 // Majority of n stores.
 func Majority(n int) int { return n/2 + 1 }
@@ -101,30 +157,23 @@ func (r *Ring) N(b *Bucket, p uint32) int {
 	return min(b.N, len(r.Partitions[p].Replicas))
 }
 
-// Owners are the first n stores of p's replica list, whatever their role: those that
-// a write is sent to. Which of them count is Full, and Roles. Shared: do not write to
-// it.
+// Owners are the first n stores of p's replica list, whatever their role, and behind them
+// the one that is getting a place of theirs: those that a write is sent to. Which of them
+// count is Full, and Roles. Shared: do not write to it.
 func (r *Ring) Owners(p uint32, n int) []SID {
 	if int(p) >= len(r.Partitions) {
 		return nil
 	}
 	list := r.Partitions[p].Replicas
 	n = max(0, min(n, len(list)))
+	if wide := r.standings[p].wide; wide != nil {
+		return wide[n].owners
+	}
 	return list[:n:n]
 }
 
-// Fallbacks are all stores that may stand in for the first n owners of p, in the
-// order in which they are asked: the rest of the replica list, then the next
-// distinct stores clockwise, zones that the list lacks first, then the stores that
-// own nothing, each partition beginning at another of them. Draining, suspect and
-// retired stores are left out; who is alive is the caller's to know. Shared: do not write.
-func (r *Ring) Fallbacks(p uint32, n int) []SID {
-	if int(p) >= len(r.stand) {
-		return nil
-	}
-	s := &r.stand[p]
-	return s.order[s.skip[max(0, min(n, len(s.skip)-1))]:]
-}
+// Fallbacks are the stand-ins of one partition, found anew: see StandIns.
+func (r *Ring) Fallbacks(p uint32, n int) []SID { return r.StandIns().Of(p, n) }
 
 // Owns tells whether sid is one of the first n owners of p.
 func (r *Ring) Owns(p uint32, n int, sid SID) bool {
@@ -134,6 +183,16 @@ func (r *Ring) Owns(p uint32, n int, sid SID) bool {
 		}
 	}
 	return false
+}
+
+const usualCapacity = 100
+
+// weight is the store's capacity with its default.
+func (s *Store) weight() int64 {
+	if s.Capacity == 0 {
+		return usualCapacity
+	}
+	return int64(s.Capacity)
 }
 
 // takesData tells whether a store may be given data it does not have yet.

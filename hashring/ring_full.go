@@ -13,9 +13,15 @@ const (
 	// Out: its store is suspect or retired. It is asked nothing; what it should get
 	// waits for its successor.
 	Out
+	// Joining: it is getting the place of another owner, and the place acks and answers
+	// only with both (Ring.Joint).
+	Joining
+	// Absent: it was away so long that another store has its place. It is no owner, and
+	// hands over what it holds.
+	Absent
 )
 
-func (r Role) String() string { return [...]string{"full", "building", "out"}[r] }
+func (r Role) String() string { return [...]string{"full", "building", "out", "joining", "absent"}[r] }
 
 // standing is one partition's replicas by role, computed once. Most partitions are
 // settled: their full owners are the list itself.
@@ -23,6 +29,13 @@ type standing struct {
 	roles []Role // of the list's places
 	full  []SID  // in list order
 	first []int  // first[n]: how many of the first n owners are full
+	// Of a list with a moving place: owners and roles of each n, the newcomer behind them.
+	wide []ownership
+}
+
+type ownership struct {
+	owners []SID
+	roles  []Role
 }
 
 // allFull and allFirst serve every settled partition.
@@ -53,11 +66,33 @@ func standingOf(s *State, part *Partition) standing {
 		}
 		st.first = append(st.first, len(st.full))
 	}
+	if m := part.Moving; m != nil {
+		st.wide = widen(m, list, st.roles)
+	}
 	return st
 }
 
-// settled tells whether all of part's list are full.
+// widen adds the newcomer of a moving place to the owners of each n that has the place.
+func widen(m *Moving, list []SID, roles []Role) []ownership {
+	wide := make([]ownership, len(list)+1)
+	role := Building
+	if m.Joint {
+		role = Joining
+	}
+	for n, at := 0, slices.Index(list, m.From); n < len(wide); n++ {
+		wide[n] = ownership{list[:n:n], roles[:n:n]}
+		if at >= 0 && at < n {
+			wide[n] = ownership{append(slices.Clone(list[:n]), m.To), append(slices.Clone(roles[:n]), role)}
+		}
+	}
+	return wide
+}
+
+// settled tells whether all of part's list are full, and stay.
 func (s *State) settled(part *Partition) bool {
+	if part.Moving != nil {
+		return false
+	}
 	for i := range part.Replicas {
 		if !s.full(part, i) {
 			return false
@@ -92,9 +127,12 @@ func (r *Ring) Full(p uint32, n int) []SID {
 
 // Roles says what each of Owners(p, n) is. Shared: do not write to it.
 func (r *Ring) Roles(p uint32, n int) []Role {
-	roles := r.standing(p).roles
-	n = max(0, min(n, len(roles)))
-	return roles[:n:n]
+	st := r.standing(p)
+	n = max(0, min(n, len(st.roles)))
+	if st.wide != nil {
+		return st.wide[n].roles
+	}
+	return st.roles[:n:n]
 }
 
 // Role of a store in p; false when it is no owner.
@@ -102,20 +140,72 @@ func (r *Ring) Role(p uint32, sid SID) (Role, bool) {
 	if int(p) >= len(r.Partitions) {
 		return Out, false
 	}
-	i := slices.Index(r.Partitions[p].Replicas, sid)
-	if i < 0 {
-		return Out, false
+	all := MaxReplicas
+	for i, owner := range r.Owners(p, all) {
+		if owner == sid {
+			return r.Roles(p, all)[i], true
+		}
 	}
-	return r.standings[p].roles[i], true
+	return Out, false
 }
 
-// Building gives the session in which sid builds p, and whether it does. A stream
-// under another session is over (E7).
+// Joint gives the two stores that share a place among the first n owners of p: it acks and
+// answers only with both. Zero when there is none.
+func (r *Ring) Joint(p uint32, n int) (from, to SID) {
+	if int(p) >= len(r.Partitions) {
+		return SID{}, SID{}
+	}
+	part := &r.Partitions[p]
+	if m := part.Moving; m != nil && m.Joint && slices.Contains(part.Replicas[:min(n, len(part.Replicas))], m.From) {
+		return m.From, m.To
+	}
+	return SID{}, SID{}
+}
+
+// Leaving is the store whose place among the first n of p is being given up; zero when none
+// is (V12).
+func (r *Ring) Leaving(p uint32, n int) SID {
+	if int(p) >= len(r.Partitions) {
+		return SID{}
+	}
+	part := &r.Partitions[p]
+	if last := len(part.Replicas); part.Leaving && n >= last {
+		return part.Replicas[last-1]
+	}
+	return SID{}
+}
+
+// Missing are the stores that are absent from p and may have the only copy of a key of b: it
+// has one owner, and who is that now was never shown what the one before had (V14). Nil, nearly
+// always: none. Shared: do not write to it.
+func (r *Ring) Missing(p uint32, b *Bucket) []SID {
+	if b.N != 1 || int(p) >= len(r.Partitions) || uint64(b.ID) > r.Partitions[p].Sole {
+		return nil
+	}
+	return r.Partitions[p].Absent
+}
+
+// Building gives the session in which p is streamed to sid, and whether it is: sid builds
+// it, or is getting a place of it. A stream under another session is over (E7).
 func (r *Ring) Building(p uint32, sid SID) (session uint64, building bool) {
-	if role, ok := r.Role(p, sid); !ok || role != Building {
+	if role, ok := r.Role(p, sid); !ok || role != Building && role != Joining {
 		return 0, false
 	}
 	return r.Partitions[p].Session, true
+}
+
+// Owned counts the partitions whose replica list holds a store, and those of them in which
+// it is being filled.
+func (r *Ring) Owned(sid SID) (building, owned int) {
+	for p := range r.Partitions {
+		if slices.Contains(r.Partitions[p].Replicas, sid) {
+			owned++
+		}
+		if slices.Contains(r.Partitions[p].Building, sid) {
+			building++
+		}
+	}
+	return building, owned
 }
 
 // Unsettled names the owner that keeps p from a purge round, and how it is: building,
@@ -171,7 +261,7 @@ func (r *Ring) Successor(sid SID) (SID, bool) {
 // n=5 and two owners replaced at once R is 3 of 3: a write may have been acked by
 // those two and one more.
 func (r *Ring) Quorum(p uint32, n int) (read, write int) {
-	full, list := len(r.Full(p, n)), len(r.Roles(p, n))
+	full, list := len(r.Full(p, n)), min(n, len(r.standing(p).roles))
 	if full == 0 {
 		return 0, 0
 	}

@@ -62,7 +62,7 @@ func TestOwnersAndFallbacks(t *testing.T) {
 		for _, st := range stores {
 			state := rapid.SampledFrom([]StoreState{StoreUp, StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state")
 			if state != StoreUp {
-				s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{st.SID, state}})
+				s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: state}})
 			}
 		}
 		r := NewRing(s)
@@ -159,6 +159,7 @@ func TestStandInsVary(t *testing.T) {
 
 func TestLookupsAllocateNothing(t *testing.T) {
 	r := benchRing(t)
+	standIns := r.StandIns()
 	key := []byte("user/0123456789/profile")
 	x := SID{}
 	allocs := testing.AllocsPerRun(1000, func() {
@@ -166,7 +167,7 @@ func TestLookupsAllocateNothing(t *testing.T) {
 		c, _ := r.BucketByID(b.ID)
 		p := r.PartitionOf(Hash(c.Name, key))
 		n := r.N(b, p)
-		owners, fallbacks := r.Owners(p, n), r.Fallbacks(p, n)
+		owners, fallbacks := r.Owners(p, n), standIns.Of(p, n)
 		st, _ := r.Store(owners[0])
 		st, _ = r.StoreByNode(st.Node)
 		if r.Owns(p, n, fallbacks[0]) || st.SID == x || !r.HasRing() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,6 +35,9 @@ func TestScenarios(t *testing.T) {
 				t.Error("it does not begin with a sentence on what it shows")
 			}
 			got := play(want)
+			if strings.Contains(got, misspelt) {
+				t.Fatalf("an order that does not exist:\n%s", got)
+			}
 			if got == want {
 				return
 			}
@@ -51,7 +53,7 @@ func TestScenarios(t *testing.T) {
 
 // play carries out a script and gives it back with what was shown.
 func play(script string) string {
-	st := &stage{replicas: 3, level: 1, s: &State{}, down: map[SID]bool{}}
+	st := &stage{replicas: 3, level: 1, s: &State{}, down: map[SID]bool{}, gone: map[SID]bool{}}
 	var out strings.Builder
 	for _, line := range strings.SplitAfter(script, "\n") {
 		switch {
@@ -71,6 +73,7 @@ type stage struct {
 	level    uint16 // feature level that the stores speak
 	s        *State
 	down     map[SID]bool
+	gone     map[SID]bool // silent for good
 }
 
 // orders, each with the number of words it takes at least.
@@ -78,18 +81,29 @@ var orders = map[string]struct {
 	words int
 	do    func(st *stage, words []string) string
 }{
-	"replicas":           {1, func(st *stage, w []string) string { st.replicas = number(w[0]); return "" }},
-	"stores":             {1, (*stage).stores},
-	"first-ring":         {1, func(st *stage, w []string) string { return st.firstRing(number(w[0])) }},
-	"join":               {1, (*stage).stores}, // a store that comes after the first ring
-	"ring":               {0, func(st *stage, _ []string) string { return st.s.Picture() }},
-	"down":               {1, func(st *stage, w []string) string { st.down[sidOf(w[0])] = true; return "" }},
-	"up":                 {1, func(st *stage, w []string) string { delete(st.down, sidOf(w[0])); return "" }},
-	"set":                {2, (*stage).set},
-	"bucket":             {2, (*stage).bucket},
-	"preference":         {2, (*stage).preference},
-	"plan-join":          {1, (*stage).planJoin},
-	"plan-leave":         {1, func(st *stage, w []string) string { return st.plan(PlanLeave(st.s, sidOf(w[0]))) }},
+	"replicas":   {1, func(st *stage, w []string) string { st.replicas = number(w[0]); return "" }},
+	"stores":     {1, (*stage).stores},
+	"first-ring": {1, func(st *stage, w []string) string { return st.firstRing(number(w[0])) }},
+	"join":       {1, (*stage).stores}, // a store that comes after the first ring
+	"ring":       {0, func(st *stage, _ []string) string { return st.s.Picture() }},
+	"down":       {1, func(st *stage, w []string) string { st.down[sidOf(w[0])] = true; return "" }},
+	"up":         {1, func(st *stage, w []string) string { delete(st.down, sidOf(w[0])); return "" }},
+	"set":        {2, (*stage).set},
+	"bucket":     {2, (*stage).bucket},
+	"preference": {2, (*stage).preference},
+	"gone":       {1, (*stage).silent},
+	"returned":   {1, (*stage).returned},
+	"noted":      {1, (*stage).noted},
+	"capacity":   {2, (*stage).capacity},
+	"plan":       {0, func(st *stage, _ []string) string { return st.s.PlanPicture(st.plan()) }},
+	"set-replicas": {1, func(st *stage, w []string) string {
+		return st.apply(Command{Kind: KindSetReplicas, SetReplicas: &SetReplicas{number(w[0])}})
+	}},
+	"begin":              {1, func(st *stage, w []string) string { return st.begin(number(w[0])) }},
+	"joint":              {1, func(st *stage, w []string) string { return st.joint(number(w[0])) }},
+	"settle":             {0, (*stage).settle},
+	"forecast":           {2, (*stage).forecast},
+	"stop-check":         {1, (*stage).stopCheck},
 	"voters":             {0, (*stage).voters},
 	"level":              {1, (*stage).raise},
 	"replace":            {2, (*stage).replace},
@@ -116,13 +130,15 @@ func number(word string) int {
 	return n
 }
 
+const misspelt = "unknown order, or words missing\n"
+
 func (st *stage) order(words []string) string {
 	if len(words) == 0 {
 		return "what?\n"
 	}
 	o, ok := orders[words[0]]
 	if !ok || len(words)-1 < o.words {
-		return "unknown order, or words missing\n"
+		return misspelt
 	}
 	return o.do(st, words[1:])
 }
@@ -253,7 +269,7 @@ func (st *stage) firstRing(partitions int) string {
 }
 
 func (st *stage) set(words []string) string {
-	return st.apply(Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{sidOf(words[0]), StoreState(words[1])}})
+	return st.apply(Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf(words[0]), State: StoreState(words[1])}})
 }
 
 // bucket NAME N makes a bucket.
@@ -266,28 +282,6 @@ func (st *stage) alive(sid SID) bool { return !st.down[sid] }
 // preference PARTITION N
 func (st *stage) preference(words []string) string {
 	return NewRing(st.s).PreferenceString(uint32(number(words[0])), number(words[1]), st.alive) + "\n"
-}
-
-// planJoin registers the store and plans for it.
-func (st *stage) planJoin(words []string) string {
-	name, _, _ := strings.Cut(words[0], "/")
-	if out := st.stores(words); out != "" {
-		return out
-	}
-	return st.plan(PlanJoin(st.s, sidOf(name)))
-}
-
-func (st *stage) plan(p Plan, err error) string {
-	if err != nil {
-		return err.Error() + "\n"
-	}
-	after := *st.s
-	after.Partitions = slices.Clone(st.s.Partitions)
-	for i, list := range p.Lists(st.s) {
-		after.Partitions[i].Replicas = list
-	}
-	stores := strings.Split(after.Picture(), "\n")[1 : 1+len(after.Stores)]
-	return st.s.PlanPicture(p) + "then:\n" + strings.Join(stores, "\n") + "\n"
 }
 
 func (st *stage) voters([]string) string {

@@ -1,10 +1,14 @@
 package hashring
 
-import "slices"
+import (
+	"slices"
 
-// A stage of a partition is what its replicas are to it: full, building, or nothing.
-// Each change of it raises the epoch and closes the session of whoever goes on
-// building (E7). That closing is more than tidiness. Let two stores build in one
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// A stage of a partition is what its replicas are to it: full, building, moving, or
+// nothing. Each change of it raises the epoch and closes the session of whoever goes on
+// building or moving (E7). That closing is more than tidiness. Let two stores build in one
 // partition and one become full: writes are then acked by a majority of the full
 // owners that need not hold what the other's pass went over before. Were that one
 // taken as full too on the strength of the old pass, a read majority of the larger
@@ -18,14 +22,22 @@ func (s *State) editPartitions() { s.Partitions = slices.Clone(s.Partitions) }
 // newStage begins the next epoch of p, which is in s's own Partitions.
 func (s *State) newStage(p int) {
 	part := &s.Partitions[p]
-	part.Epoch++
+	s.endMove(part)
+	if part.Moving == nil || !plant.Is(plant.MoveKeepsEpoch) {
+		part.Epoch++
+	}
 	if s.Feature >= FeatureStrong {
 		part.Placed = part.Epoch
 	}
 	part.Session = 0
-	if len(part.Building) > 0 {
+	if part.staged() {
 		part.Session = s.Version
 	}
+}
+
+// staged tells whether stores of part are on their way to something.
+func (part *Partition) staged() bool {
+	return len(part.Building) > 0 || part.Moving != nil || part.Leaving
 }
 
 // build makes the list's store sid a building one. The building stores keep the
@@ -41,15 +53,7 @@ func (part *Partition) build(sid SID) {
 }
 
 // built takes sid off the building stores.
-func (part *Partition) built(sid SID) {
-	var left []SID // nil when none is left: that is its form in the codec
-	for _, at := range part.Building {
-		if at != sid {
-			left = append(left, at)
-		}
-	}
-	part.Building = left
-}
+func (part *Partition) built(sid SID) { part.Building = less(part.Building, sid) }
 
 // serves tells whether a store in this state stands for what it holds: a suspect one
 // may have forgotten (D2), a retired one is gone.

@@ -91,6 +91,12 @@ type Store struct {
 	// Successor is the store that took this one's place (ReplaceStore); only a
 	// retired store has one. Hints for this store go there.
 	Successor SID `json:"successor,omitzero"`
+	// Capacity is the store's share of the data in hundredths of a usual store's, at most
+	// MaxCapacity; 0: 100. From FeatureMoves on.
+	Capacity uint32 `json:"capacity,omitempty"`
+	// SilentMS is since when nobody hears the store, by the cluster's time (E8) in unix ms; 0:
+	// it is heard, or was moments ago. From FeatureMoves on.
+	SilentMS int64 `json:"silent_ms,omitempty"`
 }
 
 // Partition is one equal arc of the ring.
@@ -101,8 +107,8 @@ type Partition struct {
 	// Building are those of Replicas that do not hold the partition yet, in list
 	// order: they get every write and count for nothing until they are full.
 	Building []SID `json:"building,omitempty"`
-	// Session is the ring version at which the present stage began, 0 when nobody
-	// is building. Streams to the building stores carry it (E7).
+	// Session is the ring version at which the present stage began, 0 when nobody is
+	// building, moving or leaving. Streams between the stores carry it (E7).
 	Session uint64 `json:"session,omitempty"`
 	// Purge is what deletion rounds have settled; nil before the first one.
 	Purge *Purge `json:"purge,omitempty"`
@@ -116,6 +122,34 @@ type Partition struct {
 	// full owner (Force): what was acked may be gone, what was deleted may come back. 0:
 	// never. Never taken back.
 	Loss uint64 `json:"loss,omitempty"`
+	// Moving is the place of the list that is on its way from one store to another; nil:
+	// none is (PROTOCOLS.md, 2.2). From FeatureMoves on, like the next three.
+	Moving *Moving `json:"moving,omitempty"`
+	// Leaving: the last place of the list is being given up (V12). It counts as before, and
+	// a write also needs a majority of the other ones.
+	Leaving bool `json:"leaving,omitempty"`
+	// Absent are stores that were silent for so long that others took their places, and those
+	// that were getting a place when the last full owner was lost (V7). They may hold what
+	// was acked and nobody else has, so purge rounds wait until each has handed over what it
+	// holds, or is retired. Ordered by SID.
+	Absent []SID `json:"absent,omitempty"`
+	// Sole is the ring version at which the first place was last taken from one of Absent; 0:
+	// from none of them. What buckets with n=1 held by then may be at that store alone.
+	Sole uint64 `json:"sole,omitempty"`
+	// Left are stores that had a place here, or were getting one, and have not dropped yet
+	// what they hold of the partition. None gets a place before it has: it may hold what
+	// was purged since. Ordered by SID.
+	Left []SID `json:"left,omitempty"`
+}
+
+// Moving is one place on its way. From is in the list, To is not yet. Shared between
+// states: do not write to it.
+type Moving struct {
+	From SID `json:"from"`
+	To   SID `json:"to"`
+	// Joint: the place acks and answers only with both stores. Before that To gets every
+	// write and counts for nothing.
+	Joint bool `json:"joint,omitempty"`
 }
 
 // StrongConfig is a partition's configuration of strong mode (PROTOCOLS.md, 3.1). Its
@@ -172,9 +206,18 @@ type Bucket struct {
 type State struct {
 	Version    uint64            `json:"version"` // grows with every change
 	Cluster    ClusterID         `json:"cluster"`
-	Feature    uint16            `json:"feature"`    // nothing newer is emitted
-	Replicas   int               `json:"replicas"`   // length of a replica list where stores allow
-	Stores     []Store           `json:"stores"`     // sorted by SID
-	Partitions []Partition       `json:"partitions"` // empty until the first ring
+	Feature    uint16            `json:"feature"`         // nothing newer is emitted
+	Replicas   int               `json:"replicas"`        // length of a replica list where stores allow
+	Fewer      int               `json:"fewer,omitempty"` // what Replicas is to become, while lists are longer; 0: it stays
+	Stores     []Store           `json:"stores"`          // sorted by SID
+	Partitions []Partition       `json:"partitions"`      // empty until the first ring
 	Buckets    map[string]Bucket `json:"buckets"`
+	// Group is the ring version at which the Raft group was founded anew (Refounded); 0: it
+	// is the first one. Votes and logs of a former group are void.
+	Group uint64 `json:"group,omitempty"`
+	// Paused: an operator wants no further move to begin. From FeatureMoves on, like the next one.
+	Paused bool `json:"paused,omitempty"`
+	// Accepted: an operator has accepted that places move until the lists are even, where
+	// that is not done by itself. It ends when they are, and when a store joins.
+	Accepted bool `json:"accepted,omitempty"`
 }

@@ -1,5 +1,52 @@
 package hashring
 
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// standIns are the stores of one partition in the order in which they are asked:
+// its replica list, then everybody else, without stores that take no new data.
+type standIns struct {
+	order []SID
+	// skip[n] is how many of the first n owners are in order: the stand-ins of a
+	// bucket with n owners begin there.
+	skip []int
+}
+
+// StandIns finds the stand-ins of partitions of one ring and remembers them: each list
+// depends on many others, and most are not needed before the ring changes again. It is for
+// one goroutine.
+type StandIns struct {
+	ring  *Ring
+	walk  *walker // nil until somebody asks
+	found map[uint32]standIns
+}
+
+// StandIns of r, none found yet.
+func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r, found: map[uint32]standIns{}} }
+
+// Of are all stores that may stand in for the first n owners of p, in the
+// order in which they are asked: the rest of the replica list, then the next
+// distinct stores clockwise, zones that the list lacks first, then the stores that
+// own nothing, each partition beginning at another of them. Draining, suspect and
+// retired stores are left out; who is alive is the caller's to know. Shared: do not write.
+func (f *StandIns) Of(p uint32, n int) []SID {
+	s, ok := f.found[p]
+	if !ok {
+		if int(p) >= len(f.ring.Partitions) {
+			return nil
+		}
+		if f.walk == nil {
+			f.walk = newWalker(f.ring)
+		}
+		s = f.walk.from(int(p))
+		f.found[p] = s
+	}
+	return s.order[s.skip[max(0, min(n, len(s.skip)-1))]:]
+}
+
 // walker finds the stores clockwise from each partition. It works on indices into
 // State.Stores, so that a large ring is walked without hashing ids.
 type walker struct {
@@ -14,27 +61,18 @@ type walker struct {
 	walk  int
 }
 
-func newWalker(s *State) *walker {
-	w := &walker{s: s, seen: make([]int, len(s.Stores))}
+func newWalker(r *Ring) *walker {
+	s := r.State
+	w := &walker{s: s, lists: r.lists, seen: make([]int, len(s.Stores))}
 	zone, zones := zoneNumbers(s.Stores)
 	w.zone, w.zoned = zone, make([]int, zones)
-	index := make(map[SID]int, len(s.Stores))
-	for i := range s.Stores {
-		index[s.Stores[i].SID] = i
-	}
 	owns := make([]bool, len(s.Stores))
-	w.lists = make([][]int, len(s.Partitions))
-	for p, part := range s.Partitions {
-		for _, sid := range part.Replicas {
-			at, ok := index[sid]
-			if !ok {
-				continue // State.Check refuses such a state; a lookup must not crash on one
-			}
+	for _, list := range w.lists {
+		for _, at := range list {
 			if !owns[at] {
 				owns[at] = true
 				w.owners++
 			}
-			w.lists[p] = append(w.lists[p], at)
 		}
 	}
 	for i := range s.Stores {
@@ -45,12 +83,15 @@ func newWalker(s *State) *walker {
 	return w
 }
 
-func (w *walker) all() []standIns {
-	out := make([]standIns, len(w.lists))
-	for p := range out {
-		out[p] = w.from(p)
+// indices gives the places of sids in Stores.
+func (s *State) indices(sids []SID) []int {
+	list := make([]int, 0, len(sids))
+	for _, sid := range sids {
+		if at, ok := s.find(sid); ok { // State.Check refuses a state with others; a lookup must not crash on one
+			list = append(list, at)
+		}
 	}
-	return out
+	return list
 }
 
 // from is the order of stores for partition p.
@@ -70,6 +111,9 @@ func (w *walker) from(p int) standIns {
 	}
 	for i := range w.idle {
 		out.order = w.add(out.order, w.idle[(p+i)%len(w.idle)])
+	}
+	if m := w.s.Partitions[p].Moving; m != nil && !plant.Is(plant.MoveStandsIn) { // it gets every write itself (V1)
+		out.order = slices.DeleteFunc(out.order, func(sid SID) bool { return sid == m.To })
 	}
 	return out
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -65,7 +64,7 @@ func (b backend) MovePrimary(ctx context.Context, partition uint32, to hashring.
 
 func (b backend) Self() httpapi.Self {
 	id := b.n.store.Identity()
-	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster}
+	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster, Manual: b.n.cfg.Rebalance == "manual"}
 }
 
 // nodeReport is what a node tells another one about itself (control call "status").
@@ -77,6 +76,19 @@ type nodeReport struct {
 	HintBytes uint64   `json:"hint_bytes"`
 	DebtKeys  uint64   `json:"debt_keys"`
 	Testing   []string `json:"testing,omitempty"`
+	// Starting and Unfit are why the node does not answer as an owner: not yet, or never
+	// with the store that it has. Empty: it does.
+	Starting string    `json:"starting,omitempty"`
+	Unfit    string    `json:"unfit,omitempty"`
+	Away     []absence `json:"away,omitempty"`  // the stores that it has lost
+	Dirty    []uint32  `json:"dirty,omitempty"` // partitions of which a store has missed what is in no hint
+	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
+	// Room is the free disk space beyond the reserve, Disk what the store takes.
+	Room *int64 `json:"room,omitempty"`
+	Disk int64  `json:"disk,omitempty"`
+	Rate int64  `json:"rate,omitempty"` // bytes a second that background work may use
+	// Foreign are the other clusters that it has met.
+	Foreign []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"`
 }
 
 const (
@@ -84,19 +96,16 @@ const (
 	statusTimeout = time.Second // a node that takes longer is shown without figures
 )
 
-func (n *Node) report() nodeReport {
-	t := n.totals()
-	return nodeReport{Version: buildinfo.Version, Keys: t.Keys, Bytes: t.Bytes, Hints: t.Hints, HintBytes: t.HintBytes, DebtKeys: t.Repair.DebtKeys, Testing: n.testing.on()}
-}
-
 func (n *Node) reportJSON() ([]byte, error) { return json.Marshal(n.report()) }
 
 // Cluster asks every live node for its figures, all at once.
 func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	n := b.n
 	ring := n.ring.Load()
-	out := httpapi.ClusterStatus{Cluster: n.store.Identity().Cluster.String(), Nodes: httpapi.NodesFromRing(ring, b.Alive),
-		Partitions: httpapi.Health(ring, b.Alive)}
+	out := httpapi.ClusterStatus{Cluster: n.store.Identity().Cluster.String()}
+	if ring == nil || !ring.HasRing() {
+		out.Waiting = n.life.progress()
+	}
 	if ring == nil {
 		return out
 	}
@@ -111,46 +120,39 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 		voters[v.String()] = true
 	}
 	out.Voters = len(voters)
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	var all sync.WaitGroup
+	stores := n.seeAll(ctx, ring.State)
+	out.Nodes = httpapi.NodesFromRing(ring, func(sid hashring.SID) httpapi.Sight {
+		if s := stores[sid]; s != nil {
+			return s.sight
+		}
+		return httpapi.Sight{}
+	})
+	var dirty []uint32
 	for i := range out.Nodes {
 		node := &out.Nodes[i]
 		node.Voter = voters[node.SID]
-		if node.Alive {
-			all.Go(func() { n.fill(ctx, ring, node) })
+		if sid, err := hashring.ParseSID(node.SID); err == nil && stores[sid] != nil && stores[sid].report != nil {
+			stores[sid].report.show(node)
+			dirty = httpapi.Union(dirty, stores[sid].report.Dirty)
+		}
+		out.Hints.Pending += node.Hints
+		out.Hints.Bytes += node.HintBytes
+		out.Repair.DebtKeys += node.DebtKeys
+		out.Foreign = addForeign(out.Foreign, node.Name, node.Foreign)
+		for _, on := range node.Testing {
+			out.Testing = append(out.Testing, node.Name+" "+on)
 		}
 	}
-	all.Wait()
-	for i := range out.Nodes {
-		out.Hints.Pending += out.Nodes[i].Hints
-		out.Hints.Bytes += out.Nodes[i].HintBytes
-		out.Repair.DebtKeys += out.Nodes[i].DebtKeys
-		for _, on := range out.Nodes[i].Testing {
-			out.Testing = append(out.Testing, out.Nodes[i].Name+" "+on)
-		}
-	}
+	out.Hints.DirtyPartitions = len(dirty)
 	return out
 }
 
-// fill adds what the node itself says; one that does not answer stays without.
-func (n *Node) fill(ctx context.Context, ring *hashring.Ring, node *httpapi.NodeStatus) {
-	r := n.report()
-	if node.SID != n.self.String() {
-		sid, err := hashring.ParseSID(node.SID)
-		if err != nil {
-			return
-		}
-		st, ok := ring.Store(sid)
-		if !ok {
-			return
-		}
-		b, err := n.peers.Call(ctx, st.Peer, methodStatus, nil)
-		if err != nil || json.Unmarshal(b, &r) != nil {
-			return
-		}
-	}
+// show puts a node's figures beside what is known of it.
+func (r *nodeReport) show(node *httpapi.NodeStatus) {
 	node.Version, node.Keys, node.Bytes, node.Hints, node.HintBytes = r.Version, r.Keys, r.Bytes, r.Hints, r.HintBytes
-	node.DebtKeys = r.DebtKeys
-	node.Testing = r.Testing
+	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate
+	node.DebtKeys, node.Testing, node.Foreign = r.DebtKeys, r.Testing, r.Foreign
+	if r.Full {
+		node.AddNote(noteFull)
+	}
 }

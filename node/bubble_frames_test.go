@@ -208,8 +208,11 @@ func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byt
 		}
 	case r.Status == 204, r.Status == 201:
 		r.Outcome = core.Applied
-	case r.Status == 300 && q.Op != wire.ClientHead:
-		readSiblings(t, &r, body)
+	case r.Status == 409 && r.Siblings > 1: // frames say 300, as they did before HTTP said 409
+		r.Status = 300
+		if q.Op != wire.ClientHead {
+			readSiblings(t, &r, body)
+		}
 	case r.Status >= 400 && q.Op != wire.ClientHead:
 		readProblem(t, &r, body)
 	}

@@ -25,7 +25,7 @@ import (
 // when every goroutine has ended. Files are real.
 
 const (
-	wallMost = time.Minute // of one test; the watchdog then prints what stands where
+	wallMost = 5 * time.Minute // of one test, on a busy machine with the race detector; the watchdog then prints what stands where
 	clientIP = "10.0.0.100"
 )
 

@@ -11,13 +11,18 @@ type Config struct {
 	API             string        `koanf:"api" doc:"Address of the HTTP API and the metrics." default:"127.0.0.1:7400"`
 	Gossip          string        `koanf:"gossip" doc:"Address of gossip (TCP and UDP)." default:"127.0.0.1:7401"`
 	Peer            string        `koanf:"peer" doc:"Address of peer RPC and Raft." default:"127.0.0.1:7402"`
-	Frames          string        `koanf:"frames" doc:"Address where clients may come in by frames, the faster way of the Go client; none: nowhere. Without frames-token-file on loopback only."`
+	Frames          string        `koanf:"frames" doc:"Listen address of the binary client protocol (frames), the faster way of the Go client; empty disables it. Without frames-token-file on loopback only."`
 	FramesTokenFile string        `koanf:"frames-token-file" doc:"File with the secret that frames clients must know, 16 to 4096 bytes."`
-	Join            []string      `koanf:"join" doc:"Gossip addresses of other nodes; one's own is ignored, unreachable ones are retried for ever."`
-	BootstrapExpect int           `koanf:"bootstrap-expect" doc:"Form a new cluster once this many nodes have answered that they have none; 0: 1 without --join, never with it." default:"0"`
+	AllowedHosts    []string      `koanf:"allowed-hosts" doc:"Host names by which HTTP requests may reach the node, besides localhost and IP addresses; others are refused with 403, so that no web page reaches it by a name that is made to point here. *: any. None: any, but only localhost and IP addresses where the API listens on loopback."`
+	Join            []string      `koanf:"join" doc:"Gossip addresses of other nodes, the same list for all; one's own is ignored, unreachable ones are retried for ever."`
+	BootstrapExpect int           `koanf:"bootstrap-expect" doc:"Form a new cluster once this many nodes have answered that they have none, more than half of those that --join names among them; 0: 1 without --join, never with it. More than half of all nodes where their --join lists differ." default:"0"`
+	Advertise       string        `koanf:"advertise" doc:"Host name or address under which other nodes and clients reach this one, for all of its ports. Without it the host of each port's own address; where that is 0.0.0.0 or ::, the address from which the join addresses are reached."`
 	Zone            string        `koanf:"zone" doc:"Failure zone; replicas are spread over zones."`
-	Partitions      int           `koanf:"partitions" doc:"Partitions of the ring, fixed when the cluster is created." default:"64"`
-	Replicas        int           `koanf:"replicas" doc:"Length of a partition's replica list, fixed when the cluster is created." default:"3"`
+	Capacity        string        `koanf:"capacity" doc:"Share of the data that this node takes, in shares of a usual node: 2 for a machine twice as large, 0.5 for half of one; 0.01 to 100." default:"1"`
+	Rebalance       string        `koanf:"rebalance" doc:"auto: replicas move by themselves so that every node has its share, also one that joins. manual: only after ring apply; nodes that drain are emptied, and lost ones replaced, all the same. The node that leads the Raft group decides, so give all nodes the same." default:"auto"`
+	ReplaceAfter    time.Duration `koanf:"replace-after" doc:"A node that has been silent for so long has its replicas rebuilt on others; 0s: never. At most a quarter of the nodes at a time, and never all of a zone. The node that leads the Raft group decides, so give all nodes the same." default:"15m0s"`
+	Partitions      int           `koanf:"partitions" doc:"Partitions of the ring, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"64"`
+	Replicas        int           `koanf:"replicas" doc:"Length of a partition's replica list, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"3"`
 	LogLevel        string        `koanf:"log-level" doc:"debug, info, warn or error." default:"info"`
 	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto: text on a terminal." default:"auto"`
 	Shards          int           `koanf:"shards" doc:"Event loops of the data path; 0: one per processor." default:"0"`
@@ -30,10 +35,14 @@ type Config struct {
 	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Bytes a second that they never exceed." default:"134217728"`
 	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"How long it takes to hold each record and hash tree against itself once." default:"24h"`
 	StrongLease     time.Duration `koanf:"strong-lease" doc:"Lend a primary of strong partitions this store's promise for so long, 500ms to 2s, so that it answers reads with consistency=lease alone; after a crash of the primary failover takes so much longer. Clocks must drift apart by less than a tenth. 0s: never." default:"0s"`
-	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Below this much free space writes are refused with 507." default:"268435456"`
+	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Below this much free space new values are refused with 507. Half of it is kept as a file in the data directory, so that the node can go on, and be started, on a disk that others have filled; 0: none." default:"268435456"`
 	ShutdownTimeout time.Duration `koanf:"shutdown-timeout" doc:"How long a stop waits for requests in flight." default:"10s"`
 	NameWait        time.Duration `koanf:"name-wait" hidden:"true" doc:"How long a newcomer waits for a taken name." default:"30s"`
 	Profile         bool          `koanf:"profile" doc:"Serve /debug/pprof on the API address." default:"false"`
+
+	// Origin says by key where a value comes from; a key that is missing, or "default", has
+	// its default.
+	Origin map[string]string `koanf:"-"`
 
 	// The section of the tests, see testing.go.
 	TestingPeerVia     []string      `koanf:"testing.peer-via" hidden:"true" doc:"Peer addresses and what to dial instead: ADDR=VIA."`

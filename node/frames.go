@@ -54,7 +54,7 @@ func (n *Node) serveFrames(p *ports) error {
 			id := n.store.Identity()
 			return api.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
 		},
-		Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, Log: n.log,
+		Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.clients.frames, Log: n.log,
 	})
 	if err == nil {
 		m.follow(n.registry, n.frames)
@@ -204,6 +204,7 @@ func (m *framesMetrics) follow(reg prometheus.Registerer, s *frames.Server) {
 	}{
 		{"quorate_frames_accepted_total", "Connections accepted.", func(s frames.Stats) uint64 { return s.Accepted }},
 		{"quorate_frames_refused_total", "Connections refused in the hello: token, version, cluster, limit.", func(s frames.Stats) uint64 { return s.Refused }},
+		{"quorate_frames_garbage_total", "Connections that were no clients: something else on the port, or none of a hello in time.", func(s frames.Stats) uint64 { return s.Garbage }},
 		{"quorate_frames_cut_total", "Connections ended for broken frames or for not reading replies.", func(s frames.Stats) uint64 { return s.Cut }},
 		{"quorate_frames_shed_total", "Requests refused because the node was at its limit.", func(s frames.Stats) uint64 { return s.Shed }},
 		{"quorate_frames_writes_total", "Write system calls towards clients.", func(s frames.Stats) uint64 { return s.Writes }},

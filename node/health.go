@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -62,12 +63,17 @@ func (n *Node) aliveCount() int {
 // onView passes gossip's opinion on to the shards.
 func (n *Node) onView(v *gossip.View) {
 	n.view.Store(v)
+	n.away.look(v)
 	alive := make(map[hashring.SID]bool, len(v.Members)+1)
 	for _, m := range v.Members {
 		alive[m.SID] = v.Alive(m.SID)
 	}
 	alive[n.self] = true
-	n.router.tell(core.Event{View: &core.View{Alive: alive}})
+	n.clock.meet()                   // it may have found a member down
+	if !maps.Equal(alive, n.lives) { // else only what nodes say of themselves has changed
+		n.lives = alive
+		n.router.tell(core.Event{View: &core.View{Alive: alive}})
+	}
 	n.life.onView(v)
 }
 
@@ -75,11 +81,57 @@ func (n *Node) onView(v *gossip.View) {
 func (n *Node) onRing(ring *hashring.Ring) {
 	n.ring.Store(ring)
 	n.ready.mu.Lock()
-	if ring.HasRing() && n.ready.known.IsZero() {
+	first := ring.HasRing() && n.ready.known.IsZero()
+	if first {
 		n.ready.known = time.Now()
 	}
 	n.ready.mu.Unlock()
-	n.router.tell(core.Event{Ring: ring})
+	if first {
+		for _, ignored := range n.ignored(ring) {
+			n.log.Warn("a setting is ignored: " + ignored)
+		}
+	}
+	n.compareClocks()
+	n.tellRing()
+}
+
+// tellRing passes the ring on to the shards, which serve from then on, once this node knows
+// what time it is.
+func (n *Node) tellRing() {
+	if n.clock.settled.Load() {
+		n.router.tell(core.Event{Ring: n.ring.Load()})
+	}
+}
+
+// unmet names the members that were neither reached nor found down, and says for how long the
+// ring has been known.
+func (n *Node) unmet(ring *hashring.Ring) (names []string, waited time.Duration) {
+	n.ready.mu.Lock()
+	defer n.ready.mu.Unlock()
+	for i := range ring.Stores {
+		st := &ring.Stores[i]
+		if st.SID != n.self && st.State != hashring.StoreRetired && !n.ready.settled[st.SID] && !n.seenDead(st.SID) {
+			names = append(names, st.Node)
+		}
+	}
+	return names, time.Since(n.ready.known)
+}
+
+// ignored names the settings that were given and are not as the cluster was created with.
+// That is no error: configuration files name them for the node that comes first.
+func (n *Node) ignored(ring *hashring.Ring) (out []string) {
+	for _, k := range []struct {
+		key       string
+		own, ring int
+	}{{"partitions", n.cfg.Partitions, len(ring.Partitions)}, {"replicas", n.cfg.Replicas, ring.Replicas}} {
+		if from := n.cfg.Origin[k.key]; k.own != k.ring && from != "" && from != "default" {
+			out = append(out, fmt.Sprintf("%s is %d by %s, and the cluster was created with %d, which stays", k.key, k.own, from, k.ring))
+		}
+	}
+	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.life.confirmed.Load() { // an upgrade has begun with this start
+		out = append(out, "capacity is "+n.cfg.Capacity+", and counts once this node starts in a cluster whose nodes all know it")
+	}
+	return out
 }
 
 // onConfirmed: this boot is known to the cluster, the store answers as an owner (D6).
@@ -97,24 +149,32 @@ func (b backend) Ready() []httpapi.Check {
 	if ring == nil || !ring.HasRing() {
 		return []httpapi.Check{{Name: "ring", Detail: n.life.progress()}}
 	}
+	missing, waited := n.unmet(ring)
+	late := waited > readyWait
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()
-	late := time.Since(n.ready.known) > readyWait
-	var missing []string
-	for i := range ring.Stores {
-		st := &ring.Stores[i]
-		if st.SID != n.self && st.State != hashring.StoreRetired && !n.ready.settled[st.SID] && !n.seenDead(st.SID) {
-			missing = append(missing, st.Node)
-		}
-	}
 	checks := []httpapi.Check{{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)},
 		{Name: "members", OK: len(missing) == 0 || late, Detail: "every member has been reached or found down"},
-		{Name: "registered", OK: n.ready.confirmed || late, Detail: "this start is known to the cluster"}}
+		{Name: "registered", OK: n.ready.confirmed || late, Detail: "this start is known to the cluster"},
+		{Name: "accepted", OK: true, Detail: "the other nodes take this node's store"},
+		{Name: "store", OK: true, Detail: "it holds all of its partitions in full"}}
 	if len(missing) > 0 {
 		checks[1].Detail = fmt.Sprintf("not reached yet: %v", missing)
 	}
 	if !n.ready.confirmed {
-		checks[2].Detail = "this start is not registered yet: the node coordinates and does not answer as an owner"
+		checks[2].Detail = notConfirmed
 	}
-	return checks
+	if why := n.refused(ring.State); why != "" {
+		checks[3].OK, checks[3].Detail = false, "the other nodes refuse this node's store, so it serves nothing: "+why
+	}
+	if building, owned := ring.Owned(n.self); building > 0 {
+		checks[4].Detail = httpapi.BuildingNote(building, owned)
+	}
+	if n.space.low.Load() {
+		checks = append(checks, httpapi.Check{Name: "disk", OK: true, Detail: noteFull})
+	}
+	for _, ignored := range n.ignored(ring) {
+		checks = append(checks, httpapi.Check{Name: "configuration", OK: true, Detail: "a setting is ignored: " + ignored})
+	}
+	return append(checks, n.foreign.check()...)
 }

@@ -36,12 +36,16 @@ type lifecycle struct {
 	nonce uint64
 	drew  bool         // the nonce is of this start, not of one before it (store.MaxStarts)
 	runID hashring.SID // of this process: tells a restart from a reconnection
+	began time.Time
 	guise hashring.SID // under which others see the node of a store that must not serve; zero: none
 
-	transport lifePeer                  // set by open
-	raft      *ringraft.Raft            // nil: no part in it
-	group     lifeRaft                  // raft, or what stands for it
-	parts     atomic.Pointer[lifeParts] // nil until start
+	transport lifePeer                      // set by open
+	raft      *ringraft.Raft                // nil: no part in it
+	raftDir   string                        // set by open
+	inRaft    atomic.Pointer[ringraft.Raft] // raft, for those who may come before open has returned
+	founding  atomic.Bool                   // of a new Raft group
+	group     lifeRaft                      // raft, or what stands for it
+	parts     atomic.Pointer[lifeParts]     // nil until start
 	ring      atomic.Pointer[hashring.Ring]
 	adopt     sync.Mutex // orders save, publish and OnRing; held over a disk write
 
@@ -50,15 +54,19 @@ type lifecycle struct {
 	mu        sync.Mutex // the small maps below; never held over a call
 	seen      map[hashring.SID]sighting
 	wanted    map[hashring.SID]uint64
-	leaderSID hashring.SID // last hint of another node
+	verdicts  map[hashring.SID]string // stores whose nodes have looked at this start; not "": why they do not take it
+	leaderSID hashring.SID            // last hint of another node
 	leaderAt  string
 
-	words  *words                // of this node's shards, for the leader of the Raft group
-	bench  atomic.Pointer[bench] // of this node's leadership; nil: none
-	pusher *pusher
-	counts judgedCounts
+	words   *words                // of this node's shards, for the leader of the Raft group
+	bench   atomic.Pointer[bench] // of this node's leadership; nil: none
+	pusher  *pusher
+	changes ringChanges
+	counts  judgedCounts
 
+	sole      atomic.Bool // no other process runs the store (D6b)
 	confirmed atomic.Bool
+	mayVote   atomic.Bool              // this start may take part in the Raft group (D6c)
 	pokes     [lifeLoops]chan struct{} // one for each loop
 	said      sayings
 	barriers  *barriers              // of readers of the newest ring state, while this store leads
@@ -91,7 +99,7 @@ type lifeStore interface {
 	SetCluster(hashring.ClusterID) error
 	SetPromise(store.Promise) error
 	RingState() (*hashring.State, error)
-	SaveRingState(*hashring.State) error
+	SaveRingChange(st *hashring.State, from uint64, change []byte) error
 	SetQuarantine(registered uint64) error // never nil
 }
 
@@ -100,6 +108,8 @@ type lifeGossip interface {
 	View() *gossip.View
 	Refresh()
 	JoinTried() <-chan struct{}
+	Founders() (count int, found []hashring.SID)
+	Copies() []string
 }
 
 // lifePeer is what lifecycle needs of the peer transport.
@@ -158,10 +168,24 @@ type lifeConfig struct {
 	// OnSpare, once. Nil: the store is sound.
 	Unfit   error
 	OnSpare func()
+	// Holdings says what the store holds, for an operator who has to choose between copies.
+	Holdings func(context.Context) (store.Holdings, error)
 	// NoRaft leaves the Raft group alone: the store's log is not to be trusted.
 	NoRaft bool
 	// Judge makes the judge of one leadership; nil: strong.NewJudge.
 	Judge func() lifeJudge
+	// ReplaceAfter is the silence after which the places of a store are rebuilt elsewhere; 0:
+	// never. Manual: places move for the sake of an even load only where an operator has
+	// accepted it.
+	ReplaceAfter time.Duration
+	Manual       bool
+	Capacity     uint32 // as hashring.Store has it
+	// ClusterMS is the cluster's time (E8) in unix ms; nil: this machine's.
+	ClusterMS func() int64
+	// Full names the stores without room for another place; nil: nobody knows.
+	Full func(context.Context, *hashring.State) map[hashring.SID]bool
+	// Spare is what the Raft log may take from on a full disk; nil: nothing.
+	Spare *store.Spare
 	// RaftPaused, when it says true, cuts this node's Raft streams; nil: never.
 	RaftPaused func() bool
 }
@@ -178,13 +202,15 @@ type lifeTimes struct {
 	Reconcile     time.Duration // one attempt to change voters
 	Say           time.Duration // a waiting node says so again
 	Word          time.Duration // between two tries to deliver words of strong partitions
+	Room          time.Duration // between two looks at the disks while places move
+	Silence       time.Duration // of a store, until the ring says so
 }
 
 func lifeDefaults() lifeTimes {
 	return lifeTimes{
 		Poll: 250 * time.Millisecond, RPC: 2 * time.Second, Push: time.Second, Quiet: 2 * time.Second, QuietMax: 10 * time.Second,
 		Name: 30 * time.Second, VoterPatience: 15 * time.Second, Reconcile: 15 * time.Second, Say: 10 * time.Second,
-		Word: 100 * time.Millisecond,
+		Word: 100 * time.Millisecond, Room: 5 * time.Second, Silence: time.Minute,
 	}
 }
 
@@ -196,18 +222,24 @@ func newLifecycle(cfg lifeConfig) *lifecycle {
 	if cfg.Times == (lifeTimes{}) {
 		cfg.Times = lifeDefaults()
 	}
+	if cfg.ClusterMS == nil {
+		cfg.ClusterMS = func() int64 { return time.Now().UnixMilli() }
+	}
 	if cfg.Judge == nil {
 		cfg.Judge = func() lifeJudge { return strong.NewJudge(strong.JudgeOptions{}) }
 	}
 	id := cfg.Store.Identity()
-	l := &lifecycle{cfg: cfg, log: cfg.Log, self: id.SID, boot: id.Boot, nonce: id.Nonce(), drew: id.Drew(), runID: randomSID(),
-		seen: map[hashring.SID]sighting{}, wanted: map[hashring.SID]uint64{}, words: newWords(), pusher: newPusher(), barriers: newBarriers()}
+	l := &lifecycle{cfg: cfg, log: cfg.Log, self: id.SID, boot: id.Boot, nonce: id.Nonce(), drew: id.Drew(), runID: randomSID(), began: time.Now(),
+		seen: map[hashring.SID]sighting{}, wanted: map[hashring.SID]uint64{}, verdicts: map[hashring.SID]string{}, words: newWords(), pusher: newPusher(), barriers: newBarriers()}
 	for i := range l.pokes {
 		l.pokes[i] = make(chan struct{}, 1)
 	}
 	if cfg.Unfit != nil {
 		l.guise = randomSID()
 	}
+	// A store at its first start was formatted by this very process; one that must not
+	// serve is judged elsewhere.
+	l.sole.Store(l.boot <= 1 || cfg.Unfit != nil)
 	l.note("starting")
 	return l
 }
@@ -221,22 +253,41 @@ func (l *lifecycle) open(p lifePeer, layer ringraft.Layer, dir string) error {
 		return fmt.Errorf("saved ring state: %w", err)
 	}
 	if st != nil {
-		l.publish(st)
+		l.publish(hashring.NewRing(st))
 	}
-	l.transport = p
+	l.transport, l.raftDir = p, dir
 	if l.cfg.NoRaft {
 		l.group = noRaft{}
 		return nil
 	}
+	var group uint64
+	if st != nil {
+		group = st.Group
+	}
 	r, err := ringraft.Open(ringraft.Config{
-		SID: l.self, PeerAddr: l.cfg.Peer, Dir: dir, MustExist: l.hasVoted(st), Layer: layer, AddrOf: l.peerAddr,
-		OnState: l.learn, OnFatal: l.fatal, Log: l.log, Fast: l.cfg.Fast, Paused: l.cfg.RaftPaused,
+		Group: group,
+		SID:   l.self, PeerAddr: l.cfg.Peer, Dir: dir, MustExist: l.hasVoted(st), Layer: layer, AddrOf: l.peerAddr,
+		OnState: l.learn, OnFatal: l.fatal, Log: l.log, Fast: l.cfg.Fast, Paused: l.raftPaused, Spare: l.cfg.Spare,
 	})
 	if err != nil {
 		return err
 	}
 	l.raft, l.group = r, r
+	l.inRaft.Store(r)
+	l.mayVote.Store(st == nil || l.unfit() != nil || l.vouchedFor())
 	return nil
+}
+
+// voter is this store as a member of its Raft group; zero: it has no part in one.
+func (l *lifecycle) voter() (sid hashring.SID) {
+	if r := l.inRaft.Load(); r != nil {
+		sid = r.Voter()
+	}
+	return sid
+}
+
+func (l *lifecycle) raftPaused() bool {
+	return !l.sole.Load() || !l.mayVote.Load() || l.cfg.RaftPaused != nil && l.cfg.RaftPaused()
 }
 
 // hasVoted tells whether this store may have had a part in the Raft group, whose votes
@@ -250,7 +301,7 @@ func (l *lifecycle) hasVoted(saved *hashring.State) bool {
 	if saved == nil {
 		return false
 	}
-	_, known := hashring.NewRing(saved).Store(id.SID)
+	_, known := saved.Store(id.SID)
 	return known
 }
 
@@ -303,7 +354,10 @@ func (l *lifecycle) fatal(err error) {
 
 // run is the road of one start.
 func (l *lifecycle) run(ctx context.Context) {
-	err := l.findCluster(ctx)
+	err := l.makeSure(ctx)
+	if err == nil {
+		err = l.findCluster(ctx)
+	}
 	if err == nil {
 		err = l.resume()
 	}

@@ -1,29 +1,29 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/bootstrap"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// How a cluster comes to be. Every empty node waits until all --join addresses have
-// been tried once. A node that sees a cluster joins it. Where none is seen and K
-// nodes without one see each other, the one with the lowest store id, the
-// initiator, draws a set id, promises itself to the set and asks the others for
-// their promise. A promise is durable and to one set only. With K promises the
-// initiator writes the set's id as its cluster id: from that write on the cluster
-// exists, and everybody else finds it by gossip.
-//
-// Why there cannot be two: a second cluster needs K promises too, and a node gives
-// its promise to another set only after the first set's initiator, which alone
-// could complete it, has itself promised to the other set instead, durably. It does
-// that only in favour of a lower store id, so nobody waits in a circle.
+// How a cluster comes to be (PROTOCOLS.md, 1.1). Every empty node waits until all --join
+// addresses have been tried once. A node that sees a cluster joins it. Where none is
+// seen and K nodes without one see each other, the one with the lowest store id, the
+// initiator, draws a set id, promises itself to the set and asks the others for their
+// promise. Once enough have given it, the initiator writes the set's id as its cluster
+// id: from that write on the cluster exists, and everybody else finds it by gossip.
+// What is enough, and who may promise what, is decided in hashring/bootstrap; here it
+// is asked, answered and written down.
 
 // expect is K: how many nodes must have said that they have no cluster; 0: never
 // make one, only join.
@@ -105,16 +105,32 @@ func (l *lifecycle) tryJoin(ctx context.Context, id hashring.ClusterID, of []gos
 	return nil
 }
 
-// joinCluster makes an existing cluster this store's own. A set of one's own is
-// given up first: resume must not take it for the cluster's beginning.
+// standing is what this store has written down of the bootstrap.
+func (l *lifecycle) standing() bootstrap.Store {
+	id := l.cfg.Store.Identity()
+	s := bootstrap.Store{SID: l.self, Cluster: id.Cluster}
+	if id.Promise != nil {
+		s.Promise = bootstrap.Promise(*id.Promise)
+	}
+	return s
+}
+
+// founders is this node's own list (B2).
+func (l *lifecycle) founders() bootstrap.Founders {
+	count, found := l.parts.Load().gossip.Founders()
+	return bootstrap.Founders{Count: count, Known: found}
+}
+
+// joinCluster makes an existing cluster this store's own.
 func (l *lifecycle) joinCluster(id hashring.ClusterID) error {
 	l.promise.Lock()
 	defer l.promise.Unlock()
-	own := l.cfg.Store.Identity()
-	if !own.Cluster.IsZero() {
+	own := l.standing()
+	was := own.Promise.Given()
+	if !own.Join(id) {
 		return nil
 	}
-	if own.Promise != nil && own.Promise.Initiator == l.self {
+	if was && !own.Promise.Given() {
 		if err := l.cfg.Store.SetPromise(store.Promise{}); err != nil {
 			return err
 		}
@@ -133,7 +149,7 @@ func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) err
 	for _, m := range empty {
 		if int(m.Expect) == min(k, 255) {
 			set = append(set, m)
-		} else if m.SID != l.self {
+		} else if m.SID != l.self && m.Expect != 0 {
 			l.say(slog.LevelWarn, "a node expects another number of nodes", "other", m.Node, "its_bootstrap_expect", m.Expect, "own", k)
 		}
 	}
@@ -145,82 +161,128 @@ func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) err
 		l.say(slog.LevelInfo, "no cluster yet: the node with the lowest store id begins one", "other", set[0].Node)
 		return nil
 	}
+	set = foundersFirst(set, l.founders())
 	p, err := l.ownSet(ctx, set)
 	if err != nil || p == nil {
 		return err
 	}
-	if n := l.gather(ctx, p, set); n < k {
-		l.say(slog.LevelInfo, "no cluster yet: not enough promises", "have", n, "bootstrap_expect", k, "set", p.Set.Short())
+	given, enough := l.gather(ctx, p, set, k)
+	if !enough {
+		f := l.founders()
+		l.say(slog.LevelInfo, "no cluster yet: not enough promises; it takes bootstrap_expect of them, and more than half of the nodes that --join "+
+			"names, this one included", "have", given, "bootstrap_expect", k, "named", f.Count, "of_them_found", len(f.Known), "set", p.Set.Short())
 		return nil
 	}
 	return l.begin(p)
 }
 
+// setMax bounds a set: an identity file and a question hold no more members.
+const setMax = 255
+
+// foundersFirst puts those first whose promise is needed, and cuts the list.
+func foundersFirst(set []gossip.Member, f bootstrap.Founders) []gossip.Member {
+	slices.SortStableFunc(set, func(a, b gossip.Member) int {
+		return cmp.Compare(slices.Index(f.Known, b.SID), slices.Index(f.Known, a.SID))
+	})
+	return set[:min(len(set), setMax)]
+}
+
 // ownSet promises this store to a set that it initiates itself; nil when it is
 // bound to another set.
-func (l *lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*store.Promise, error) {
-	bound := l.cfg.Store.Identity().Promise
-	if held(bound) && bound.Initiator != l.self && !l.released(ctx, bound) {
-		return nil, nil
-	}
+func (l *lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap.Promise, error) {
+	released := l.released(ctx)
 	l.promise.Lock()
 	defer l.promise.Unlock()
-	own := l.cfg.Store.Identity().Promise
-	if held(own) && own.Initiator == l.self {
-		return own, nil // an earlier try, perhaps before a restart
-	}
-	if held(own) && (bound == nil || own.Set != bound.Set) {
-		return nil, nil // promised to somebody meanwhile
-	}
-	p := store.Promise{Set: randomSID(), Initiator: l.self}
+	own, p := l.standing(), bootstrap.Promise{Set: randomSID(), Initiator: l.self}
 	for _, m := range set {
 		p.Members = append(p.Members, m.SID)
 	}
-	if err := l.cfg.Store.SetPromise(p); err != nil {
+	before := own.Promise.Set
+	if !own.Initiate(p, released) {
+		return nil, nil
+	}
+	if own.Promise.Set == before { // of an earlier try, perhaps before a restart; whom to ask may have changed
+		p.Set = before
+		return &p, nil
+	}
+	if err := l.cfg.Store.SetPromise(store.Promise(p)); err != nil {
 		return nil, err
 	}
 	l.log.Info("no cluster is seen: asking the other nodes to form one", "set", p.Set.Short(), "nodes", len(set))
 	return &p, nil
 }
 
-func held(p *store.Promise) bool { return p != nil && !p.Set.IsZero() }
-
-// gather asks all of set for their promise and counts those that gave it, this
-// store included.
-func (l *lifecycle) gather(ctx context.Context, p *store.Promise, set []gossip.Member) int {
+// gather asks all of set for their promise until enough have given it. given counts
+// them, this store included.
+func (l *lifecycle) gather(ctx context.Context, p *bootstrap.Promise, set []gossip.Member, k int) (given int, enough bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var mu sync.Mutex
-	given := 1
+	from := map[hashring.SID]*bootstrap.Founders{}
+	count := func() bool {
+		enough = enough || bootstrap.Enough(k, l.self, l.founders(), from)
+		return enough
+	}
 	var wg sync.WaitGroup
-	for _, m := range set[:min(len(set), askersMax)] {
-		if m.SID == l.self {
+	slots := make(chan struct{}, askersMax)
+	for _, m := range set {
+		if m.SID == l.self || ctx.Err() != nil {
 			continue
 		}
+		slots <- struct{}{}
 		wg.Go(func() {
-			var out promiseAnswer
-			err := l.ask(ctx, m.Peer, methodPromise, promiseAsk{head{lifeFormat}, p.Set, p.Members}, &out)
+			defer func() { <-slots }()
+			out, err := l.askPromise(ctx, &m, p)
 			mu.Lock()
 			defer mu.Unlock()
-			switch {
-			case err != nil:
-				l.say(slog.LevelWarn, "a node is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
-			case out.Cluster.IsZero() && out.Set == p.Set && out.Initiator == l.self:
-				given++
-			default:
-				l.log.Debug("a node is promised elsewhere", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
+			if err == nil && out.Cluster.IsZero() && out.Set == p.Set && out.Initiator == l.self {
+				from[m.SID] = out.Founders
+				l.compareLists(&m, out.Founders, k, len(set))
+				if count() {
+					cancel() // nobody waits for those who are slow
+				}
 			}
 		})
 	}
 	wg.Wait()
-	return given
+	return len(from) + 1, count()
+}
+
+func (l *lifecycle) askPromise(ctx context.Context, m *gossip.Member, p *bootstrap.Promise) (out promiseAnswer, err error) {
+	err = l.ask(ctx, m.Peer, methodPromise, promiseAsk{head{lifeFormat}, p.Set, p.Members}, &out)
+	var refused *peer.RemoteError
+	switch {
+	case ctx.Err() != nil:
+	case errors.As(err, &refused):
+		l.say(slog.LevelWarn, "a node does not give its promise", "other", m.Node, "reason", refused.Text)
+	case err != nil:
+		l.say(slog.LevelWarn, "a node is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
+	case out.Set != p.Set:
+		l.log.Debug("a node is promised elsewhere", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
+	}
+	return out, err
+}
+
+// compareLists says that --join lists differ, which is no harm while K is more than half
+// of all nodes (B7).
+func (l *lifecycle) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k, seen int) {
+	if theirs == nil || bootstrap.Alike(l.self, l.founders(), m.SID, *theirs) {
+		return
+	}
+	level := slog.LevelInfo
+	if 2*k <= seen {
+		level = slog.LevelWarn
+	}
+	l.say(level, "two nodes have different --join lists: then --bootstrap-expect must be more than half of all nodes, or two clusters may "+
+		"come of one start", "other", m.Node, "bootstrap_expect", k, "nodes_seen", seen)
 }
 
 // begin makes the cluster: the one write after which it exists. It must still be
 // this store's own set: a lower store id may have asked for the promise meanwhile.
-func (l *lifecycle) begin(p *store.Promise) error {
+func (l *lifecycle) begin(p *bootstrap.Promise) error {
 	l.promise.Lock()
 	defer l.promise.Unlock()
-	own := l.cfg.Store.Identity()
-	if !own.Cluster.IsZero() || !held(own.Promise) || own.Promise.Set != p.Set {
+	if own := l.standing(); !own.Found(p.Set) {
 		return nil
 	}
 	if err := l.cfg.Store.SetCluster(p.Set); err != nil {
@@ -233,8 +295,8 @@ func (l *lifecycle) begin(p *store.Promise) error {
 // resume starts the Raft group of a cluster that this store began; after a crash
 // between that write and Raft's first one it goes on here.
 func (l *lifecycle) resume() error {
-	id, raft := l.cfg.Store.Identity(), l.parts.Load().raft
-	if !held(id.Promise) || id.Promise.Initiator != l.self || id.Promise.Set != id.Cluster || l.version() > 0 || raft.HasState() {
+	own, raft := l.standing(), l.parts.Load().raft
+	if !own.Began() || l.version() > 0 || raft.HasState() {
 		return nil
 	}
 	return raft.Bootstrap()
@@ -246,43 +308,55 @@ func (l *lifecycle) onPromise(ctx context.Context, _ *lifeParts, from peer.Hello
 	if err := decodePayload(payload, &in); err != nil {
 		return nil, err
 	}
-	if in.Set.IsZero() || len(in.Members) > 255 || !contains(in.Members, l.self) || !contains(in.Members, from.SID) {
+	if in.Set.IsZero() || len(in.Members) > setMax || !contains(in.Members, l.self) || !contains(in.Members, from.SID) {
 		return nil, fmt.Errorf("%w: a bootstrap set names both sides", errPayload)
 	}
-	bound := l.cfg.Store.Identity().Promise
-	free := !held(bound) || bound.Set == in.Set ||
-		bound.Initiator == l.self && from.SID.Compare(l.self) < 0 ||
-		bound.Initiator != l.self && l.released(ctx, bound)
+	founders, tells := l.founders(), from.Max >= protocolFounders
+	if !tells && !founders.AnyEnough(l.expect(), l.self, in.Members) {
+		return nil, fmt.Errorf("node %s is of a build that could found a second cluster with this promise: start nodes of one build, or "+
+			"expect more than half of all", from.Node)
+	}
+	var released bootstrap.Promise
+	if own := l.standing(); own.Bound(in.Set, from.SID) {
+		released = l.released(ctx)
+	}
 	l.promise.Lock()
 	defer l.promise.Unlock()
-	id := l.cfg.Store.Identity()
-	out := promiseAnswer{head: head{lifeFormat}, Cluster: id.Cluster}
-	same := held(id.Promise) == held(bound) && (!held(bound) || id.Promise.Set == bound.Set)
-	if free && same && id.Cluster.IsZero() && !(held(bound) && bound.Set == in.Set) {
-		if err := l.cfg.Store.SetPromise(store.Promise{Set: in.Set, Initiator: from.SID, Members: in.Members}); err != nil {
+	own := l.standing()
+	before := own.Promise.Set
+	if own.Take(bootstrap.Promise{Set: in.Set, Initiator: from.SID, Members: in.Members}, released) && own.Promise.Set != before {
+		if err := l.cfg.Store.SetPromise(store.Promise(own.Promise)); err != nil {
 			return nil, err
 		}
 		l.log.Info("promised to form a cluster", "set", in.Set.Short(), "initiator", from.Node)
-		id = l.cfg.Store.Identity()
 	}
-	if held(id.Promise) {
-		out.Set, out.Initiator = id.Promise.Set, id.Promise.Initiator
+	out := promiseAnswer{head: head{lifeFormat}, Cluster: own.Cluster, Set: own.Promise.Set, Initiator: own.Promise.Initiator}
+	if tells {
+		out.Founders = &founders
 	}
 	return out, nil
 }
 
-// released tells whether the initiator of a set says itself that it gave the set up.
-func (l *lifecycle) released(ctx context.Context, p *store.Promise) bool {
-	parts := l.parts.Load()
-	m, ok := parts.gossip.View().Member(p.Initiator)
+// released is this store's promise to another, if its initiator says itself that it gave
+// the set up (B5).
+func (l *lifecycle) released(ctx context.Context) (none bootstrap.Promise) {
+	p := l.standing().Promise
+	if !p.Given() || p.Initiator == l.self {
+		return none
+	}
+	m, ok := l.parts.Load().gossip.View().Member(p.Initiator)
 	if ok {
 		var out clusterAnswer
 		err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out)
 		if err == nil && out.SID == p.Initiator {
-			return out.Cluster.IsZero() && out.Set != p.Set
+			other := bootstrap.Store{SID: out.SID, Cluster: out.Cluster, Promise: bootstrap.Promise{Set: out.Set, Initiator: out.Initiator}}
+			if other.GaveUp(&p) {
+				return p
+			}
+			return none
 		}
 	}
 	l.say(slog.LevelWarn, "this node is promised to a cluster being formed by a node that does not answer; start that node, or empty this "+
 		"node's data directory, which holds no data yet", "initiator", p.Initiator.Short(), "other", m.Node, "peer", m.Peer)
-	return false
+	return none
 }

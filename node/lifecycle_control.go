@@ -20,6 +20,8 @@ var lifeMethods = map[string]func(*lifecycle, context.Context, *lifeParts, peer.
 	methodRingPush: (*lifecycle).onRingPush,
 	methodWords:    (*lifecycle).onWords,
 	methodMove:     (*lifecycle).onMove,
+	methodSurvey:   (*lifecycle).onSurvey,
+	methodFound:    (*lifecycle).onFound,
 }
 
 // handles tells whether method is one of the lifecycle's.
@@ -34,6 +36,13 @@ func (l *lifecycle) control(ctx context.Context, from peer.Hello, method string,
 	parts := l.parts.Load()
 	if parts == nil {
 		return nil, errStarting
+	}
+	switch method {
+	case methodCluster, methodRing, methodSurvey: // a store that is refused learns from these that it was rolled back
+	default:
+		if err := l.check(from); err != nil {
+			return nil, fmt.Errorf("%s: %w", method, err)
+		}
 	}
 	answer, err := serve(l, ctx, parts, from, payload)
 	if err != nil {
@@ -69,6 +78,16 @@ func (l *lifecycle) check(h peer.Hello) error {
 		return olderBoot(h.SID, h.Boot, s.boot)
 	}
 	return nil
+}
+
+// isMember tells whether the ring knows a store. Before there is a ring nobody is one.
+func (l *lifecycle) isMember(sid hashring.SID) bool {
+	r := l.ring.Load()
+	if r == nil {
+		return false
+	}
+	_, ok := r.Store(sid)
+	return ok
 }
 
 func olderBoot(sid hashring.SID, boot, newest uint64) error {
@@ -124,7 +143,11 @@ func (l *lifecycle) onCluster(_ context.Context, parts *lifeParts, from peer.Hel
 	if from.Boot != in.Boot {
 		return nil, fmt.Errorf("%w: two boot counts", errPayload)
 	}
-	if !id.Cluster.IsZero() && from.Cluster == id.Cluster {
+	if from.Max >= protocolFounders {
+		p := l.process()
+		out.Process = &p
+	}
+	if !id.Cluster.IsZero() && from.Cluster == id.Cluster && from.SID != l.self {
 		if err := l.take(from, &in); err != nil {
 			out.Refused = err.Error()
 		}
@@ -138,6 +161,7 @@ var remoteKinds = map[hashring.CommandKind]bool{
 	hashring.KindRegister: true, hashring.KindCreateBucket: true, hashring.KindUpdateBucket: true,
 	hashring.KindDeleteBucket: true, hashring.KindSetStoreState: true, hashring.KindSetFeature: true,
 	hashring.KindReplaceStore: true, hashring.KindFilled: true, hashring.KindPurge: true, hashring.KindStrong: true, hashring.KindForce: true,
+	hashring.KindPlaces: true, hashring.KindRebalance: true, hashring.KindSetReplicas: true,
 }
 
 func (l *lifecycle) onPropose(ctx context.Context, parts *lifeParts, from peer.Hello, payload []byte) (versioned, error) {
@@ -156,6 +180,15 @@ func (l *lifecycle) onPropose(ctx context.Context, parts *lifeParts, from peer.H
 		return nil, err
 	}
 	st, err := parts.raft.Propose(ctx, c)
+	if err == nil && in.Have != 0 {
+		l.learn(st)
+		if gathered[c.Kind] {
+			l.pusher.wake()
+		}
+		if changes := l.changes.since(in.Have); changes != nil {
+			return proposeAnswer{head: head{lifeFormat}, Changes: changes}, nil
+		}
+	}
 	return proposed(st, err)
 }
 
@@ -180,9 +213,33 @@ func ownAffair(c *hashring.Command, from hashring.SID, v *gossip.View, r *hashri
 				return fmt.Errorf("store %s is no full owner of partition %d and cannot have filled store %s", from.Short(), pl.Partition, pl.SID.Short())
 			}
 		}
+	case hashring.KindPlaces:
+		return ownPlaces(c.Places, from, r)
 	}
 	if about != from {
 		return fmt.Errorf("%s: store %s speaks for store %s", c.Kind, from.Short(), about.Short())
+	}
+	return nil
+}
+
+// ownPlaces does the same for places: who gives one away says how far it is, who has left
+// that it has dropped what it held, and a full owner that another store has handed over.
+func ownPlaces(c *hashring.Places, from hashring.SID, r *hashring.Ring) error {
+	for i := range c.Changes {
+		ch, own := &c.Changes[i], true
+		switch ch.Kind {
+		case hashring.PlaceJoint, hashring.PlaceGone, hashring.PlaceDropped:
+			own = ch.From == from
+		case hashring.PlaceReturned, hashring.PlaceShorter:
+			if r == nil {
+				return errStarting
+			}
+			role, owner := r.Role(ch.Partition, from)
+			own = ch.From != from && owner && role == hashring.Full
+		}
+		if !own {
+			return fmt.Errorf("partition %d: store %s cannot say %s of store %s", ch.Partition, from.Short(), ch.Kind, ch.From.Short())
+		}
 	}
 	return nil
 }
@@ -217,11 +274,11 @@ func (l *lifecycle) onRing(ctx context.Context, parts *lifeParts, from peer.Hell
 			l.learn(parts.raft.State())
 		}
 	}
-	return l.ringAnswer(in.Have)
+	return l.ringAnswer(in.Have, from.Max)
 }
 
-// ringAnswer carries the state only when it is newer than have.
-func (l *lifecycle) ringAnswer(have uint64) (versioned, error) {
+// ringAnswer carries the state, or the changes to it, only when it is newer than have.
+func (l *lifecycle) ringAnswer(have uint64, protocol uint16) (versioned, error) {
 	out := ringAnswer{head: head{lifeFormat}}
 	out.Leader, out.LeaderAt = l.leader()
 	r := l.ring.Load()
@@ -232,8 +289,13 @@ func (l *lifecycle) ringAnswer(have uint64) (versioned, error) {
 	if r.Version <= have {
 		return out, nil
 	}
+	if protocol >= protocolChanges {
+		out.Changes = l.changes.since(have)
+	}
 	var err error
-	out.State, err = hashring.EncodeState(r.State)
+	if out.Changes == nil {
+		out.State, err = hashring.EncodeState(r.State)
+	}
 	return out, err
 }
 
@@ -242,12 +304,18 @@ func (l *lifecycle) onRingPush(_ context.Context, _ *lifeParts, from peer.Hello,
 	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
 		return nil, err
 	}
-	st, err := hashring.DecodeState(in.State)
-	if err != nil {
-		return nil, err
+	if len(in.Changes) > 0 {
+		if err := l.follow(in.Changes); err != nil {
+			l.log.Debug("ring changes not followed", "from", from.Node, "error", err) // the answer tells what is known
+		}
+	} else {
+		st, err := hashring.DecodeState(in.State)
+		if err != nil {
+			return nil, err
+		}
+		l.learn(st)
 	}
-	l.learn(st)
-	return l.ringAnswer(^uint64(0))
+	return l.ringAnswer(^uint64(0), from.Max)
 }
 
 func contains(list []hashring.SID, sid hashring.SID) bool {

@@ -73,7 +73,7 @@ func (l *lockedBuffer) tail(lines int) string {
 func fastTimes() lifeTimes {
 	return lifeTimes{
 		Poll: 20 * time.Millisecond, RPC: 2 * time.Second, Push: time.Second, Quiet: 400 * time.Millisecond, QuietMax: 4 * time.Second,
-		Name: 600 * time.Millisecond, VoterPatience: 2 * time.Second, Reconcile: 5 * time.Second, Say: time.Second, Word: 20 * time.Millisecond,
+		Name: 600 * time.Millisecond, VoterPatience: 2 * time.Second, Reconcile: 5 * time.Second, Say: time.Second, Word: 20 * time.Millisecond, Room: 100 * time.Millisecond, Silence: 300 * time.Millisecond,
 	}
 }
 
@@ -177,7 +177,7 @@ func (n *lifeNode) tryStart() (err error) {
 		return err
 	}
 	n.peers = peer.New(ln, peer.Config{
-		Self: func() peer.Hello { return n.life.hello(1, 1) }, Check: n.life.check, Control: n.life.control,
+		Self: func() peer.Hello { return n.life.hello(1, protocolFounders) }, Check: n.life.check, Control: n.life.control, Voter: n.life.voter,
 		Down: func(hashring.SID) {}, Up: func(peer.Hello) {}, Log: log,
 	})
 	if err := n.life.open(n.peers, n.peers.Raft(), filepath.Join(n.dir, "raft")); err != nil {

@@ -45,6 +45,8 @@ type term struct {
 	changed time.Time                  // when the nodes seen last became more
 	nodes   map[hashring.SID]bool      // ever seen alive in this term
 	alive   map[hashring.SID]time.Time // when last seen so
+	rooms   rooms
+	rest    rest
 }
 
 // duties is the leader's work: the cluster's first command, the first ring, the
@@ -102,7 +104,7 @@ func (l *lifecycle) duty(ctx context.Context, t *term, st *hashring.State) error
 	if level := featureLevel(st); level > st.Feature {
 		return l.decree(ctx, hashring.Command{Kind: hashring.KindSetFeature, SetFeature: &hashring.SetFeature{Feature: level}})
 	}
-	return errors.Join(l.growLists(ctx, t, st), l.reconcile(ctx, t, st))
+	return errors.Join(l.noteSilence(ctx, t, st), l.balance(ctx, t, st), l.reconcile(ctx, t, st))
 }
 
 // decree commits a command that may have been committed before.
@@ -184,16 +186,11 @@ func (l *lifecycle) reconcile(ctx context.Context, t *term, st *hashring.State) 
 // to be done, or can be. A voter keeps its vote until it has been away for VoterPatience;
 // a newcomer must be alive now.
 func (l *lifecycle) votersDue(t *term, st *hashring.State) []hashring.SID {
-	now := time.Now()
 	parts := l.parts.Load()
 	view, current := parts.gossip.View(), parts.raft.Voters()
 	want := hashring.Voters(st, func(sid hashring.SID) bool {
-		seen, ok := t.alive[sid]
-		if !ok {
-			seen = t.began
-		}
 		if contains(current, sid) {
-			return now.Sub(seen) < l.cfg.Times.VoterPatience
+			return t.silent(view, sid) < l.cfg.Times.VoterPatience
 		}
 		return view.Alive(sid)
 	}, current)

@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/bootstrap"
 )
 
 // Control calls of the lifecycle. Payloads are JSON with a version; unknown
@@ -58,6 +59,8 @@ type clusterAnswer struct {
 	LeaderAt  string             `json:"leader_at"`
 	Voters    []hashring.SID     `json:"voters,omitempty"` // when it votes itself
 	Refused   string             `json:"refused,omitempty"`
+	// Process is the one that answers. Not sent below protocolFounders.
+	Process *process `json:"process,omitempty"`
 }
 
 // promiseAsk asks for a promise to one bootstrap set, whose id is the cluster's
@@ -74,18 +77,28 @@ type promiseAnswer struct {
 	Cluster   hashring.ClusterID `json:"cluster"` // not zero: join this instead
 	Set       hashring.SID       `json:"set"`
 	Initiator hashring.SID       `json:"initiator"`
+	// Founders of the node that answers (B2). Not sent below protocolFounders.
+	Founders *bootstrap.Founders `json:"founders,omitempty"`
 }
+
+// protocolFounders is the protocol version of nodes that found by B3 and read what
+// answers have had since then.
+const protocolFounders = 7
 
 // proposeAsk carries one command as hashring encodes it.
 type proposeAsk struct {
 	head
 	Command []byte `json:"command"`
+	// Have is the ring version that the proposer knows, when the changes since then will do
+	// for an answer; 0: it wants the state. Not sent below hashring.FeatureMoves.
+	Have uint64 `json:"have,omitempty"`
 }
 
-// proposeAnswer has exactly one of state, refusal, not leader or unknown.
+// proposeAnswer has exactly one of state, changes, refusal, not leader or unknown.
 type proposeAnswer struct {
 	head
 	State     []byte            `json:"state,omitempty"`
+	Changes   [][]byte          `json:"changes,omitempty"` // as in ringAnswer
 	Refusal   *hashring.Refusal `json:"refusal,omitempty"`
 	NotLeader bool              `json:"not_leader,omitempty"`
 	Leader    hashring.SID      `json:"leader"` // a hint
@@ -105,6 +118,7 @@ type ringAnswer struct {
 	head
 	Version  uint64       `json:"version"`
 	State    []byte       `json:"state,omitempty"`
+	Changes  [][]byte     `json:"changes,omitempty"` // instead of State; not sent below protocolChanges
 	Leader   hashring.SID `json:"leader"`
 	LeaderAt string       `json:"leader_at"`
 }
@@ -112,7 +126,8 @@ type ringAnswer struct {
 // ringPush carries a state; the answer is a ringAnswer without one.
 type ringPush struct {
 	head
-	State []byte `json:"state"`
+	State   []byte   `json:"state"`
+	Changes [][]byte `json:"changes,omitempty"` // as in ringAnswer
 }
 
 var errPayload = errors.New("malformed control payload")

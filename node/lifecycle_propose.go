@@ -19,7 +19,7 @@ const proposeMax = 10 * time.Second
 
 // propose commits a ring command through the leader, wherever it is. When it
 // returns a state, this node has it, and so have the live nodes that answered
-// within Times.Push. Refusals are hashring's typed errors; httpapi.ErrNotProposed:
+// within Times.Push, unless the command is one of those that gather. Refusals are hashring's typed errors; httpapi.ErrNotProposed:
 // certainly not committed; ringraft.ErrUnknown: nobody knows.
 func (l *lifecycle) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	if _, ok := ctx.Deadline(); !ok {
@@ -32,9 +32,19 @@ func (l *lifecycle) propose(ctx context.Context, c hashring.Command) (*hashring.
 		return nil, err
 	}
 	l.learn(st)
-	l.push(ctx, st)
+	switch parts := l.parts.Load(); {
+	case !gathered[c.Kind] || st.Feature < hashring.FeatureMoves:
+		l.push(ctx)
+	case parts.raft.IsLeader():
+		l.pusher.wake()
+	}
 	return st, nil
 }
+
+// gathered are the commands for which nobody waits at another node. There are many of them
+// while places move, so the leader brings them around, to each node as many at once as have
+// gathered there.
+var gathered = map[hashring.CommandKind]bool{hashring.KindFilled: true, hashring.KindPurge: true, hashring.KindPlaces: true}
 
 // commit tries the leader until it answers or ctx ends; no second try once a
 // command may have been taken.
@@ -95,15 +105,35 @@ func (l *lifecycle) leaderAddrs(parts *lifeParts, not *ringraft.NotLeaderError) 
 	return out
 }
 
+// shown are the commands whose caller looks at the very state that they have made, which a
+// moment later may be gone.
+var shown = map[hashring.CommandKind]bool{hashring.KindCreateBucket: true, hashring.KindUpdateBucket: true, hashring.KindStrong: true}
+
+// committed follows the changes that end with a command of this node, or fetches the ring
+// from where it was committed.
+func (l *lifecycle) committed(ctx context.Context, addr string, changes [][]byte) (*hashring.State, error) {
+	if err := l.follow(changes); err != nil {
+		l.log.Debug("ring changes not followed", "error", err)
+		if err := l.fetch(ctx, addr, false); err != nil {
+			return nil, fmt.Errorf("%w: it is committed at %s, but the new ring is not known here: %w", ringraft.ErrUnknown, addr, err)
+		}
+	}
+	return l.ring.Load().State, nil
+}
+
 // proposeAt asks the node at addr, and the one it points to.
 func (l *lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Command) (*hashring.State, error) {
 	b, err := hashring.EncodeCommand(c)
 	if err != nil {
 		return nil, err
 	}
+	ask := proposeAsk{head: head{lifeFormat}, Command: b}
+	if r := l.ring.Load(); r != nil && r.Feature >= hashring.FeatureMoves && !shown[c.Kind] {
+		ask.Have = r.Version
+	}
 	for range 2 {
 		var out proposeAnswer
-		if err := l.ask(ctx, addr, methodPropose, proposeAsk{head{lifeFormat}, b}, &out); err != nil {
+		if err := l.ask(ctx, addr, methodPropose, ask, &out); err != nil {
 			return nil, callFailed(err)
 		}
 		switch {
@@ -113,6 +143,8 @@ func (l *lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Comma
 			return nil, fmt.Errorf("%w: at %s: %s", ringraft.ErrUnknown, addr, out.Unknown)
 		case len(out.State) > 0:
 			return hashring.DecodeState(out.State)
+		case len(out.Changes) > 0:
+			return l.committed(ctx, addr, out.Changes)
 		}
 		l.hint(out.Leader, out.LeaderAt)
 		if addr = out.LeaderAt; addr == "" {

@@ -43,9 +43,22 @@ func (p *pusher) claim(sid hashring.SID, v uint64) bool {
 	return true
 }
 
+// known is the version that a store is known to have.
+func (p *pusher) known(sid hashring.SID) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.told[sid]
+}
+
 func (p *pusher) done(sid hashring.SID, v uint64, err error) {
+	p.heard(sid, v, err)
 	p.mu.Lock()
 	delete(p.busy, sid)
+	p.mu.Unlock()
+}
+
+func (p *pusher) heard(sid hashring.SID, v uint64, err error) {
+	p.mu.Lock()
 	if err == nil {
 		if len(p.told) >= toldMax {
 			clear(p.told) // at worst a state goes out twice
@@ -69,33 +82,18 @@ func (l *lifecycle) pushLoop(ctx context.Context) {
 		if r == nil {
 			continue
 		}
-		b, err := hashring.EncodeState(r.State)
-		if err != nil {
-			l.log.Error("ring state not pushed", "error", err)
-			continue
-		}
+		news := l.news(r)
 		for _, m := range l.parts.Load().gossip.View().Members {
 			if m.State != gossip.Alive || m.SID == l.self || m.SID == l.guise || m.Cluster.IsZero() || !l.pusher.claim(m.SID, r.Version) {
 				continue
 			}
 			l.pusher.wg.Go(func() {
-				var out ringAnswer
-				err := l.pushTo(ctx, &m, b, &out)
-				l.pusher.done(m.SID, max(r.Version, out.Version), err)
+				version, err := news.tell(ctx, &m)
+				l.pusher.done(m.SID, max(r.Version, version), err)
 				if l.version() > r.Version {
 					l.pusher.wake() // newer ones have gathered
 				}
 			})
 		}
 	}
-}
-
-func (l *lifecycle) pushTo(ctx context.Context, m *gossip.Member, state []byte, out *ringAnswer) error {
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Times.Push)
-	defer cancel()
-	err := l.ask(ctx, m.Peer, methodRingPush, ringPush{head{lifeFormat}, state}, out)
-	if err != nil {
-		l.log.Debug("ring state not pushed", "to", m.Node, "error", err)
-	}
-	return err
 }

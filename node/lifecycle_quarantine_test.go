@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -104,6 +105,21 @@ func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 	if st, _ := victim.life.Ring().Store(victim.sid); st.Boot != 3 {
 		t.Fatalf("registered %+v", st)
 	}
+}
+
+// A store that was set back by several starts is refused wherever it turns, and has to learn why
+// all the same: its node replaces it only then.
+func TestLifeAnOldCopyLearnsThatItIsOne(t *testing.T) {
+	nodes := modernCluster(t)
+	victim := nodes[2]
+	victim.stop()
+	old := copyOf(t, victim)
+	bootTimes(t, victim.dir, 2)
+	victim.start() // boot 4 is registered
+	awaitRing(t, nodes, 3, 3)
+	victim.stop()
+	victim.dir = old
+	victim.ends()
 }
 
 // Below the level of nonces the boot count alone tells, and what it told once stays.
@@ -258,8 +274,12 @@ func TestACopyIsNotConfirmedByItsPeers(t *testing.T) {
 		taken := map[hashring.SID]uint64{}
 		l := start(70, 9, 22, 98)
 		l.ring.Load().Stores[2].Nonce, l.ring.Load().Stores[2].Boot = 22, 2 // as it was when the copy was made
+		l.mayVote.Store(true)                                               // by others who were set back too, and were heard first
 		if l.introduce(ctx, taken); len(taken) != 0 || l.takenByMost(taken) {
 			t.Fatalf("taken by %v", taken)
+		}
+		if l.mayVote.Load() {
+			t.Fatal("it votes on though it is refused (D6c)")
 		}
 	}
 	taken := map[hashring.SID]uint64{}
@@ -292,5 +312,38 @@ func TestIntroductionsAreBounded(t *testing.T) {
 		if _, err := peers[0].control(context.Background(), peers[1].hello(1, 1), methodCluster, b); !errors.Is(err, errPayload) {
 			t.Fatalf("%d starts: %v", len(starts), err)
 		}
+	}
+}
+
+// The peer port lets control calls of a store through that it refuses, so that the store learns
+// why (D6). It can change nothing by them.
+func TestARefusedStoreMayOnlyAsk(t *testing.T) {
+	peers, start := lineages(t)
+	old := start(2, 9, 22).hello(1, protocolChanges)
+	for method := range lifeMethods {
+		if method == methodSurvey {
+			continue // as methodRing, and reads the store
+		}
+		_, err := peers[0].control(context.Background(), old, method, []byte(`{}`))
+		refused := err != nil && strings.Contains(err.Error(), "rolled back")
+		if asks := method == methodCluster || method == methodRing; refused == asks {
+			t.Errorf("%s: %v", method, err)
+		}
+	}
+}
+
+// Which of several backups is the newest is told by the ring in each (D7). A store that was set
+// back must not save the ring that says so.
+func TestAStoreThatWasSetBackKeepsItsRing(t *testing.T) {
+	peers, start := lineages(t)
+	newest := peers[0].Ring().State
+	old, sound := start(4, 9, 22, 98), start(4, 9, 33, 44)
+	old.learn(newest)
+	sound.learn(newest)
+	if old.version() != 9 || old.cfg.Store.Identity().Quarantine == nil {
+		t.Errorf("ring %d, %+v", old.version(), old.cfg.Store.Identity())
+	}
+	if sound.version() != newest.Version || sound.cfg.Store.Identity().Quarantine != nil {
+		t.Errorf("a sound one has ring %d", sound.version())
 	}
 }

@@ -61,8 +61,12 @@ func (l *lifecycle) register(ctx context.Context) error {
 }
 
 func (l *lifecycle) me() hashring.Store {
-	return hashring.Store{SID: l.self, Node: l.cfg.Name, API: l.cfg.API, Gossip: l.cfg.Gossip, Peer: l.cfg.Peer, Frames: l.cfg.Frames, Zone: l.cfg.Zone,
+	st := hashring.Store{SID: l.self, Node: l.cfg.Name, API: l.cfg.API, Gossip: l.cfg.Gossip, Peer: l.cfg.Peer, Frames: l.cfg.Frames, Zone: l.cfg.Zone,
 		Boot: l.boot, Nonce: l.nonceNow(), State: hashring.StoreUp, FeatureMax: l.cfg.Feature}
+	if r := l.ring.Load(); r != nil && r.Feature >= hashring.FeatureMoves {
+		st.Capacity = l.cfg.Capacity
+	}
+	return st
 }
 
 // registered is what the newest ring state known here says of this store.
@@ -89,6 +93,9 @@ func (l *lifecycle) mine(st *hashring.Store, reg *registration) bool {
 func (l *lifecycle) registerOnce(ctx context.Context, reg *registration) (bool, error) {
 	l.refresh(ctx)
 	old := l.registered()
+	if old.State == hashring.StoreRetired {
+		return false, replacedError(&old) // nobody else answers such a store
+	}
 	if l.mine(&old, reg) {
 		return true, nil
 	}
@@ -151,8 +158,25 @@ func (l *lifecycle) confirm(how string) {
 // has not confirmed it, a majority of the others does (D6).
 func (l *lifecycle) confirmLoop(ctx context.Context) {
 	taken := map[hashring.SID]uint64{} // store -> boot that took this start
+	if !l.mayVote.Load() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.parts.Load().gossip.JoinTried(): // who knows better must be heard first
+		}
+	}
 	for l.pause(ctx, loopConfirm, 4*l.cfg.Times.Poll) {
+		if !l.sole.Load() {
+			continue
+		}
+		if err := l.watchCopies(ctx); err != nil {
+			l.fatal(err)
+			return
+		}
 		l.introduce(ctx, taken)
+		if !l.mayVote.Load() && l.vouchedFor() {
+			l.mayVote.Store(true)
+		}
 		if l.takenByMost(taken) {
 			l.confirm("accepted by a majority of the ring's other stores")
 		}
@@ -160,6 +184,29 @@ func (l *lifecycle) confirmLoop(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// vouchedFor tells whether this start may vote in the Raft group (D6c).
+func (l *lifecycle) vouchedFor() bool {
+	voters := l.group.Voters()
+	if !contains(voters, l.self) {
+		return true
+	}
+	if _, behind := l.ahead(nil); behind {
+		return false // by the newer ring it may have no vote
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := 1
+	for by, refused := range l.verdicts {
+		if refused != "" {
+			return false
+		}
+		if contains(voters, by) {
+			n++
+		}
+	}
+	return n >= hashring.Majority(len(voters))
 }
 
 // introduce asks those of the ring's live stores that have not taken this start.
@@ -173,24 +220,48 @@ func (l *lifecycle) introduce(ctx context.Context, taken map[hashring.SID]uint64
 		mu.Lock()
 		boot, done := taken[m.SID]
 		mu.Unlock()
-		if _, ok := r.Store(m.SID); !ok || done && boot == m.Boot {
+		_, known := r.Store(m.SID) // else it is new, or its store must not serve
+		if !known && l.mayVote.Load() || done && boot == m.Boot {
 			return
 		}
 		var out clusterAnswer
-		if err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out); err != nil || out.SID != m.SID || out.Cluster != r.Cluster {
+		if err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out); err != nil || known && out.SID != m.SID || out.Cluster != r.Cluster {
 			return
 		}
 		if out.Refused != "" {
+			l.verdict(out.SID, out.Refused)
+			if !l.confirmed.Load() {
+				l.mayVote.Store(false) // those who let it vote knew no better
+			}
 			l.say(slog.LevelError, "a peer does not take this start of the store", "peer", m.Node, "reason", out.Refused)
 			return
 		}
 		if l.Want(out.Ring, m.SID); out.Ring > l.version() {
 			return // it may know a registration that this node has to compare itself with first
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		taken[m.SID] = m.Boot
+		l.verdict(out.SID, "")
+		if known {
+			mu.Lock()
+			defer mu.Unlock()
+			taken[m.SID] = m.Boot
+		}
 	})
+}
+
+// verdict remembers why the node of a store does not take this start; "": it does.
+func (l *lifecycle) verdict(by hashring.SID, refused string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.verdicts[by]; known || len(l.verdicts) < seenMax {
+		l.verdicts[by] = refused
+	}
+}
+
+// declined is why the node of a store does not take this start; "" if it does.
+func (l *lifecycle) declined(by hashring.SID) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.verdicts[by]
 }
 
 // takenByMost is true when a majority of the ring's other stores took this start.

@@ -102,19 +102,22 @@ func (l *lifecycle) replace(ctx context.Context, old *hashring.Store, reg *regis
 // errReplaced ends a process whose store was taken for dead.
 var errReplaced = errors.New("another store has taken this store's place in the ring")
 
+// ErrRemoved ends a process whose store an operator has taken out of the cluster.
+var ErrRemoved = errors.New("this node was removed from its cluster")
+
+// replacedError is why a retired store ends its process.
 func replacedError(me *hashring.Store) error {
+	if me.Successor.IsZero() {
+		return fmt.Errorf("%w: store %s of node %s is retired, and nobody needs what its data directory holds. To run a node here again, start it with an "+
+			"empty data directory", ErrRemoved, me.SID.Short(), me.Node)
+	}
 	return fmt.Errorf("%w: store %s of node %s was taken for dead, and store %s stands for it. What this data directory holds is of no use to the "+
 		"cluster any more: to run a node here, start it with an empty data directory, and under another --name if that one runs elsewhere",
 		errReplaced, me.SID.Short(), me.Node, me.Successor.Short())
 }
 
-// growLists is a duty of the Raft leader: lists that are shorter than they should be
-// get a store each, once no new node has appeared for Quiet.
-func (l *lifecycle) growLists(ctx context.Context, t *term, st *hashring.State) error {
-	if !l.cfg.Rebuild || time.Since(t.changed) < l.cfg.Times.Quiet {
-		return nil
-	}
-	places := hashring.PlanGrow(st, l.parts.Load().gossip.View().Alive)
+// growLists gives lists that are shorter than they should be a store each.
+func (l *lifecycle) growLists(ctx context.Context, places []hashring.Place) error {
 	if len(places) == 0 {
 		return nil
 	}

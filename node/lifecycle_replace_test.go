@@ -58,6 +58,9 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 		}
 		return hashring.Command{Kind: hashring.KindFilled, Filled: c}
 	}
+	place := func(kind hashring.PlaceKind, partition uint32, from hashring.SID) hashring.Command {
+		return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{{Kind: kind, Partition: partition, From: from}}}}
+	}
 	for name, c := range map[string]struct {
 		c  hashring.Command
 		ok bool
@@ -72,6 +75,14 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 		"a builder has filled":  {filled(built, 2), false},
 		"calls itself full":     {filled(me, 2), false},
 		"beyond the ring":       {filled(built, 9), false},
+		"is halfway":            {place(hashring.PlaceJoint, 0, me), true},
+		"says so of another":    {place(hashring.PlaceJoint, 0, other), false}, // V2: the pass is the giver's
+		"gives another's away":  {place(hashring.PlaceGone, 0, other), false},
+		"has dropped another's": {place(hashring.PlaceDropped, 0, other), false}, // V10
+		"was handed over to":    {place(hashring.PlaceReturned, 0, dead), true},
+		"without the place":     {place(hashring.PlaceReturned, 1, dead), false}, // V13: only a full owner has all of it
+		"while it is built":     {place(hashring.PlaceReturned, 2, dead), false},
+		"hands itself over":     {place(hashring.PlaceReturned, 0, me), false},
 		"reports another's end": {hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: other, State: hashring.StoreSuspect}}, true},
 	} {
 		if err := ownAffair(&c.c, me, v, ring); (err == nil) != c.ok {

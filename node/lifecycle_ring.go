@@ -13,58 +13,106 @@ import (
 )
 
 // learn takes in a ring state from anywhere: this store's Raft, a peer's answer or
-// a push. Only a newer one of the own cluster counts; it is saved, then published.
+// a push. Only a newer one of the own cluster counts.
 func (l *lifecycle) learn(st *hashring.State) {
 	if st == nil || st.Version <= l.version() {
 		return
 	}
-	if own := l.cluster(); st.Cluster != own || own.IsZero() {
-		l.say(slog.LevelError, "a ring state of another cluster was refused", "own_cluster", own.String(), "other_cluster", st.Cluster.String())
-		return
-	}
-	l.adopt.Lock()
-	newer := st.Version > l.version()
-	if newer {
-		if err := l.cfg.Store.SaveRingState(st); err != nil {
-			l.adopt.Unlock()
-			l.fatal(fmt.Errorf("the ring state cannot be saved: %w", err))
-			return
+	_ = l.takeRing(func(known *hashring.Ring) (*hashring.Ring, error) { // no error of its own
+		if known != nil && st.Version <= known.Version {
+			return known, nil
 		}
-		l.publish(st)
-	}
-	l.adopt.Unlock()
-	if newer {
-		if err := l.ousted(); err != nil {
-			l.fatal(err)
-			return
-		}
-		l.setPeers()
-		if parts := l.parts.Load(); parts != nil {
-			parts.gossip.Refresh()
-		}
-		l.poke()
-	}
+		return known.Next(st), nil
+	})
 }
 
-// ousted is why the newest ring ends this process: another one runs the store, or
-// another store has taken its place.
+// follow takes in ring changes. Errors: hashring.ErrNotFollowed and ErrMalformed; the whole
+// state is then needed.
+func (l *lifecycle) follow(changes [][]byte) error {
+	return l.takeRing(func(known *hashring.Ring) (*hashring.Ring, error) { return known.Follow(changes) })
+}
+
+// takeRing saves and publishes the ring that newer makes of the known one.
+func (l *lifecycle) takeRing(newer func(known *hashring.Ring) (*hashring.Ring, error)) error {
+	l.adopt.Lock()
+	known := l.ring.Load()
+	r, err := newer(known)
+	taken := err == nil && r != known && l.mayTake(r.State) && l.save(known, r)
+	if taken {
+		l.publish(r)
+	}
+	l.adopt.Unlock()
+	if !taken {
+		return err
+	}
+	if err := l.ousted(); err != nil {
+		l.fatal(err)
+		return nil
+	}
+	if !r.KeptStores(known) {
+		l.setPeers()
+	}
+	if parts := l.parts.Load(); parts != nil {
+		parts.gossip.Refresh()
+	}
+	l.poke()
+	return nil
+}
+
+// mayTake refuses the ring of another cluster, and ends the process for one that tells of a
+// newer start of its store.
+func (l *lifecycle) mayTake(st *hashring.State) bool {
+	if own := l.cluster(); st.Cluster != own || own.IsZero() {
+		l.say(slog.LevelError, "a ring state of another cluster was refused", "own_cluster", own.String(), "other_cluster", st.Cluster.String())
+		return false
+	}
+	if err := l.outdated(st); err != nil {
+		l.fatal(err)
+		return false
+	}
+	return true
+}
+
+// save makes r, which comes after known, durable.
+func (l *lifecycle) save(known, r *hashring.Ring) bool {
+	change, from := l.changeTo(known, r), uint64(0)
+	if change != nil {
+		from = known.Version
+	}
+	if err := l.cfg.Store.SaveRingChange(r.State, from, change); err != nil {
+		l.fatal(fmt.Errorf("the ring state cannot be saved: %w", err))
+		return false
+	}
+	l.changes.add(known, r, change)
+	return true
+}
+
+// outdated is why a newer ring ends this process before it is saved: it has registered
+// another directory's start of the store. The ring that this one has tells how old it is.
+func (l *lifecycle) outdated(st *hashring.State) error {
+	me, ok := st.Store(l.self)
+	if !ok || l.unfit() != nil || me.Boot <= l.boot && !l.foreign(me) {
+		return nil
+	}
+	return l.rolledBack(me.Boot)
+}
+
+// ousted is why the newest ring ends this process: another store has taken the place of this
+// one, or the Raft group is another.
 func (l *lifecycle) ousted() error {
 	me := l.registered()
 	switch {
 	case l.unfit() != nil:
 		return nil // it waits for just that
-	case me.Boot > l.boot || l.foreign(&me):
-		return l.rolledBack(me.Boot)
-	case !me.Successor.IsZero():
+	case me.State == hashring.StoreRetired:
 		return replacedError(&me)
 	}
-	return nil
+	return l.regrouped()
 }
 
-// publish makes st, which is saved, this node's ring. adopt is held, or Raft is
+// publish makes r, which is saved, this node's ring. adopt is held, or Raft is
 // not open yet.
-func (l *lifecycle) publish(st *hashring.State) {
-	r := hashring.NewRing(st)
+func (l *lifecycle) publish(r *hashring.Ring) {
 	l.ring.Store(r)
 	if l.cfg.OnRing != nil {
 		l.cfg.OnRing(r)
@@ -145,6 +193,16 @@ func (l *lifecycle) fetch(ctx context.Context, addr string, newest bool) error {
 		return err
 	}
 	l.hint(out.Leader, out.LeaderAt)
+	if len(out.Changes) > 0 {
+		err := l.follow(out.Changes)
+		if err == nil {
+			return nil
+		}
+		l.log.Debug("ring changes not followed", "error", err)
+		if err := l.ask(ctx, addr, methodRing, ringAsk{head: head{lifeFormat}}, &out); err != nil {
+			return err
+		}
+	}
 	if len(out.State) == 0 {
 		return nil
 	}
@@ -198,24 +256,20 @@ func (l *lifecycle) refresh(ctx context.Context) {
 	})
 }
 
-// push tells all live nodes a state just committed, so that a bucket just made is
+// push tells all live nodes the ring, just changed, so that a bucket just made is
 // known wherever the client turns next. Whoever misses it hears of it by gossip.
-func (l *lifecycle) push(ctx context.Context, st *hashring.State) {
-	b, err := hashring.EncodeState(st)
-	if err != nil {
-		l.log.Error("ring state not pushed", "error", err)
+func (l *lifecycle) push(ctx context.Context) {
+	r := l.ring.Load()
+	if r == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Times.Push)
-	defer cancel()
+	news := l.news(r)
 	l.everyLive(func(m gossip.Member) {
-		if m.RingVersion >= st.Version {
+		if max(m.RingVersion, l.pusher.known(m.SID)) >= r.Version {
 			return
 		}
-		var out ringAnswer
-		if err := l.ask(ctx, m.Peer, methodRingPush, ringPush{head{lifeFormat}, b}, &out); err != nil {
-			l.log.Debug("ring state not pushed", "to", m.Node, "error", err)
-		}
+		version, err := news.tell(ctx, &m)
+		l.pusher.heard(m.SID, version, err)
 	})
 }
 
@@ -240,7 +294,7 @@ func (l *lifecycle) peerAddr(sid hashring.SID) string {
 // setPeers tells the transport whom to stay connected with.
 func (l *lifecycle) setPeers() {
 	parts, r := l.parts.Load(), l.ring.Load()
-	if parts == nil || r == nil || l.unfit() != nil {
+	if parts == nil || r == nil || l.unfit() != nil || !l.sole.Load() {
 		return
 	}
 	addrs := make(map[hashring.SID]string, len(r.Stores))

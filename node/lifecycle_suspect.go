@@ -65,6 +65,9 @@ func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, erro
 	if !ok || st.State == hashring.StoreRetired {
 		return ok || l.unfit() != nil, nil
 	}
+	if l.takenBack(st) {
+		return true, nil
+	}
 	if busy, err := l.elsewhere(ctx, st, waited); busy || err != nil {
 		return false, err
 	}
@@ -75,7 +78,7 @@ func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, erro
 	last := r.LastFull(l.self)
 	switch {
 	case st.State != hashring.StoreSuspect && (l.unfit() != nil || last == nil):
-		l.markSuspect(ctx)
+		l.markSuspect(ctx, st, r.Feature)
 		return false, nil
 	case last != nil:
 		l.say(slog.LevelError, "this node's store is damaged and keeps its data: its peers cannot stand for all of it yet", "reason", last)
@@ -111,13 +114,16 @@ func voteSpared(self hashring.SID, voters []hashring.SID, r *hashring.Ring, aliv
 }
 
 // markSuspect has the store taken out of service, everywhere at once.
-func (l *lifecycle) markSuspect(ctx context.Context) {
+func (l *lifecycle) markSuspect(ctx context.Context, st *hashring.Store, feature uint16) {
 	ctx, cancel := context.WithTimeout(ctx, 2*l.cfg.Times.RPC)
 	defer cancel()
-	err := l.decree(ctx, hashring.Command{Kind: hashring.KindSetStoreState,
-		SetStoreState: &hashring.SetStoreState{SID: l.self, State: hashring.StoreSuspect}})
+	c := &hashring.SetStoreState{SID: l.self, State: hashring.StoreSuspect}
+	if feature >= hashring.FeatureRefound {
+		c.Boot = st.Boot // an operator may have taken the store back meanwhile
+	}
+	err := l.decree(ctx, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: c})
 	if err != nil {
-		l.say(slog.LevelWarn, "this node's store is damaged; waiting for the Raft group to mark it suspect", "error", err)
+		l.say(slog.LevelWarn, "this node's store must not serve; waiting for the Raft group to mark it suspect (has that lost its majority for good? `quorate ring recover`)", "error", err)
 		return
 	}
 	l.log.Warn("this node's store is marked suspect: it serves nothing until a new one takes its place", "store", l.self.Short())

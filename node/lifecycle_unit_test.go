@@ -11,25 +11,35 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/node/wire"
 )
 
 // fakeStore is an identity in memory.
 type fakeStore struct{ id store.Identity }
 
-func (f *fakeStore) Identity() store.Identity               { return f.id }
-func (f *fakeStore) SetCluster(c hashring.ClusterID) error  { f.id.Cluster = c; return nil }
-func (f *fakeStore) SetPromise(p store.Promise) error       { f.id.Promise = &p; return nil }
-func (f *fakeStore) RingState() (*hashring.State, error)    { return nil, nil }
-func (f *fakeStore) SaveRingState(st *hashring.State) error { return nil }
+func (f *fakeStore) Identity() store.Identity                             { return f.id }
+func (f *fakeStore) SetCluster(c hashring.ClusterID) error                { f.id.Cluster = c; return nil }
+func (f *fakeStore) SetPromise(p store.Promise) error                     { f.id.Promise = &p; return nil }
+func (f *fakeStore) RingState() (*hashring.State, error)                  { return nil, nil }
+func (f *fakeStore) SaveRingChange(*hashring.State, uint64, []byte) error { return nil }
 func (f *fakeStore) SetQuarantine(registered uint64) error {
 	f.id.Quarantine = &store.Quarantine{Boot: f.id.Boot, Registered: registered}
 	return &store.QuarantinedError{SID: f.id.SID, Quarantine: *f.id.Quarantine}
 }
 
-// fakeGossip has one view for ever.
+// fakeGossip has one view for ever, and its members are the founders.
 type fakeGossip struct{ v *gossip.View }
 
+func (f fakeGossip) Founders() (int, []hashring.SID) {
+	var found []hashring.SID
+	for i := range f.v.Members {
+		found = append(found, f.v.Members[i].SID)
+	}
+	return len(found), found
+}
+
 func (f fakeGossip) View() *gossip.View         { return f.v }
+func (f fakeGossip) Copies() []string           { return nil }
 func (f fakeGossip) Refresh()                   {}
 func (f fakeGossip) JoinTried() <-chan struct{} { c := make(chan struct{}); close(c); return c }
 
@@ -45,7 +55,7 @@ func (f *fakePeer) Call(ctx context.Context, addr, method string, payload []byte
 	if to == nil {
 		return nil, errors.New("no route to " + addr)
 	}
-	return to.control(ctx, f.from.hello(1, 1), method, payload)
+	return to.control(ctx, f.from.hello(1, wire.ProtocolMax), method, payload)
 }
 
 // fakeRaft leads nothing.
@@ -144,7 +154,7 @@ func TestOnlyTheLowestBeginsAndOnlyWithAllPromises(t *testing.T) {
 	ctx := context.Background()
 	for _, x := range l[1:] {
 		must(t, x.tryCluster(ctx, x.parts.Load()))
-		if held(x.cfg.Store.Identity().Promise) || !x.cluster().IsZero() {
+		if !promiseOf(x).Set.IsZero() || !x.cluster().IsZero() {
 			t.Fatal("a higher store id began")
 		}
 	}
@@ -170,7 +180,7 @@ func TestJoiningGivesOwnSetUp(t *testing.T) {
 	l := fakeLives(1)[0]
 	must(t, l.cfg.Store.SetPromise(store.Promise{Set: hashring.SID{4}, Initiator: l.self}))
 	must(t, l.joinCluster(hashring.SID{4})) // even if the ids were the same
-	if held(l.cfg.Store.Identity().Promise) {
+	if !promiseOf(l).Set.IsZero() {
 		t.Fatal("resume would bootstrap a second Raft group")
 	}
 }
@@ -223,9 +233,47 @@ func FuzzLifecycleControl(f *testing.F) {
 	})
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// An initiator of an older build counts promises alone (B8), and reads no founders.
+func TestPromiseToAnOlderBuild(t *testing.T) {
+	ask := func(nodes, k int) (promiseAnswer, []byte, error) {
+		l := fakeLives(nodes)
+		var members []hashring.SID
+		for _, x := range l {
+			x.cfg.Expect = k
+			members = append(members, x.self)
+		}
+		in, err := encodePayload(promiseAsk{head{lifeFormat}, hashring.SID{9}, members})
+		must(t, err)
+		b, err := l[1].control(context.Background(), l[0].hello(2, protocolFounders-1), methodPromise, in)
+		var out promiseAnswer
+		if err == nil {
+			must(t, decodePayload(b, &out))
+		}
+		return out, b, err
+	}
+	out, b, err := ask(3, 3)
+	if err != nil || out.Set != (hashring.SID{9}) || strings.Contains(string(b), "founders") {
+		t.Fatalf("%s %v", b, err)
+	}
+	if _, _, err := ask(6, 3); err == nil {
+		t.Fatal("three of six may found, and the other three as well")
+	}
+}
+
+func TestASetIsWhomItsInitiatorSeesNow(t *testing.T) {
+	l := fakeLives(3)
+	ctx := context.Background()
+	// An earlier try saw two nodes, of which one is gone for good.
+	must(t, l[0].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{4}, Initiator: l[0].self, Members: []hashring.SID{l[0].self, {77}}}))
+	must(t, l[0].tryCluster(ctx, l[0].parts.Load()))
+	if l[0].cluster() != (hashring.SID{4}) {
+		t.Fatal("those who came later are not asked")
 	}
 }

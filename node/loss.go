@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/store"
 )
 
 // methodStrongLogs: where your logs of strong partitions end.
@@ -13,7 +14,11 @@ const methodStrongLogs = "strong_logs"
 
 // strongLogs asks the shards of this node about every strong partition it holds.
 func (n *Node) strongLogs(ctx context.Context) httpapi.NodeLogs {
-	out := httpapi.NodeLogs{SID: n.self, Logs: map[uint32]httpapi.StrongLog{}}
+	return httpapi.NodeLogs{SID: n.self, Logs: shownLogs(n.logEnds(ctx))}
+}
+
+func (n *Node) logEnds(ctx context.Context) map[uint32]core.StrongLog {
+	out := map[uint32]core.StrongLog{}
 	ring := n.ring.Load()
 	if ring == nil {
 		return out
@@ -22,12 +27,47 @@ func (n *Node) strongLogs(ctx context.Context) httpapi.NodeLogs {
 		s.ask(ctx, func(c *core.Core) {
 			for p := s.id; p < len(ring.Partitions); p += len(n.router.shards) {
 				if l, ok := c.StrongLog(uint32(p)); ok {
-					out.Logs[uint32(p)] = httpapi.StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}
+					out[uint32(p)] = l
 				}
 			}
 		})
 	}
+	for p := range ring.Partitions {
+		c := ring.Partitions[p].Strong
+		if _, open := out[uint32(p)]; !open && c != nil && c.Holds(n.self) {
+			// Before this start is confirmed (D6) the shards have opened none, and the disk tells.
+			out[uint32(p)] = n.store.LogEnd(uint32(p))
+		}
+	}
 	return out
+}
+
+func shownLogs(ends map[uint32]core.StrongLog) map[uint32]httpapi.StrongLog {
+	out := make(map[uint32]httpapi.StrongLog, len(ends))
+	for p, l := range ends {
+		out[p] = httpapi.StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}
+	}
+	return out
+}
+
+// holdings is what this node serves from.
+func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
+	ring := n.ring.Load()
+	if ring == nil {
+		return h, nil
+	}
+	h = store.Holdings{Ring: ring.State, Logs: n.logEnds(ctx)}
+	h.Keys, h.Bytes, err = n.store.Size(len(ring.Partitions))
+	return h, err
+}
+
+// Refound is the lifecycle's.
+func (b backend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+	return b.n.life.refound(ctx, apply)
+}
+
+func (b sick) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+	return b.s.life.refound(ctx, apply)
 }
 
 // StrongLogs asks every live node.

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // totals adds up the newest statistics of all shards.
@@ -27,6 +30,7 @@ func addStats(t, s *core.Stats) {
 	t.Hedges += s.Hedges
 	t.Suspicions += s.Suspicions
 	t.Replans += s.Replans
+	t.ReadsWaited += s.ReadsWaited
 	t.ReadRepairs += s.ReadRepairs
 	t.LWWDropped += s.LWWDropped
 	t.Guarded += s.Guarded
@@ -81,7 +85,14 @@ func (s *snapshot) hintAge() float64 {
 	if s.core.OldestHintMS == 0 {
 		return 0
 	}
-	return max(0, float64(s.n.now().WallMS-s.core.OldestHintMS)/1000)
+	return max(0, float64(s.n.now().ClusterMS-s.core.OldestHintMS)/1000)
+}
+
+func (s *snapshot) ready() float64 {
+	if slices.ContainsFunc(backend{s.n}.Ready(), func(c httpapi.Check) bool { return !c.OK }) {
+		return 0
+	}
+	return 1
 }
 
 func counter(name, help string, read func(*snapshot) float64) figure {
@@ -99,10 +110,11 @@ var figures = []figure{
 	counter("coordinator_refused_total", "Requests refused before they changed anything.", func(s *snapshot) float64 { return float64(s.core.Refused) }),
 	counter("coordinator_forwards_total", "Writes forwarded to an owner.", func(s *snapshot) float64 { return float64(s.core.Forwards) }),
 	counter("coordinator_hedges_total", "Reads that asked a spare replica because one was late.", func(s *snapshot) float64 { return float64(s.core.Hedges) }),
+	counter("coordinator_reads_waited_total", "Reads that waited for others, which held as many bytes of values as they may.", func(s *snapshot) float64 { return float64(s.core.ReadsWaited) }),
 	counter("coordinator_replans_total", "Requests planned anew because owners had begun a newer stage of the partition.", func(s *snapshot) float64 { return float64(s.core.Replans) }),
 	counter("coordinator_suspicions_total", "Times a store was avoided because it did not answer.", func(s *snapshot) float64 { return float64(s.core.Suspicions) }),
 	counter("read_repairs_total", "Replicas sent a newer version by a read.", func(s *snapshot) float64 { return float64(s.core.ReadRepairs) }),
-	counter("skew_refused_total", "Writes refused because their stamp was too far ahead of this node's clock.", func(s *snapshot) float64 { return float64(s.core.SkewRefused) }),
+	counter("skew_refused_total", "Writes refused because their stamp was too far ahead of the members' clocks.", func(s *snapshot) float64 { return float64(s.core.SkewRefused) }),
 	counter("guarded_total", "Objects that came late and brought what had been purged.", func(s *snapshot) float64 { return float64(s.core.Guarded) }),
 	counter("filled_total", "Stores in partitions that this store has filled until they were full.", func(s *snapshot) float64 { return float64(s.core.Filled) }),
 	counter("lww_dropped_total", "Concurrent values dropped by last-write-wins buckets.", func(s *snapshot) float64 { return float64(s.core.LWWDropped) }),
@@ -115,6 +127,10 @@ var figures = []figure{
 	counter("hint_marks_total", "Times that a partition was marked as lacking something at one of its owners.", func(s *snapshot) float64 { return float64(s.core.MarksMade) }),
 	counter("hint_marks_cleared_total", "Marks cleared, the owner having been compared in full.", func(s *snapshot) float64 { return float64(s.core.MarksCleared) }),
 	gauge("hint_marks", "Marks that stand.", func(s *snapshot) float64 { return float64(s.core.Marks) }),
+	gauge("clock_ahead_seconds", "How far this machine's clock is ahead of the median of the members' clocks.", func(s *snapshot) float64 {
+		now := s.n.now()
+		return float64(now.WallMS-now.ClusterMS) / 1000
+	}),
 	gauge("hints_oldest_seconds", "Age of the oldest hint held for others.", func(s *snapshot) float64 { return s.hintAge() }),
 	gauge("hints", "Hints held for others.", func(s *snapshot) float64 { return float64(s.core.Hints) }),
 	gauge("hints_bytes", "Bytes of the hints held for others.", func(s *snapshot) float64 { return float64(s.core.HintBytes) }),
@@ -129,6 +145,7 @@ var figures = []figure{
 		}
 		return float64(s.ring.Version)
 	}),
+	gauge("ready", "1 while /readyz answers 200: the node serves, and the others take its store.", func(s *snapshot) float64 { return s.ready() }),
 	gauge("peers_alive", "Members that gossip sees alive, this node included.", func(s *snapshot) float64 { return float64(s.n.aliveCount()) }),
 	counter("store_syncs_total", "File syncs of the store.", func(s *snapshot) float64 { return float64(s.store.Syncs) }),
 	counter("store_sync_seconds_total", "Time spent in them.", func(s *snapshot) float64 { return s.store.SyncTime.Seconds() }),
@@ -141,7 +158,7 @@ var figures = []figure{
 }
 
 func allFigures() [][]figure {
-	return [][]figure{figures, repairFigures, purgeFigures, strongFigures, lossFigures}
+	return [][]figure{figures, repairFigures, purgeFigures, strongFigures, lossFigures, moveFigures, foreignFigures}
 }
 
 // Describe and Collect make a node a prometheus.Collector.

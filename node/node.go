@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"path/filepath"
 	"runtime"
@@ -52,10 +51,17 @@ type Node struct {
 
 	frames     *frames.Server // nil: off
 	framesAddr string
+	clients    clientConns
 
 	ring  atomic.Pointer[hashring.Ring]
 	view  atomic.Pointer[gossip.View]
+	lives map[hashring.SID]bool // as the shards were last told of it; of onView alone
 	ready readiness
+	away  absences
+	clock *clusterClock
+	space space
+
+	foreign foreigners
 
 	cancel   context.CancelFunc
 	stopData chan struct{}  // stops shards and loaders
@@ -87,7 +93,7 @@ func startOn(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node,
 }
 
 func newNode(s seams, cfg Config, log *slog.Logger) *Node {
-	return &Node{cfg: cfg, log: log, seams: s, began: time.Now(), stopData: make(chan struct{}), stopDisk: make(chan struct{}), done: make(chan error, 1)}
+	return &Node{cfg: cfg, log: log, seams: s, began: beginning(time.Now()), clock: newClusterClock(), stopData: make(chan struct{}), stopDisk: make(chan struct{}), done: make(chan error, 1)}
 }
 
 func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node, error) {
@@ -106,12 +112,18 @@ func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Nod
 // network is served last.
 func (n *Node) start(ctx context.Context) (err error) {
 	var ports ports
-	if ports, err = openPorts(n.cfg, n.seams); err != nil {
+	if ports, err = openPorts(n.cfg, n.seams, n.log); err != nil {
 		return err
 	}
-	if n.store, err = store.Open(n.cfg.Data, store.Options{}); err != nil {
+	options := store.Options{OtherFiles: otherFiles}
+	files, err := options.FilesLeft()
+	if err == nil {
+		n.store, err = store.Open(n.cfg.Data, options)
+	}
+	if err != nil {
 		return errors.Join(err, ports.close())
 	}
+	n.clients = shareFiles(files, ports.frames != nil)
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.buildShards()
@@ -129,13 +141,14 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err = n.life.start(n.gossip); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
+	n.watchSpace() // before the first client
 	n.rest.Go(func() { n.watch(ctx) })
 	n.rest.Go(func() { n.proposer.run(ctx) })
 	n.followTesting(ctx)
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
-	n.serve(ports.api)
+	n.serve(&ports)
 	return nil
 }
 
@@ -162,7 +175,9 @@ func (n *Node) buildShards() {
 	for i := range count {
 		cfg := core.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
 			Starts: n.store.Identity().Boot, RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
-			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease}}
+			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
+			// A quarter of the places, and of the memory, that clients have by either way in.
+			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.say))
 	}
 }
@@ -186,18 +201,11 @@ func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State
 	return n.life.propose(ctx, c)
 }
 
-// now is the time as the core takes it: monotonic since the start, and the wall's.
-func (n *Node) now() core.Now {
-	now := core.Now{Mono: time.Since(n.began), WallMS: time.Now().UnixMilli() + n.testing.clockMS.Load()}
-	if n.cfg.StrongLease > 0 {
-		now.Boot = bootTime()
-	}
-	return now
-}
-
-func (n *Node) serve(l net.Listener) {
+func (n *Node) serve(p *ports) {
+	l := p.api
 	n.apiAddr = l.Addr().String()
-	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile})
+	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
+		AllowedHosts: p.allowedHosts(n.cfg)})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
 		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -222,15 +230,19 @@ func (n *Node) fail(err error) {
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
-	low := false
 	for {
 		select {
 		case err := <-n.store.Fatal():
 			n.fail(n.condemned(err))
 		case d := <-n.store.Damaged():
 			n.rest.Go(func() { n.resign(ctx, d) })
+		case <-n.clock.met:
+			if n.compareClocks() {
+				n.tellRing()
+			}
 		case <-tick.C:
-			low = n.watchSpace(low)
+			n.clock.meet()
+			n.watchSpace()
 		case <-ctx.Done():
 			return
 		}
@@ -262,28 +274,6 @@ func (n *Node) resign(ctx context.Context, d *store.DamagedError) {
 		return
 	}
 	n.fail(errors.Join(d, n.store.SetDamage(d)))
-}
-
-const spaceEvery = time.Second
-
-// watchSpace tells the shards when free space crosses the reserve (D3).
-func (n *Node) watchSpace(low bool) bool {
-	free, err := n.store.FreeBytes()
-	if err != nil {
-		n.log.Warn("cannot measure free disk space", "err", err)
-		return low
-	}
-	now := free < uint64(n.cfg.DiskReserve) || n.testing.diskFull.Load()
-	if now == low {
-		return low
-	}
-	state := core.Yes
-	if now {
-		state = core.No
-	}
-	n.log.Warn("free disk space crossed the reserve", "free_bytes", free, "reserve_bytes", n.cfg.DiskReserve, "writes_refused", now)
-	n.router.tell(core.Event{Space: state})
-	return now
 }
 
 // Stop drains and stops the node in the reverse order of its start: no new

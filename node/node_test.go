@@ -82,6 +82,7 @@ func TestStopAndStartAgain(t *testing.T) {
 			t.Fatalf("%d: %s", status, b)
 		}
 	}
+	lifeEventually(t, "ring plan counts what is in no table yet", func() bool { return n.report().Disk > 100 })
 	stopNode(t, n)
 	n = startNode(t, dir)
 	defer stopNode(t, n)

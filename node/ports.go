@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -25,7 +26,7 @@ type ports struct {
 }
 
 // openPorts listens before anything else starts, so that a taken port changes nothing.
-func openPorts(cfg Config, s seams) (p ports, err error) {
+func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
 	if p.api, err = listen(s, "--api", cfg.API); err != nil {
 		return p, err
 	}
@@ -35,20 +36,42 @@ func openPorts(cfg Config, s seams) (p ports, err error) {
 	if p.frames, p.token, err = framesPort(cfg, s); err != nil {
 		return p, errors.Join(err, p.close())
 	}
+	host, err := ownHost(cfg, log)
+	if err != nil {
+		return p, errors.Join(err, p.close())
+	}
 	for _, a := range []struct {
 		flag, bind string
 		to         *string
 	}{{"--api", p.api.Addr().String(), &p.apiAddr}, {"--peer", p.peer.Addr().String(), &p.peerAddr}, {"--gossip", cfg.Gossip, &p.gossipAt}} {
-		if *a.to, err = gossip.AdvertiseAddr(a.bind); err != nil {
+		if *a.to, err = advertise(cfg, a.bind, host); err != nil {
 			return p, errors.Join(fmt.Errorf("%s %s: %w", a.flag, a.bind, err), p.close())
 		}
 	}
 	if p.frames != nil {
-		if p.framesAddr, err = gossip.AdvertiseAddr(p.frames.Addr().String()); err != nil {
+		if p.framesAddr, err = advertise(cfg, p.frames.Addr().String(), host); err != nil {
 			return p, errors.Join(fmt.Errorf("--frames %s: %w", cfg.Frames, err), p.close())
 		}
 	}
 	return p, nil
+}
+
+// allowedHosts are the names by which HTTP requests may reach the node; none: any. A node
+// that others reach through the network is behind whatever guards that. One on loopback is
+// reached by each web page that somebody opens on this machine, so it answers only to its
+// own names.
+func (p *ports) allowedHosts(cfg Config) []string {
+	at, ok := p.api.Addr().(*net.TCPAddr)
+	if len(cfg.AllowedHosts) == 0 && !(ok && at.IP.IsLoopback()) {
+		return nil
+	}
+	names := cfg.AllowedHosts
+	for _, own := range []string{cfg.API, p.apiAddr} {
+		if host, _, err := net.SplitHostPort(own); err == nil {
+			names = append(names[:len(names):len(names)], host)
+		}
+	}
+	return names
 }
 
 func (p *ports) close() error { return errors.Join(p.peer.Close(), p.closeClients()) }
@@ -80,7 +103,11 @@ func (n *Node) lifeConfig(p ports) lifeConfig {
 		API: p.apiAddr, Gossip: p.gossipAt, Peer: p.peerAddr, Frames: p.framesAddr,
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
 		Feature: wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
-		RaftPaused: n.testing.raftPaused(), Rebuild: true,
+		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings,
+		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), Full: n.fullDisks, ClusterMS: func() int64 { return n.now().ClusterMS },
+	}
+	if n.store != nil { // else it must not serve, see suspect
+		cfg.Spare = n.store.Spare()
 	}
 	if n.seams.life != nil {
 		n.seams.life(&cfg)
@@ -94,17 +121,29 @@ func (n *Node) peerConfig() peer.Config {
 		dial = n.testing.dialPeer()
 	}
 	return peer.Config{
-		Self:    func() peer.Hello { return n.life.hello(wire.ProtocolMin, wire.ProtocolMax) },
+		Self: func() peer.Hello {
+			h := n.life.hello(wire.ProtocolMin, wire.ProtocolMax)
+			h.ClockMS = n.now().WallMS
+			return h
+		},
 		Check:   n.life.check,
+		Member:  n.life.isMember,
+		Voter:   n.life.voter,
 		Deliver: n.router.deliver,
 		Control: n.control,
 		Down: func(sid hashring.SID) {
 			n.ready.settle(sid)
+			n.clock.meet()
 			n.router.tell(core.Event{Down: sid})
 		},
-		Up:   func(h peer.Hello) { n.ready.settle(h.SID) },
-		Dial: dial,
-		Log:  n.log,
+		Up: func(h peer.Hello) {
+			n.ready.settle(h.SID)
+			n.clock.meet()
+			n.router.tell(core.Event{Up: h.SID})
+		},
+		Foreign: n.metAsPeer,
+		Dial:    dial,
+		Log:     n.log,
 	}
 }
 
@@ -117,8 +156,12 @@ func (n *Node) control(ctx context.Context, from peer.Hello, method string, payl
 }
 
 func (n *Node) gossipConfig() gossip.Config {
+	told := "" // what it is bound to
+	if n.cfg.Advertise != "" || gossip.Unspecified(n.cfg.Gossip) {
+		told = n.life.cfg.Gossip
+	}
 	return gossip.Config{
-		Bind: n.cfg.Gossip, Join: n.cfg.Join, Meta: n.life.meta, OnChange: n.onView, Ring: n.life.ringGossip, Via: n.testing.gossipVia,
-		Transport: n.seams.gossip, Log: n.log,
+		Bind: n.cfg.Gossip, Advertise: told, Join: n.cfg.Join, Meta: n.life.meta, OnChange: n.onView, Ring: n.life.ringGossip, Via: n.testing.gossipVia,
+		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip,
 	}
 }

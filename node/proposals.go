@@ -123,8 +123,11 @@ func (p *proposer) decide(pr core.Proposal, applied bool) {
 
 // place is the partition and the epoch that a proposal names.
 func place(pr *core.Proposal) (partition uint32, epoch uint64) {
-	if pr.Filled != nil {
+	switch {
+	case pr.Filled != nil:
 		return pr.Filled.Partition, pr.Filled.Epoch
+	case pr.Place != nil:
+		return pr.Place.Partition, pr.Place.Epoch
 	}
 	return pr.Purge.Partition, pr.Purge.Epoch
 }
@@ -146,7 +149,7 @@ func batches(todo []core.Proposal) (out [][]core.Proposal) {
 			at, _ := place(&pr)
 			if n := len(batch); n > 0 {
 				last, _ := place(&batch[n-1])
-				if n == hashring.MaxPlaces || bytes+textBytes(&pr) > proposalBytes || kindOf(&pr) != kindOf(&batch[0]) || last == at {
+				if n == maxTogether(&pr) || bytes+textBytes(&pr) > proposalBytes || kindOf(&pr) != kindOf(&batch[0]) || last == at {
 					rest = append(rest, pr)
 					continue
 				}
@@ -160,10 +163,21 @@ func batches(todo []core.Proposal) (out [][]core.Proposal) {
 }
 
 func kindOf(pr *core.Proposal) int {
-	if pr.Filled != nil {
+	switch {
+	case pr.Filled != nil:
 		return 0
+	case pr.Place != nil:
+		return 1
 	}
-	return 1
+	return 2
+}
+
+// maxTogether of the proposal's kind fit one command.
+func maxTogether(pr *core.Proposal) int {
+	if pr.Place != nil {
+		return hashring.MaxMoved
+	}
+	return hashring.MaxPlaces
 }
 
 // textBytes is about what a proposal's clock takes in the command: base64 of it.
@@ -181,6 +195,13 @@ func command(batch []core.Proposal) hashring.Command {
 			c.Places = append(c.Places, *pr.Filled)
 		}
 		return hashring.Command{Kind: hashring.KindFilled, Filled: c}
+	}
+	if batch[0].Place != nil {
+		c := &hashring.Places{}
+		for _, pr := range batch {
+			c.Changes = append(c.Changes, *pr.Place)
+		}
+		return hashring.Command{Kind: hashring.KindPlaces, Places: c}
 	}
 	c := &hashring.PurgeRounds{}
 	for _, pr := range batch {

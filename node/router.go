@@ -32,6 +32,14 @@ func (r *router) message(m *core.Message) {
 // deliver takes a message that has arrived. A shard that is too far behind drops
 // it: its sender's timer deals with that as with a lossy network.
 func (r *router) deliver(m *core.Message) {
+	if m.Kind == core.MsgBeats {
+		for i, s := range r.shards {
+			if m.IsFor(i, len(r.shards)) {
+				s.offer(core.Event{Message: m})
+			}
+		}
+		return
+	}
 	i := int(m.Partition) % len(r.shards)
 	if m.Kind.IsReply() {
 		i = core.ShardOf(m.ID)

@@ -40,7 +40,7 @@ func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (a
 	case methodStatus:
 		answer, err = n.reportJSON()
 	case methodHints:
-		answer, err = json.Marshal(n.hintsReport(ask.Partition, n.now().WallMS))
+		answer, err = json.Marshal(n.hintsReport(ask.Partition, n.now().ClusterMS))
 	case methodRepair:
 		answer, err = json.Marshal(n.repairReport(ctx))
 	case methodStartRepair:
@@ -124,15 +124,15 @@ func (n *Node) hintsReport(partition int, nowMS int64) httpapi.NodeHints {
 		}
 		for i := range p.Owed {
 			if o := &p.Owed[i]; partition < 0 || o.Partition == uint32(partition) {
-				addLines(&out, at, o.Lines, nowMS)
+				addLines(&out, at, o, nowMS)
 			}
 		}
 	}
 	return out
 }
 
-func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, lines []antientropy.HintLine, nowMS int64) {
-	for _, l := range lines {
+func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, o *core.PartitionHints, nowMS int64) {
+	for _, l := range o.Lines {
 		i, ok := at[l.Target]
 		if !ok {
 			i = len(out.Targets)
@@ -144,6 +144,7 @@ func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, lines []antientro
 		t.Bytes += l.Bytes
 		if l.Dirty != 0 {
 			t.DirtyPartitions++
+			t.Dirty = append(t.Dirty, o.Partition)
 		}
 		if l.Hints > 0 {
 			t.OldestAgeMS = max(t.OldestAgeMS, nowMS-l.OldestMS)
@@ -154,7 +155,7 @@ func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, lines []antientro
 // Hints asks every live node what it keeps.
 func (b backend) Hints(ctx context.Context, partition int) []httpapi.NodeHints {
 	var out []httpapi.NodeHints
-	for _, a := range askAll(ctx, b.n, methodHints, partitionAsk{partition}, func(context.Context) httpapi.NodeHints { return b.n.hintsReport(partition, b.n.now().WallMS) }) {
+	for _, a := range askAll(ctx, b.n, methodHints, partitionAsk{partition}, func(context.Context) httpapi.NodeHints { return b.n.hintsReport(partition, b.n.now().ClusterMS) }) {
 		a.v.Node, a.v.Answered = a.node, a.ok
 		out = append(out, a.v)
 	}

@@ -30,8 +30,8 @@ func TestHintsReport(t *testing.T) {
 		partition int
 		want      []httpapi.TargetHints
 	}{
-		{-1, []httpapi.TargetHints{{SID: a.String(), Hints: 3, Bytes: 25, OldestAgeMS: 6000, DirtyPartitions: 2}, {SID: b.String(), DirtyPartitions: 1}}},
-		{1, []httpapi.TargetHints{{SID: a.String(), Hints: 1, Bytes: 5, DirtyPartitions: 1}}},
+		{-1, []httpapi.TargetHints{{SID: a.String(), Hints: 3, Bytes: 25, OldestAgeMS: 6000, DirtyPartitions: 2, Dirty: []uint32{1, 3}}, {SID: b.String(), DirtyPartitions: 1, Dirty: []uint32{0}}}},
+		{1, []httpapi.TargetHints{{SID: a.String(), Hints: 1, Bytes: 5, DirtyPartitions: 1, Dirty: []uint32{1}}}},
 		{2, nil},
 	} {
 		got := n.hintsReport(c.partition, 10_000)

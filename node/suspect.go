@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -37,12 +38,13 @@ func raftError(err error) error {
 }
 
 // Mendable tells whether an error that ended a node, or a start, is one of its store's
-// that the next Start deals with: damage, or a store that was rolled back (D4, D6).
+// that the next Start deals with: damage, a store that was rolled back (D4, D6), or votes of
+// a former Raft group.
 func Mendable(err error) bool {
 	var damaged *store.DamagedError
 	var quarantined *store.QuarantinedError
 	var raft *raftDamage
-	return errors.As(err, &damaged) || errors.As(err, &quarantined) || errors.As(err, &raft)
+	return errors.As(err, &damaged) || errors.As(err, &quarantined) || errors.As(err, &raft) || Refounded(err)
 }
 
 // suspect is the node while its store must not serve: the control plane alone, and an
@@ -85,6 +87,9 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	}
 	err = errors.Join(err, s.stop())
 	if err == nil {
+		err = s.wreck.TakeBack(s.life.Ring().State)
+	}
+	if errors.Is(err, store.ErrNotTakenBack) {
 		var where string
 		if where, err = s.wreck.SetAside(why); err == nil {
 			n.log.Warn("the store is set aside and a new one takes its place; the folder is not needed any more once the cluster shows no building partitions",
@@ -103,7 +108,7 @@ func (s *suspect) fail(err error) {
 
 func (s *suspect) start() (err error) {
 	n := s.n
-	ports, err := openPorts(n.cfg, n.seams)
+	ports, err := openPorts(n.cfg, n.seams, n.log)
 	if err != nil {
 		return err
 	}
@@ -113,13 +118,15 @@ func (s *suspect) start() (err error) {
 		return errors.Join(s.why, ports.close())
 	}
 	cfg.Store, cfg.OnRing, cfg.OnConfirmed, cfg.OnFatal = s.wreck, nil, nil, s.fail
+	cfg.Spare = s.wreck.Spare()
 	cfg.Unfit, cfg.OnSpare, cfg.NoRaft = s.why, func() { close(s.spare) }, !errors.As(s.why, &damaged)
+	cfg.Holdings = holdingsOf(s.wreck)
 	s.life = newLifecycle(cfg)
 	n.life = s.life
 	pc := n.peerConfig()
 	pc.Self = func() peer.Hello { return s.life.hello(wire.ProtocolMin, wire.ProtocolMax) }
-	pc.Check, pc.Control, pc.Deliver = s.life.check, s.life.control, func(*core.Message) {}
-	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
+	pc.Check, pc.Control, pc.Deliver = s.life.check, s.control, func(*core.Message) {}
+	pc.Up, pc.Down, pc.Voter = func(peer.Hello) {}, func(hashring.SID) {}, s.life.voter
 	s.peers = peer.New(ports.peer, pc)
 	if ports.frames != nil {
 		if err = ports.frames.Close(); err != nil {
@@ -129,7 +136,8 @@ func (s *suspect) start() (err error) {
 	if err = s.join(); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
-	s.api = httpapi.NewServer(httpapi.New(sick{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg}))
+	s.api = httpapi.NewServer(httpapi.New(sick{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
+		AllowedHosts: ports.allowedHosts(n.cfg)}))
 	s.rest.Go(func() {
 		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("HTTP API: %w", err))
@@ -160,7 +168,12 @@ func (s *suspect) join() (err error) {
 func (s *suspect) stop() error {
 	var errs []error
 	if s.api != nil {
-		errs = append(errs, s.api.Close())
+		// An operator's command may be what ends this: its answer still leaves.
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+		if s.api.Shutdown(ctx) != nil {
+			errs = append(errs, s.api.Close())
+		}
+		cancel()
 	}
 	if s.seen != nil {
 		if err := s.seen.Leave(leaveTimeout); err != nil {
@@ -208,17 +221,34 @@ func (b sick) MovePrimary(ctx context.Context, partition uint32, to hashring.SID
 
 func (b sick) Cluster(context.Context) httpapi.ClusterStatus {
 	ring := b.s.life.Ring()
-	out := httpapi.ClusterStatus{Cluster: b.s.life.cluster().String(), Nodes: httpapi.NodesFromRing(ring, b.Alive)}
+	out := httpapi.ClusterStatus{Cluster: b.s.life.cluster().String(), Nodes: httpapi.NodesFromRing(ring, b.see)}
 	if ring == nil {
 		return out
 	}
-	out.RingVersion, out.Partitions = ring.Version, httpapi.Health(ring, b.Alive)
+	out.RingVersion = ring.Version
 	if leader, _ := b.s.life.leader(); !leader.IsZero() {
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node
 		}
 	}
 	return out
+}
+
+// see is what such a node knows of a store: gossip's opinion, and why its own must not serve.
+func (b sick) see(sid hashring.SID) httpapi.Sight {
+	if sid == b.s.life.self {
+		return httpapi.Sight{Unfit: b.detail()}
+	}
+	m, known := b.s.seen.View().Member(sid)
+	return httpapi.Sight{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
+}
+
+// control tells other nodes what this one is, and serves the calls of the lifecycle.
+func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
+	if method == methodStatus {
+		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: sick{s}.detail()})
+	}
+	return s.life.control(ctx, from, method, payload)
 }
 
 // Such a node asks no others: all of them are silent to it.

@@ -41,6 +41,9 @@ func NewGet(policy Policy, owners, fallbacks []hashring.SID, reachable func(hash
 	g := &Get{policy: policy, after: after, purged: purged, fallbacks: fallbacks}
 	g.owners, g.replies, g.asks = g.ownerRoom[:0], g.replyRoom[:0], g.askRoom[:0]
 	for _, o := range owners {
+		if o == policy.Joint.From && !o.IsZero() && !reachable(policy.Joint.To) {
+			o = policy.Joint.To // the place cannot answer
+		}
 		if reachable(o) {
 			g.owners = append(g.owners, o)
 		} else {
@@ -66,6 +69,9 @@ func (g *Get) More() bool {
 	switch {
 	case len(g.owners) > 0:
 		g.ask(g.owners[0], false)
+		if g.owners[0] == g.policy.Joint.From && !plant.Is(plant.JointHalfAnswers) {
+			g.ask(g.policy.Joint.To, false)
+		}
 		g.owners = g.owners[1:]
 	case g.policy.Sloppy && len(g.fallbacks) > 0 && !g.allOwnersReplied():
 		g.ask(g.fallbacks[0], true)
@@ -85,14 +91,48 @@ func (g *Get) ask(to hashring.SID, fallback bool) {
 	g.asks = append(g.asks, a)
 }
 
-func (g *Get) allOwnersReplied() bool {
-	n := 0
+// Again asks those that have not answered once more, except one.
+func (g *Get) Again(except hashring.SID) {
 	for i := range g.replies {
-		if !g.replies[i].fallback && g.replies[i].state == acked {
-			n++
+		if r := &g.replies[i]; r.state == asked && r.from != except {
+			a := Ask{To: r.from}
+			if r.fallback {
+				a.Target = r.from
+			}
+			g.asks = append(g.asks, a)
 		}
 	}
-	return n == g.policy.N
+}
+
+func (g *Get) allOwnersReplied() bool {
+	owners, _ := g.counted()
+	return owners == g.policy.N
+}
+
+// counted are the places that have answered, and the stand-ins. A place that two stores
+// share has when both have.
+func (g *Get) counted() (owners, fallbacks int) {
+	shared := 0
+	for i := range g.replies {
+		switch r := &g.replies[i]; {
+		case r.state != acked:
+		case r.fallback:
+			fallbacks++
+		case !g.policy.Joint.has(r.from):
+			owners++
+		case shared == 1 || plant.Is(plant.JointHalfAnswers):
+			owners++
+		default:
+			shared++
+		}
+	}
+	return owners, fallbacks
+}
+
+// enough tells whether R places have answered.
+func (g *Get) enough() bool {
+	owners, fallbacks := g.counted()
+	return owners+fallbacks >= g.policy.Need
 }
 
 // Reply: from holds o (nil: nothing).
@@ -108,7 +148,7 @@ func (g *Get) Reply(from hashring.SID, o *version.Object) {
 	}
 	r.state, r.object = acked, o
 	g.object = version.Join(g.object, o)
-	if g.count(isAcked) >= g.policy.Need && !g.includesAfter() {
+	if g.enough() && !g.includesAfter() {
 		g.More()
 	}
 }
@@ -160,15 +200,6 @@ func (g *Get) find(from hashring.SID) *getReply {
 	return nil
 }
 
-func (g *Get) count(in func(answer) bool) (n int) {
-	for i := range g.replies {
-		if in(g.replies[i].state) {
-			n++
-		}
-	}
-	return n
-}
-
 // includesAfter tells whether the answer is not behind the session. What the session has
 // seen at or below the purge clock is gone where an owner does not have it; that a
 // stand-in does not have it says nothing: the clock rises over what lives as well.
@@ -196,17 +227,19 @@ func (g *Get) ownerReplied() bool {
 
 // Verdict: won with Need replies that together include the session's context.
 func (g *Get) Verdict() Verdict {
-	if g.count(isAcked) >= g.policy.Need && g.includesAfter() {
+	if g.enough() && g.includesAfter() {
 		return Won
 	}
-	if g.count(func(a answer) bool { return a == asked }) == 0 {
-		return Lost
+	for i := range g.replies {
+		if g.replies[i].state == asked {
+			return Pending
+		}
 	}
-	return Pending
+	return Lost
 }
 
 // Stale tells that a lost read had replies enough and still missed the session's context.
-func (g *Get) Stale() bool { return g.count(isAcked) >= g.policy.Need && !g.includesAfter() }
+func (g *Get) Stale() bool { return g.enough() && !g.includesAfter() }
 
 // Object is the join of the replies so far; nil when all were absent.
 func (g *Get) Object() *version.Object { return g.object }
@@ -246,19 +279,8 @@ func (g *Get) Abreast(object *version.Object) (out []hashring.SID) {
 
 // Receipt counts the replies so far.
 func (g *Get) Receipt() Receipt {
-	r := Receipt{N: g.policy.N, Need: g.policy.Need}
-	for i := range g.replies {
-		if g.replies[i].state != acked {
-			continue
-		}
-		r.Acks++
-		if g.replies[i].fallback {
-			r.Fallbacks++
-		} else {
-			r.Owners++
-		}
-	}
-	return r
+	owners, fallbacks := g.counted()
+	return Receipt{N: g.policy.N, Need: g.policy.Need, Acks: owners + fallbacks, Owners: owners, Fallbacks: fallbacks}
 }
 
 // Failures lists the stores that gave no reply that counts.

@@ -34,6 +34,7 @@ type getStory struct {
 	need      int
 	sloppy    bool
 	owners    string
+	joint     string // two stores that share the place of the first
 	fallbacks string
 	down      string
 	after     string // what the answer must include, as for held
@@ -94,6 +95,21 @@ var getStories = []getStory{
 		receipt: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", abreast: "a b"},
 	{name: "n=1", need: 1, owners: "a", lines: []string{"| a | pending", "a=- | | won"},
 		receipt: "n=1, need=1, acks=1, owners=1, fallbacks=0, synced=0", abreast: "a"},
+	{name: "a place that two share answers only with both (E4)", need: 2, owners: "a b c", joint: "a n",
+		lines:   []string{"| a n b | pending", "a=1 | | pending", "b=1 | | pending", "n=1 | | won"},
+		receipt: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", abreast: "a n b"},
+	{name: "the newcomer alone does not answer for it", need: 1, owners: "a b", joint: "a n",
+		lines:   []string{"| a n | pending", "n=1 | | pending", "a=- | | won"},
+		receipt: "n=2, need=1, acks=1, owners=1, fallbacks=0, synced=0", behind: "a", abreast: "n"},
+	{name: "half of it fails: the next place is asked", need: 1, owners: "a b", joint: "a n",
+		lines:   []string{"| a n | pending", "a=2 | | pending", "-n | b | pending", "b=1 | | won"},
+		receipt: "n=2, need=1, acks=1, owners=1, fallbacks=0, synced=0", failures: "n:corrupt", behind: "b", abreast: "a"},
+	{name: "a shared place with one store out of reach is passed over", need: 2, owners: "a b c", joint: "a n", down: "n",
+		lines:   []string{"| b c | pending", "b=1 | | pending", "c=1 | | won"},
+		receipt: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", failures: "n:unreachable", abreast: "b c"},
+	{name: "all of n with a shared place: four stores, three replies", need: 3, owners: "a b c", joint: "b n",
+		lines:   []string{"| a b n c | pending", "a=1 | | pending", "c=1 | | pending", "b=1 | | pending", "n=1 | | won"},
+		receipt: "n=3, need=3, acks=3, owners=3, fallbacks=0, synced=0", abreast: "a b n c"},
 	{name: "n=5, r=3", need: 3, owners: "a b c d e", down: "b", lines: []string{"| a c d | pending", "-a | e | pending", "c=1 | | pending", "d=1 | | pending", "e=1 | | won"},
 		receipt: "n=5, need=3, acks=3, owners=3, fallbacks=0, synced=0", failures: "b:unreachable a:corrupt", abreast: "c d e"},
 }
@@ -110,7 +126,7 @@ func TestGetStories(t *testing.T) {
 			if s.purged != "" {
 				purged = held(s.purged).Context
 			}
-			g := NewGet(Policy{N: len(owners), Need: s.need, Sloppy: s.sloppy}, owners, sids(s.fallbacks),
+			g := NewGet(Policy{N: len(owners), Need: s.need, Sloppy: s.sloppy, Joint: jointOf(s.joint)}, owners, sids(s.fallbacks),
 				func(o hashring.SID) bool { return !strings.Contains(s.down, letter(o)) }, after, purged)
 			for _, line := range s.lines {
 				f := strings.Split(line, "|")

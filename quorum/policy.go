@@ -13,7 +13,17 @@ type Policy struct {
 	Need   int  // W or R: distinct stores that must count
 	PW     int  // writes: at least so many of them owners
 	Sloppy bool // fallbacks count
+	Joint  Joint
+	// Leaving is an owner whose place is being given up: writes count it, and need so many of
+	// the other owners as well that a majority of those has, or W if that is less.
+	Leaving hashring.SID
 }
+
+// Joint are two stores that share one of the places while it moves from one to the other:
+// it acks and answers only with both. Zero: no place moves like that.
+type Joint struct{ From, To hashring.SID }
+
+func (j *Joint) has(s hashring.SID) bool { return !j.From.IsZero() && (s == j.From || s == j.To) }
 
 // Verdict has three values: a bool would have to guess while it is open.
 type Verdict uint8

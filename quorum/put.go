@@ -11,7 +11,8 @@ import (
 // cannot be had is given to a stand-in that keeps a hint. An ack means synced. A store
 // counts once, whatever it stands in for. Only slots of full owners count: a store that
 // is being built is asked and waited for like the others and adds nothing, nor does a
-// stand-in of it; one that is out is not asked, a stand-in keeps a hint for it.
+// stand-in of it; one that is out is not asked, a stand-in keeps a hint for it. A place that
+// two stores share is one owner, and only when both have acked.
 type Put struct {
 	policy Policy
 	slots  []putSlot
@@ -19,6 +20,7 @@ type Put struct {
 	used   []hashring.SID // stand-ins in use, for slots that find no spare one
 	next   int            // round robin over used
 	asks   []Ask
+	joint  int // the slot of policy.Joint.To, 1 more than its index; 0: none
 
 	// Room for the slots and first asks of a write on three owners: one allocation
 	// instead of five.
@@ -56,6 +58,9 @@ func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbac
 		s.owner = o
 		if roles != nil {
 			s.role = roles[i]
+		}
+		if s.role == hashring.Joining && o == policy.Joint.To {
+			p.joint = i + 1
 		}
 		switch {
 		case s.role == hashring.Out:
@@ -213,24 +218,48 @@ func (p *Put) again(s *putSlot) hashring.SID {
 func (p *Put) count(own, stand func(answer) bool) (owners, fallbacks int) {
 	for i := range p.slots {
 		s := &p.slots[i]
+		if !s.full() {
+			continue
+		}
+		has, by := p.has(i, own, stand)
 		switch {
-		case !s.full():
-		case own(s.own):
+		case has:
 			owners++
-		case stand(s.standAnswer) && !p.counted(i, own, stand):
+		case !by.IsZero() && !p.counted(i, by, own, stand):
 			fallbacks++
 		}
 	}
 	return owners, fallbacks
 }
 
-// counted tells whether slot i's stand-in has been counted for an earlier slot.
-func (p *Put) counted(i int, own, stand func(answer) bool) bool {
+// has tells whether the place of slot i has acked, or which stand-in has for it. A stand-in
+// is never half of a place that two stores share: it counts as one.
+func (p *Put) has(i int, own, stand func(answer) bool) (has bool, by hashring.SID) {
+	s := &p.slots[i]
+	has = own(s.own)
+	if stand(s.standAnswer) {
+		by = s.stand
+	}
+	if p.joint == 0 || s.owner != p.policy.Joint.From || plant.Is(plant.JointHalfAcks) {
+		return has, by
+	}
+	to := &p.slots[p.joint-1]
+	if by.IsZero() && stand(to.standAnswer) {
+		by = to.stand
+	}
+	return has && own(to.own), by
+}
+
+// counted tells whether a stand-in has been counted for a slot before slot i.
+func (p *Put) counted(i int, by hashring.SID, own, stand func(answer) bool) bool {
 	if plant.Is(plant.StandInTwice) {
 		return false
 	}
 	for j := range p.slots[:i] {
-		if t := &p.slots[j]; t.full() && !own(t.own) && stand(t.standAnswer) && t.stand == p.slots[i].stand {
+		if !p.slots[j].full() {
+			continue
+		}
+		if has, other := p.has(j, own, stand); !has && other == by {
 			return true
 		}
 	}
@@ -243,20 +272,33 @@ func isOpen(a answer) bool  { return a == acked || a == asked }
 // Verdict: won with Need distinct stores, PW of them full owners.
 func (p *Put) Verdict() Verdict {
 	owners, fallbacks := p.count(isAcked, isAcked)
-	if p.enough(owners, fallbacks) {
+	if p.enough(owners, fallbacks, isAcked) {
 		return Won
 	}
-	if owners, fallbacks = p.count(isOpen, isOpen); p.enough(owners, fallbacks) {
+	if owners, fallbacks = p.count(isOpen, isOpen); p.enough(owners, fallbacks, isOpen) {
 		return Pending
 	}
 	return Lost
 }
 
-func (p *Put) enough(owners, fallbacks int) bool {
+func (p *Put) enough(owners, fallbacks int, own func(answer) bool) bool {
 	if !p.policy.Sloppy && !plant.Is(plant.StrictCountsHints) {
 		fallbacks = 0
 	}
+	if !p.policy.Leaving.IsZero() && owners+fallbacks-p.leaver(own) < min(p.policy.Need, hashring.Majority(p.policy.N-1)) {
+		return false
+	}
 	return owners+fallbacks >= p.policy.Need && (owners >= p.policy.PW || plant.Is(plant.PrimaryWritesWaived))
+}
+
+// leaver is 1 when the owner whose place is being given up counts.
+func (p *Put) leaver(own func(answer) bool) int {
+	for i := range p.slots {
+		if s := &p.slots[i]; s.owner == p.policy.Leaving && own(s.own) && !plant.Is(plant.LeavingSuffices) {
+			return 1
+		}
+	}
+	return 0
 }
 
 // Receipt counts what has been acked so far. In a strict write fallbacks are shown

@@ -44,6 +44,13 @@ func rolesOf(owners, building, out string) (roles []hashring.Role, full int) {
 	return roles, full
 }
 
+func jointOf(names string) (j Joint) {
+	if s := sids(names); len(s) == 2 {
+		j = Joint{From: s[0], To: s[1]}
+	}
+	return j
+}
+
 func letter(s hashring.SID) string { return string(s[:1]) }
 
 // drawAsks draws asks as "a x/c": a as an owner, x for the owner c.
@@ -84,6 +91,8 @@ type putStory struct {
 	owners    string
 	building  string
 	out       string
+	joint     string // two stores that share the place of the first; the second is the last owner
+	leaving   string // an owner whose place is being given up
 	fallbacks string
 	down      string
 	lines     []string
@@ -168,6 +177,33 @@ var putStories = []putStory{
 		receipt: "n=3, need=3, acks=3, owners=1, fallbacks=2, synced=3", failures: "a:no_space b:no_space d:unreachable"},
 	{name: "only a building owner is left: lost at once", need: 1, owners: "a b", building: "b", down: "a", lines: []string{"| b | lost"},
 		receipt: "n=1, need=1, acks=0, owners=0, fallbacks=0, synced=0", failures: "a:unreachable b:timeout"},
+	{name: "a place that two share acks only with both (E4)", need: 2, owners: "a b c n", joint: "a n",
+		lines:   []string{"| a b c n | pending", "+a | | pending", "+b | | pending", "+n | | won", "+c | | won"},
+		receipt: "n=3, need=2, acks=3, owners=3, fallbacks=0, synced=3"},
+	{name: "the newcomer alone is half a place too", need: 2, owners: "a b c n", joint: "a n",
+		lines:   []string{"| a b c n | pending", "+n | | pending", "+b | | pending", "-a | | pending", "+c | | won"},
+		receipt: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2", failures: "a:no_space"},
+	{name: "a shared place is lost with either half", need: 3, owners: "a b c n", joint: "a n",
+		lines:   []string{"| a b c n | pending", "+a | | pending", "+b | | pending", "+c | | pending", "-n | | lost"},
+		receipt: "n=3, need=3, acks=2, owners=2, fallbacks=0, synced=2", failures: "n:no_space"},
+	{name: "n=1, the only place is shared", need: 1, owners: "a n", joint: "a n",
+		lines:   []string{"| a n | pending", "+a | | pending", "+n | | won"},
+		receipt: "n=1, need=1, acks=1, owners=1, fallbacks=0, synced=1"},
+	{name: "a stand-in is never half of a shared place (V8)", need: 1, pw: 1, sloppy: true, owners: "a b n", joint: "a n", fallbacks: "x y", down: "n",
+		lines:   []string{"| a b x/n | pending", "+a | | pending", "+x/n | | pending", "+b | | won"},
+		receipt: "n=2, need=1, acks=2, owners=1, fallbacks=1, synced=2", failures: "n:unreachable"},
+	{name: "two stand-ins for the two of a place are one ack", need: 2, sloppy: true, owners: "a b n", joint: "a n", fallbacks: "x y", down: "a n",
+		lines:   []string{"| b x/a y/n | pending", "+x/a | | pending", "+y/n | | pending", "+b | | won"},
+		receipt: "n=2, need=2, acks=2, owners=1, fallbacks=1, synced=2", failures: "a:unreachable n:unreachable"},
+	{name: "a stand-in of the newcomer that has counted for another owner does not count again (F47)", need: 2, sloppy: true, owners: "a b n", joint: "a n", fallbacks: "x",
+		lines:   []string{"| a b n | pending", "-b | x/b | pending", "-n | x/n | lost", "+x/b | | lost", "+x/n | | lost", "+a | | lost"},
+		receipt: "n=2, need=2, acks=1, owners=0, fallbacks=1, synced=1", failures: "b:no_space n:no_space"},
+	{name: "a place that is given up counts beside a majority of the others (V12)", need: 2, owners: "a b c", leaving: "c",
+		lines:   []string{"| a b c | pending", "+c | | pending", "+a | | pending", "+b | | won"},
+		receipt: "n=3, need=2, acks=3, owners=3, fallbacks=0, synced=3"},
+	{name: "or beside W of them where that is less", need: 1, owners: "a b c", leaving: "c",
+		lines:   []string{"| a b c | pending", "+c | | pending", "-b | | pending", "+a | | won"},
+		receipt: "n=3, need=1, acks=2, owners=2, fallbacks=0, synced=2", failures: "b:no_space"},
 	{name: "n=5, w=3 strict, three down", need: 3, owners: "a b c d e", down: "a b c",
 		lines:   []string{"| d e | lost"},
 		receipt: "n=5, need=3, acks=0, owners=0, fallbacks=0, synced=0", failures: "a:unreachable b:unreachable c:unreachable d:timeout e:timeout"},
@@ -178,7 +214,12 @@ func TestPutStories(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			owners := sids(s.owners)
 			roles, full := rolesOf(s.owners, s.building, s.out)
-			p := NewPut(Policy{N: full, Need: s.need, PW: s.pw, Sloppy: s.sloppy}, owners, roles, sids(s.fallbacks),
+			joint := jointOf(s.joint)
+			if s.joint != "" {
+				roles = make([]hashring.Role, len(owners))
+				full, roles[len(roles)-1] = len(owners)-1, hashring.Joining
+			}
+			p := NewPut(Policy{N: full, Need: s.need, PW: s.pw, Sloppy: s.sloppy, Joint: joint, Leaving: sid(s.leaving)}, owners, roles, sids(s.fallbacks),
 				func(o hashring.SID) bool { return !strings.Contains(s.down, letter(o)) })
 			for _, line := range s.lines {
 				f := strings.Split(line, "|")

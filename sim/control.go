@@ -16,12 +16,15 @@ type authority struct {
 	w       *World
 	state   *hashring.State
 	rings   map[uint64]*hashring.Ring
-	outage  int           // >0: nothing is committed and nobody hears of it
-	moved   int           // epochs
-	late    []string      // buckets made while the run goes on
-	staged  time.Duration // when an owner was last replaced or filled
+	newest  *hashring.Ring // of rings
+	outage  int            // >0: nothing is committed and nobody hears of it
+	moved   int            // epochs
+	late    []string       // buckets made while the run goes on
+	staged  time.Duration  // when an owner was last replaced or filled
 	leaders leaders
 	tame    bool               // judges only activate
+	shaky   int                // >0: stages of places begin with the loss of the leader, at times
+	gives   map[uint32]given   // by partition with a shared place
 	purges  map[uint32]purgeOf // by partition: the newest clock, as contexts are
 }
 
@@ -35,14 +38,16 @@ const (
 )
 
 func (a *authority) init(w *World) {
-	a.w, a.rings, a.purges = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}
+	a.w, a.rings, a.purges, a.gives = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}, map[uint32]given{}
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
 	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: feature}})
 	var sids []hashring.SID
 	for _, n := range w.nodes {
 		a.must(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration()}})
-		sids = append(sids, n.sid)
+		if n.idx < len(w.nodes)-w.draw.Idle {
+			sids = append(sids, n.sid)
+		}
 	}
 	a.must(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: w.draw.Partitions, Stores: sids}})
 	for _, b := range buckets {
@@ -85,12 +90,13 @@ func (a *authority) apply(c hashring.Command) error {
 	if a.state != nil {
 		version = a.state.Version + 1
 	}
-	next, err := a.state.Apply(version, c)
+	before := a.state
+	next, err := before.Apply(version, c)
 	if err != nil {
 		return err
 	}
 	a.publish(next)
-	a.happened(&c)
+	a.happened(&c, before)
 	return nil
 }
 
@@ -110,8 +116,8 @@ func (a *authority) ringAt(version uint64) *hashring.Ring {
 	}
 	r := a.rings[version]
 	if r == nil && version == a.state.Version {
-		r = hashring.NewRing(a.state)
-		a.rings[version] = r
+		r = a.newest.Next(a.state) // as nodes follow it
+		a.newest, a.rings[version] = r, r
 	}
 	return r
 }

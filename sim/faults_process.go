@@ -12,7 +12,7 @@ import (
 
 // classes of faults. Those that lose what was synced are off until stores can be
 // refilled from their peers.
-var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults)
+var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults, moveFaults)
 
 var processFaults = []class{
 	{name: "kill", about: "a process or machine dies and comes back", draw: func(f *Fault, r *rand.Rand, d *Draw) {
@@ -324,7 +324,7 @@ func (a *authority) moveEpoch(p uint32) {
 	if next.Feature >= hashring.FeatureStrong {
 		part.Placed = part.Epoch
 	}
-	if len(part.Building) > 0 {
+	if len(part.Building) > 0 || part.Moving != nil {
 		part.Session = next.Version
 	}
 	a.w.probe.hit(pEpochMoved)
@@ -348,7 +348,7 @@ func (a *authority) changeBuckets(f *Fault) {
 		return
 	}
 	name := fmt.Sprintf("late%d", len(a.late))
-	a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: name, Sloppy: true, N: 1 + int(f.seed%uint64(a.w.draw.Replicas))}})
+	a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: name, Sloppy: f.seed&64 == 0, N: 1 + int(f.seed%uint64(a.w.draw.Replicas))}})
 	a.late = append(a.late, name)
 	a.w.probe.hit(pLateBucket)
 }

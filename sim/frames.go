@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"fmt"
-	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
@@ -130,12 +129,11 @@ func (l *load) carryBack(w *World, n *node, c *call, r *core.Reply) {
 		return
 	}
 	f, op := &l.frames, frameOp(c.req.Op)
-	wall := n.wall()
 	f.self = api.Self{SID: n.sid, Node: n.name}
-	f.buf = wire.AppendClientReply(f.buf[:0], f.printer.Print(op, c.mode(), r, &f.self, n.ring, time.UnixMilli(wall)))
+	f.buf = wire.AppendClientReply(f.buf[:0], f.printer.Print(op, c.mode(), r, &f.self, n.ring))
 	err := wire.DecodeClientReply(f.buf, &f.reply)
 	if err == nil {
-		err = sameReply(&f.reply, r, wall)
+		err = sameReply(&f.reply, r, r.AtMS)
 	}
 	if err != nil {
 		w.violate(Violation{Check: "frames", Kind: "CODEC", Detail: fmt.Sprintf("the reply to op %d, %v: %v", c.req.Op, r.Code, err)})
@@ -160,7 +158,7 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	if r.Strong != nil {
 		return sameStrong(got, r)
 	}
-	if len(r.Context.Seen) > 0 || got.Context != "" {
+	if !r.Context.IsZero() || got.Context != "" {
 		c, err := version.ParseContext(got.Context)
 		if err != nil || c.Bucket != r.Context.Bucket || c.KeyHash != r.Context.KeyHash || c.HLC != r.Context.HLC || !c.Seen.Equal(r.Context.Seen) {
 			return fmt.Errorf("context %v is shown as %v (%v)", r.Context, c, err)

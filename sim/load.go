@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -171,7 +172,7 @@ func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token
 
 // open1 registers an operation on one key before it is asked for.
 func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
-	req, kt := c.req, c.key
+	req, kt, n := c.req, c.key, c.node
 	owners := ring.N(b, kt.partition)
 	rq, wq := ring.Quorum(kt.partition, owners)
 	full := len(ring.Full(kt.partition, owners))
@@ -200,7 +201,9 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 	case core.OpGet:
 		op.Kind = check.Read
 		// While owners are missing it takes the default R to meet what was acked before.
-		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq)
+		// Fewer than a majority may all be stores that others have replaced, and that do not
+		// know it.
+		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (2*r > owners || n.knowsStage(ring, kt.partition))
 		// Two reads share a store only where 2R>N: that alone keeps reads from going
 		// back to before a write that was never acked.
 		c.steady = c.strict && 2*r > full
@@ -217,7 +220,7 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 			binary.BigEndian.PutUint64(req.ID[8:], l.reqSeq)
 		}
 		a := &attempt{key: kt, id: req.ID, asked: w.now, op: len(l.history), value: valueName(req.Value), deletes: req.Op == core.OpDelete, has: req.HasContext,
-			epoch: w.auth.agreed(kt.partition), need: wr, sloppy: sloppy, pw: max(0, int(req.PW))}
+			epoch: w.auth.agreed(kt.partition), need: wr, sloppy: sloppy, pw: max(0, int(req.PW)), ttl: cmp.Or(req.TTL, b.TTL)}
 		if c.token != nil && req.HasContext {
 			a.knows = c.token.knows
 			op.HasContext, op.Context = true, c.token.values
@@ -246,6 +249,11 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 	}
 	c.op = len(l.history)
 	l.history = append(l.history, op)
+}
+
+// knowsStage tells whether a node's ring has the owners of a partition as they are.
+func (n *node) knowsStage(now *hashring.Ring, p uint32) bool {
+	return n.ring != nil && int(p) < len(n.ring.Partitions) && n.ring.Partitions[p].PlanEpoch() == now.Partitions[p].PlanEpoch()
 }
 
 func level(need, owners int, strict bool) check.Level {
@@ -312,7 +320,7 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 		}
 	}
 	if w.telling() {
-		w.note("%s answers client %d: %s", n.name, c.client.id, drawReply(c, r, n.wall()))
+		w.note("%s answers client %d: %s", n.name, c.client.id, drawReply(c, r, r.AtMS))
 	}
 	w.probe.reply(w, c, r)
 	if c.reply != nil {
@@ -339,6 +347,10 @@ func (l *load) fits(w *World, c *call, r *core.Reply) {
 	isWrite := c.req.Op == core.OpPut || c.req.Op == core.OpDelete || c.req.Op == core.OpIncrement
 	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
 		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d is answered %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
+	}
+	shows := isWrite || c.req.Op == core.OpGet
+	if c.key != nil && shows && (r.Code == core.OK || r.Code == core.KeyNotFound) && r.Context.IsZero() {
+		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d is answered %v without a context: whoever writes next replaces what others have written since", c.req.Op, r.Code)})
 	}
 }
 

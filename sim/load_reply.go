@@ -20,7 +20,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 		op.Resent = true
 	}
 	if op.Return != 0 && op.Outcome == check.OK { // another try of it was acked before
-		if len(r.Context.Seen) > 0 && r.Outcome == core.Applied {
+		if !r.Context.IsZero() && r.Outcome == core.Applied {
 			c.client.keep(c.key, a.gained(c, r))
 		}
 		return
@@ -44,7 +44,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 		l.counts.Unknown++
 		l.again(w, c)
 	}
-	if len(r.Context.Seen) > 0 && r.Outcome != core.NotApplied {
+	if !r.Context.IsZero() && r.Outcome != core.NotApplied {
 		c.client.keep(c.key, a.gained(c, r))
 	}
 }
@@ -98,7 +98,7 @@ func (l *load) didRead(w *World, c *call, r *core.Reply) {
 	l.counts.Reads++
 	l.okOps++
 	t := &token{}
-	for _, s := range r.Object.Live(c.node.wall()) {
+	for _, s := range r.Object.Live(r.AtMS) {
 		op.Read = append(op.Read, valueName(s.Value))
 	}
 	if r.Object != nil {
@@ -106,7 +106,7 @@ func (l *load) didRead(w *World, c *call, r *core.Reply) {
 		t.values = op.Read
 	}
 	w.truth.read(c.key, c, r)
-	if len(r.Context.Seen) > 0 {
+	if !r.Context.IsZero() { // who has seen nothing writes with that
 		t.text = r.Context.Token()
 		c.client.keep(c.key, t)
 	}

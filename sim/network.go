@@ -239,6 +239,8 @@ func (w *World) onDial(p *pair) {
 func (w *World) connect(p *pair) {
 	p.up, p.tries = true, 0
 	p.epoch++
+	p.lo.tell(core.Event{Up: p.hi.sid})
+	p.hi.tell(core.Event{Up: p.lo.sid})
 	w.flush(p)
 }
 

@@ -22,6 +22,7 @@ type node struct {
 	// original is the store's own disk while a copy of it runs in its place.
 	original *engine
 	clock    clock
+	far      []farClock // of the others, by their number
 	shards   []*shard
 
 	inc     uint32                      // grows with every process
@@ -68,7 +69,7 @@ func (w *World) newNode(i int) *node {
 func (n *node) running() bool { return n.up && n.paused == 0 }
 
 func (n *node) time() core.Now {
-	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Boot: n.clock.bootTime(n.w.now)}
+	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), ClusterMS: n.clusterMS(), Boot: n.clock.bootTime(n.w.now)}
 }
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }
@@ -88,7 +89,7 @@ func (n *node) start() {
 		n.nonce = w.ctlRand.Uint64() | 1
 	}
 	n.eng.starts = append(n.eng.starts, n.nonce)
-	n.seen = map[hashring.SID]introduced{}
+	n.seen, n.far = map[hashring.SID]introduced{}, make([]farClock, len(w.nodes))
 	n.up, n.confirmed, n.registered, n.busy, n.woke, n.born = true, false, false, w.now, w.now, w.now
 	n.shards = n.shards[:0]
 	n.view = viewOf{}
@@ -245,6 +246,16 @@ func (n *node) roads() {
 
 // deliver brings a peer's message to the shard it belongs to.
 func (n *node) deliver(m *core.Message) {
+	if m.Kind == core.MsgBeats {
+		n.w.probe.comes(n, m)
+		n.w.truth.delivered(n, m)
+		for i, s := range n.shards {
+			if m.IsFor(i, len(n.shards)) && len(s.inbox) < maxMailbox {
+				s.take(core.Event{Message: m})
+			}
+		}
+		return
+	}
 	i := int(m.Partition) % len(n.shards)
 	if m.Kind.IsReply() {
 		i = core.ShardOf(m.ID)

@@ -131,6 +131,7 @@ type Draw struct {
 	Retry      float64        `json:"retry"`          // share of writes of unknown fate that are sent again
 	PurgeEvery time.Duration  `json:"purge_every_ns"` // between two purge rounds of a partition, at least
 	ScrubEvery time.Duration  `json:"scrub_every_ns"` // one scrub of everything
+	Idle       int            `json:"idle"`           // stores without a place at first
 	Strong     StrongDraw     `json:"strong"`
 }
 
@@ -168,5 +169,8 @@ func draw(o *Options) Draw {
 	d.ScrubEvery = pick(20*time.Second, time.Minute, 2*time.Minute)
 	d.Strong.draw(r)
 	d.Strong.On = d.hasStrong()
+	if r.IntN(3) == 0 {
+		d.Idle = r.IntN(1 + d.Nodes - d.Replicas)
+	}
 	return d
 }

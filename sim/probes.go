@@ -149,6 +149,19 @@ const (
 	pValueRot
 	pDrifted
 	pDriftFound
+	pMoveBegun
+	pMoveJoint
+	pMoveGone
+	pMoveAborted
+	pRebuilt
+	pReturned
+	pDropped
+	pDrained
+	pShaken
+	pGrown
+	pShortened
+	pMovesOverlap
+	pLeftWithHints
 	probeCount
 )
 
@@ -164,7 +177,8 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"replaced", "last_full", "suspect", "wiped", "flipped", "filled", "purged", "proposal_lost", "proposal_refused", "proposal_stale", "proposal_unknown", "hint_after_purge", "hint_dropped",
 	"orphan_merged", "marked", "expiry_purged", "purge_waits", "old_exchange", "exchange_busy", "guarded", "mended", "filled_after_purge", "read_mid_purge", "leaf_rot", "ghost",
 	"snapshot", "log_cut", "failover", "done_before", "mismatch", "id_expired", "strong_resent", "read_leader", "read_quorum", "read_replica", "read_stale", "read_lease", "strong_in_outage", "locked", "leader_change", "two_judges", "change_lost", "change_stale", "change_refused", "primary_moved", "joint", "settled", "aborted", "learners", "hand_over",
-	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found"}
+	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found",
+	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "moves_overlap", "left_with_hints"}
 
 // probes counts what a run met.
 type probes struct {
@@ -259,11 +273,11 @@ func (p *probes) reply(w *World, c *call, r *core.Reply) {
 		p.hitIf(r.Receipt.Fallbacks > 1, pAckedByTwoHints)
 	}
 	if isRead && r.Object != nil {
-		live := r.Object.Live(c.node.wall())
+		live := r.Object.Live(r.AtMS)
 		p.hitIf(len(live) > 1, pSiblings)
 		for i := range r.Object.Siblings {
 			s := &r.Object.Siblings[i]
-			p.hitIf(s.ExpiryMS != 0 && s.ExpiryMS <= c.node.wall(), pExpired)
+			p.hitIf(s.ExpiryMS != 0 && s.ExpiryMS <= r.AtMS, pExpired)
 		}
 	}
 	if c.req.HasAfter {

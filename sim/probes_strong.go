@@ -52,8 +52,12 @@ func (p *probes) comes(n *node, m *core.Message) {
 	if len(m.Strong) == 0 {
 		return
 	}
-	r := n.eng.parts[m.Partition].strong
 	for _, s := range m.Strong {
+		id := m.Partition
+		if m.Kind == core.MsgBeats {
+			id = s.Partition
+		}
+		r := n.eng.parts[id].strong
 		p.hitIf(s.Kind == strong.MsgAppend && r != nil && s.Epoch < r.hard.Promised, pLateAppend)
 	}
 }

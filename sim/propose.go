@@ -45,6 +45,9 @@ func (s *shard) propose(p core.Proposal) {
 }
 
 func command(p *core.Proposal) hashring.Command {
+	if p.Place != nil {
+		return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}}}
+	}
 	if p.Filled != nil {
 		return hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{*p.Filled}}}
 	}
@@ -52,7 +55,8 @@ func command(p *core.Proposal) hashring.Command {
 }
 
 // happened lets the truth look at what a command has changed.
-func (a *authority) happened(c *hashring.Command) {
+func (a *authority) happened(c *hashring.Command, before *hashring.State) {
+	a.w.truth.shares()
 	switch c.Kind {
 	case hashring.KindReplaceStore:
 		a.staged = a.w.now
@@ -61,6 +65,10 @@ func (a *authority) happened(c *hashring.Command) {
 		a.w.probe.hit(pFilled)
 		for _, pl := range c.Filled.Places {
 			a.w.truth.filled(pl)
+		}
+	case hashring.KindPlaces:
+		for i := range c.Places.Changes {
+			a.stepped(&c.Places.Changes[i], before)
 		}
 	case hashring.KindPurge:
 		a.w.probe.hit(pPurged)

@@ -33,6 +33,9 @@ func (w *World) pending() string {
 		}
 	}
 	if len(out) == 0 {
+		out = w.leftovers()
+	}
+	if len(out) == 0 {
 		out = w.strongPending()
 	}
 	if len(out) == 0 {
@@ -71,7 +74,9 @@ func (n *node) owing() (out []string) {
 	return out
 }
 
-// apart names keys that their owners do not hold alike, and tombstones that wait.
+// apart names keys that their owners do not hold alike, and tombstones that wait. A value that
+// expired at some owners, and by clocks set back since then has not yet at others, waits for
+// its time.
 func (w *World) apart(ring *hashring.Ring) []string {
 	differ, tombs, first := 0, 0, ""
 	for _, kt := range w.truth.order {
@@ -80,7 +85,7 @@ func (w *World) apart(ring *hashring.Ring) []string {
 			continue
 		}
 		var one *version.Object
-		same, dead := true, false
+		same, dead, waits := true, false, false
 		for i, sid := range ring.Owners(kt.partition, ring.N(b, kt.partition)) {
 			n := w.holder(sid)
 			if n == nil {
@@ -91,8 +96,9 @@ func (w *World) apart(ring *hashring.Ring) []string {
 				one = o
 			}
 			same = same && version.Same(one, o)
-			dead = dead || o != nil && isTombstone(o)
+			dead, waits = dead || o != nil && isTombstone(o), waits || o.IsLive(n.clusterMS())
 		}
+		dead = dead && !waits
 		if !same || dead && purges {
 			if first == "" {
 				first = fmt.Sprintf("%s/%s in p%d", kt.name, kt.key, kt.partition)

@@ -12,7 +12,6 @@ type Scenario struct {
 }
 
 const (
-	laterMoves    = "moves of partitions"
 	laterCounters = "counters"
 	inStore       = "the store's own crash tests: it is below this model's disk"
 )
@@ -80,10 +79,10 @@ var scenarios = []Scenario{
 	{ID: "F61", About: "exchange during heavy writes", needs: []probe{pExchangeBusy}},
 	{ID: "F62", About: "a tree drifted from its store", needs: []probe{pLeafRot, pMended}},
 	{ID: "F63", About: "a dead owner rebuilt from one survivor", needs: []probe{pReplaced, pFilled}},
-	{ID: "F64", About: "a coordinator with an old ring after a cut-over", Later: laterMoves},
-	{ID: "F66", About: "two moves overlap", Later: laterMoves},
-	{ID: "F67", About: "clean-up before the fence", Later: laterMoves},
-	{ID: "F68", About: "a store leaves with undelivered hints", Later: laterMoves},
+	{ID: "F64", About: "a coordinator with an old ring after a cut-over", needs: []probe{pMoveGone, pOldEpoch}},
+	{ID: "F66", About: "two moves overlap", needs: []probe{pMovesOverlap}},
+	{ID: "F67", About: "clean-up before the fence", needs: []probe{pDropped, pOldEpoch}},
+	{ID: "F68", About: "a store leaves with undelivered hints", needs: []probe{pLeftWithHints}},
 	{ID: "F69", About: "an increment times out and is retried elsewhere", Later: laterCounters},
 	{ID: "F70", About: "a counter's actor reused after the loss of a disk", Later: laterCounters},
 	{ID: "F71", About: "a loop of writes with a stale context", needs: []probe{pSiblingLimit}},

@@ -154,7 +154,7 @@ func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Mess
 				out = append(out, sm)
 			}
 		}
-		if m.Strong = out; len(out) == 0 && m.Kind == core.MsgStrong {
+		if m.Strong = out; len(out) == 0 && m.Kind >= core.MsgStrong {
 			return drop
 		}
 		return deliver
@@ -174,7 +174,7 @@ func (s *script) untold(old *node) {
 	s.w.onSend = func(a, b *node, m *core.Message) verdict {
 		if b == old {
 			m.RingVersion = 0 // nor asks others for their ring
-			if m.Kind != core.MsgStrong {
+			if m.Kind < core.MsgStrong {
 				return drop
 			}
 		}

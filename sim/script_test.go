@@ -213,6 +213,13 @@ func (s *script) cutPower(n *node) {
 	s.run(20 * time.Millisecond)
 }
 
+// clocksBack sets the wall clocks of all machines back.
+func (s *script) clocksBack(d time.Duration) {
+	for _, n := range s.w.nodes {
+		n.clock.offMS -= d.Milliseconds()
+	}
+}
+
 // hang lets no commit of the nodes end for d.
 func (s *script) hang(d time.Duration, nodes ...*node) {
 	for _, n := range nodes {

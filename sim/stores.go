@@ -117,7 +117,7 @@ func (n *node) setAside() {
 		again()
 		return
 	}
-	if st, ok := a.ringAt(a.state.Version).Store(n.sid); ok && st.State == hashring.StoreUp {
+	if st, ok := a.ringAt(a.state.Version).Store(n.sid); ok && st.State != hashring.StoreSuspect {
 		a.must(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreSuspect}})
 		w.probe.hit(pSuspect)
 		again()

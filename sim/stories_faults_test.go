@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
@@ -28,7 +29,7 @@ var faultStories = []story{
 	{name: "F58 a clock back after a restart", about: "a store's stamps go on from where they were", bugs: []plant.Bug{plant.ClockForgetsBound}, tell: func(s *script) {
 		s.acked(s.a, "lww", "v1", onKey("one"))
 		s.down(s.a)
-		s.a.clock.offMS -= 600_000
+		s.clocksBack(10 * time.Minute)
 		s.a.start()
 		s.run(2 * time.Second)
 		s.acked(s.a, "lww", "v2", onKey("two"))
@@ -37,7 +38,7 @@ var faultStories = []story{
 		s.hang(300*time.Millisecond, s.a)
 		s.acked(s.a, "lww", "v1", onKey("one"))
 		s.down(s.a)
-		s.a.clock.offMS -= 600_000
+		s.clocksBack(10 * time.Minute)
 		s.hang(0, s.a)
 		s.a.start()
 		s.run(2 * time.Second)
@@ -63,6 +64,25 @@ var faultStories = []story{
 		s.mend(s.c, s.a, s.b, s.x, s.y)
 		s.run(10 * time.Second)
 		s.expectMissing(s.get(s.b, "ttl", rOf(3)))
+	}},
+	{name: "one clock half a minute off", about: "a key with a ttl of 10 s is there for 10 s, whoever writes and reads it", bugs: []plant.Bug{plant.ExpiryByOneClock}, tell: func(s *script) {
+		for _, off := range []int64{30_000, -30_000} {
+			s.c.clock.offMS = off
+			s.run(3 * time.Second)
+			for _, n := range []*node{s.a, s.c, s.x} {
+				s.acked(n, "ttl", fmt.Sprint(n.name, off), onKey(n.name), ttlOf(10*time.Second), wOf(3))
+			}
+			s.run(8 * time.Second)
+			for _, n := range []*node{s.a, s.c, s.x} {
+				s.expect(s.get(s.b, "ttl", onKey(n.name)), fmt.Sprint(n.name, off))
+				s.expect(s.get(s.c, "ttl", onKey(n.name), rOf(1)), fmt.Sprint(n.name, off))
+			}
+			s.run(3 * time.Second)
+			for _, n := range []*node{s.a, s.c, s.x} {
+				s.expectMissing(s.get(s.b, "ttl", onKey(n.name)))
+				s.expectMissing(s.get(s.c, "ttl", onKey(n.name), rOf(1)))
+			}
+		}
 	}},
 	{name: "nobody answers", about: "a request is answered by its deadline all the same", bugs: []plant.Bug{plant.DeadlineForgotten}, tell: func(s *script) {
 		s.run(10 * time.Second)
@@ -97,6 +117,17 @@ var faultStories = []story{
 		s.w.cutLink(s.x, s.a, -1)
 		s.run(core.DefaultDeadline)
 		s.expect(s.get(s.b, "sloppy", rOf(core.All)), "v2")
+	}},
+	{name: "owners that live and are slow", about: "strict writes wait for them, and none is refused", bugs: []plant.Bug{plant.LateIsGone}, tell: func(s *script) {
+		var calls []*call
+		s.hang(900*time.Millisecond, s.b, s.c) // longer than it takes to be suspected
+		for i := range 24 {
+			calls = append(calls, s.ask([]*node{s.a, s.x}[i%2], core.OpPut, "strict", "v"+string(rune('a'+i)), onKey(string(rune('a'+i)))))
+			s.run(50 * time.Millisecond)
+		}
+		for _, c := range calls {
+			s.expect(s.wait(c), "applied")
+		}
 	}},
 	{name: "a pause that outlives the request", about: "a forward that was read too late is not carried out over a newer write", tell: func(s *script) {
 		s.a.pause(false)

@@ -17,8 +17,8 @@ var lossStories = []story{
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.cut(lag, old)
-			s.made(old, "v2") // at old and bad
-			s.run(time.Second)
+			s.made(old, "v2")      // at old and bad
+			s.run(3 * time.Second) // what bad holds back of it is on its disk, and does not mend the row
 			was := bad.sid
 			bad.damageHard(0)
 			bad.kill(false)

@@ -88,7 +88,7 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 }
 
 // stories are all scripts.
-var stories = slices.Concat(basicStories, faultStories, repairStories, purgeStories, strongStories, strongMoves, strongClients, strongSmall, strongLeases, strongReads, strongLogs, driftStories, overloadStories, lossStories)
+var stories = slices.Concat(basicStories, faultStories, repairStories, purgeStories, strongStories, strongMoves, strongClients, strongSmall, strongLeases, strongReads, strongLogs, driftStories, overloadStories, lossStories, moveStories)
 
 var repairStories = []story{
 	{name: "a store that is being built", about: "its acks and answers count for nothing until it is full",
@@ -235,13 +235,10 @@ var repairStories = []story{
 		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, tell: func(s *script) {
 			s.down(s.b)
 			undo := s.block(s.a, s.c, core.MsgWrite)
-			for i := range 60 {
+			for i := range 25 { // with more, hints are refused, and that leaves marks too
 				s.put(s.a, "sloppy", fmt.Sprint("v", i), onKey(fmt.Sprint("k", i)))
 			}
 			undo()
-			for i := range 40 {
-				s.put(s.a, "sloppy", fmt.Sprint("w", i), onKey(fmt.Sprint("m", i)))
-			}
 			s.run(40 * time.Second)
 			if s.w.probe.n[pHintDropped] == 0 {
 				s.fail("no hint was dropped")
@@ -249,6 +246,8 @@ var repairStories = []story{
 			s.b.start()
 		}},
 	{name: "F57 a stamp far ahead", about: "no write far ahead of the clocks of its owners is taken in a last-write-wins bucket (E9)", bugs: []plant.Bug{plant.SkewTaken}, tell: func(s *script) {
+		s.cut(s.a, s.c, s.x, s.y)
+		clear(s.a.far) // as after a restart: it knows two clocks, and goes by its own
 		s.a.clock.offMS += 3_600_000
 		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
 	}},

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -165,6 +166,18 @@ var basicStories = []story{
 			t := s.acked(s.a, "sloppy", "v2", fresh)
 			s.acked(s.a, "sloppy", "v3", with(t))
 			s.expect(s.get(s.b, "sloppy"), "v1 v3")
+		}},
+	{name: "first writes race", about: "who has read that there is nothing, and writes with the context of that answer, replaces nobody",
+		bugs: []plant.Bug{plant.EmptyContext}, tell: func(s *script) {
+			var seen []*token
+			for _, n := range []*node{s.a, s.b, s.x} {
+				s.expect(s.get(n, "sloppy"), "key_not_found")
+				seen = append(seen, s.token("sloppy"))
+			}
+			for i, n := range []*node{s.a, s.a, s.x} {
+				s.acked(n, "sloppy", fmt.Sprint("v", i+1), with(seen[i]))
+			}
+			s.expect(s.get(s.b, "sloppy", rOf(3)), "v1 v2 v3")
 		}},
 	{name: "a stale context", about: "a write replaces what its context has seen, and nothing else", bugs: []plant.Bug{plant.StaleContextWins}, tell: func(s *script) {
 		t := s.acked(s.a, "sloppy", "v1")

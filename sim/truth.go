@@ -70,7 +70,8 @@ type attempt struct {
 	epoch    uint64 // that all nodes knew when it was asked for; 0: they differed
 	unheard  bool   // a try of it ended without an answer
 	asked    time.Duration
-	unsure   bool // an earlier try may have been applied
+	ttl      time.Duration // 0: for ever
+	unsure   bool          // an earlier try may have been applied
 	seen     version.Vector
 	clock    []version.HLC // what each store had acked when it was asked for, by node and shard flattened
 }
@@ -89,6 +90,8 @@ type mint struct {
 	stands uint64  // or in a hint
 	lost   uint64  // by machine: its store held it and is gone
 	expiry int64   // unix ms; 0: never
+	born   time.Duration
+	ahead  bool // stamped above what came from a clock far ahead, which moves no other (E9)
 	acked  bool
 	copied bool // by a copy of the store, see clone.go
 	mark   int  // the search that met it last
@@ -160,11 +163,17 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 		t.w.probe.hit(pHintDropped)
 		t.lostRow(n, kt, hint)
 	case heir != target && t.lostWith(kt, to, hint): // the target had it, and is lost since
-	case heir != target && t.ownersHave(kt, ring, hint):
+	case (heir != target || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint):
 		t.w.probe.hit(pOrphanMerged)
 	default:
 		t.w.violate(t.wrong(kt, "hints", "E3", "%s drops its hint %v for %s, which has %v on disk", n.name, hint.Context, to.name, onDisk))
 	}
+}
+
+// owns tells whether a store has a place of the key. One that is only getting it has none.
+func (t *truth) owns(ring *hashring.Ring, kt *keyTruth, sid hashring.SID) bool {
+	b, ok := ring.BucketByID(kt.bucket)
+	return ok && slices.Contains(ring.Partitions[kt.partition].Replicas[:ring.N(b, kt.partition)], sid)
 }
 
 // keptByOthers tells that every full owner of the key but one has the hint's object on
@@ -207,6 +216,9 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 		for i := range b.Records {
 			w := &b.Records[i]
 			if kt := t.keys[truthKey{w.Bucket, string(w.Key)}]; kt != nil {
+				if t.w.telling() {
+					t.w.note("%s stages %s/%s: %v", s.n.name, kt.name, kt.key, w.Object)
+				}
 				t.look(s, kt, w.Object, true)
 				t.raised(s.n, kt, w.Object)
 				t.dropped(s.n, kt, w.Object)
@@ -262,7 +274,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v of a request that nobody made", n.name, sib.Dot)})
 		a = &attempt{key: kt, op: -1}
 	}
-	m := &mint{id: w.load.ids(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
+	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterMS() > core.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
 	// What came in the same step after the minting is held by now: the object knows
 	// nothing of it.
 	held := slices.DeleteFunc(t.holding(n, kt, owner), func(old *mint) bool { return !o.Context.Covers(old.dot) })

@@ -119,18 +119,25 @@ func (a *authority) agreed(p uint32) uint64 {
 
 // counting is how many acks a write needed, and whose count: those of full owners,
 // where all knew who they were from the asking to the answer.
-func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores uint64) {
+// joint are the two that share a place.
+func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uint64) {
 	p := a.key.partition
 	part := &t.w.auth.state.Partitions[p]
 	if a.epoch != part.PlanEpoch() {
-		return min(a.need, max(1, r.Receipt.Need)), ^uint64(0)
+		return min(a.need, max(1, r.Receipt.Need)), ^uint64(0), 0
 	}
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
 	for _, sid := range ring.Full(p, len(part.Replicas)) {
-		stores |= 1 << slices.Index(t.w.sids, sid) // lost ones too: they acked before they went
+		stores |= t.bit(sid) // lost ones too: they acked before they went
 	}
-	return a.need, stores
+	b, _ := ring.BucketByID(a.key.bucket)
+	if from, to := ring.Joint(p, ring.N(b, p)); !from.IsZero() {
+		joint = t.bit(from) | t.bit(to)
+	}
+	return a.need, stores | joint, joint
 }
+
+func (t *truth) bit(sid hashring.SID) uint64 { return 1 << slices.Index(t.w.sids, sid) }
 
 // filled: a store counts as full from now on. Then every read quorum of full owners
 // has a store with every strict write that was acked (E13).
@@ -143,7 +150,7 @@ func (t *truth) filled(pl hashring.Place) {
 			continue
 		}
 		b, ok := ring.BucketByID(kt.bucket)
-		if !ok {
+		if !ok || len(ring.Missing(kt.partition, b)) > 0 { // no strict read is answered
 			continue
 		}
 		n := ring.N(b, kt.partition)
@@ -226,10 +233,10 @@ func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 }
 
 // skewed: in a last-write-wins bucket nothing is written over a stamp far ahead of the
-// clock of the store that mints (E9).
+// cluster's time at the store that mints (E9).
 func (t *truth) skewed(n *node, kt *keyTruth, held []*mint, a *attempt) {
 	for _, old := range held {
-		if ahead := old.hlc.MS() - n.wall(); ahead > core.MaxSkew.Milliseconds() && old.by != a {
+		if ahead := old.hlc.MS() - n.clusterMS(); ahead > core.MaxSkew.Milliseconds() && old.by != a {
 			t.w.violate(t.wrong(kt, "clock", "E9", "%s takes %s, %d ms behind the stamp of %s", n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
 			return
 		}

@@ -210,6 +210,9 @@ func (t *truth) dropped(n *node, kt *keyTruth, o *version.Object) {
 	if old == nil || n.ring == nil || rows.corrupt[k] || rows.rotted[k] {
 		return
 	}
+	if o == nil && slices.Contains(n.ring.Partitions[kt.partition].Left, n.sid) { // V10
+		return
+	}
 	purge := n.ring.Purge(kt.partition)
 	var clock version.Vector
 	if o == nil {

@@ -34,9 +34,10 @@ func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 	t.standIns(kt, c, r)
 	t.midPurge(kt)
 	t.purgedShown(kt, c, r)
-	if r.Code == core.OK && !anyLive(r.Object, c.node.wall()) {
+	if r.Code == core.OK && !anyLive(r.Object, r.AtMS) {
 		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s shows only what has expired or was deleted: %v", c.node.name, r.Object).by(c.op))
 	}
+	t.expiry(kt, c, r.Object, r.AtMS)
 	if c.req.HasAfter && !t.knows(c, r, c.req.After.Seen) {
 		t.w.violate(t.wrong(kt, "session", "SESSION", "a read asked for %v and knows %v", c.req.After.Seen, r.Context.Seen).by(c.op))
 	}

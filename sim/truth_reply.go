@@ -77,7 +77,7 @@ func (t *truth) sent(n *node, m *core.Message) {
 	}
 	word := m.Kind == core.MsgWriteAck && m.Target.IsZero() || m.Kind == core.MsgReadReply && !m.Fallback
 	if m.Kind == core.MsgReadReply && !m.Fallback && n.ring != nil {
-		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full {
+		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
 			t.w.violate(Violation{Check: "owner", Kind: "NOT_FULL", Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role)})
 		}
 	}
@@ -131,11 +131,16 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 		return
 	}
 	owners, all := 0, 0
-	need, counts := t.counting(a, r)
+	need, counts, joint := t.counting(a, r)
 	a.need = min(a.need, need) // as many may be lost: its coordinator's ring had fewer full owners
 	for _, m := range a.mints {
-		owners = max(owners, bits.OnesCount64(m.owners&counts))
-		all = max(all, bits.OnesCount64(m.owners&counts|m.stands))
+		has := m.owners & counts
+		if has&joint != joint { // E4: half of a place is none
+			has &^= joint
+		}
+		has &^= joint & -joint // two stores are one
+		owners = max(owners, bits.OnesCount64(has))
+		all = max(all, bits.OnesCount64(has|m.stands))
 	}
 	count := all
 	if !a.sloppy {
@@ -148,7 +153,7 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 		t.w.violate(t.wrong(kt, "owner", "UNCONFIRMED", "%s counts its own copy of %s before its start is confirmed", by.name, a.value).by(a.op))
 	}
 	i, s := best.at.idx, int(kt.partition)%t.w.draw.Shards
-	if !best.copied && best.at.store == best.store { // a copy's clock is not the store's, nor that of the store before
+	if !best.copied && !best.ahead && best.at.store == best.store { // a copy's clock is not the store's, nor that of the store before
 		t.acked[i][s] = max(t.acked[i][s], best.hlc)
 	}
 	if len(a.mints) == 1 {

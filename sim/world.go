@@ -22,8 +22,10 @@ type World struct {
 	now   time.Duration
 	queue queue
 	trace uint64
-	story io.Writer
-	steps int
+	// misled is when a node last knew clocks most of which were wrong.
+	misled time.Duration
+	story  io.Writer
+	steps  int
 
 	nodes  []*node
 	bySID  map[hashring.SID]*node // those of lost stores too, see holder

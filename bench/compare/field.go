@@ -87,10 +87,13 @@ func assemble(ctx context.Context, o options, dir string) (*field, error) {
 	return f, nil
 }
 
-// addQuorate adds a bucket of the one quorate cluster over HTTP.
+// addQuorate adds a bucket of the one quorate cluster, over HTTP if nothing else is asked for.
 func (f *field) addQuorate(ctx context.Context, o options, dir, name string, b servers.Bucket, get, sget string) error {
 	if err := f.ensureBucket(ctx, o, dir, name, b); err != nil {
 		return err
+	}
+	if o.frames {
+		return f.addAt(f.quorate.FrameAddrs(), name, "frames", load.Opts{"bucket": b.Name}, f.quorate, layers.Quorate)
 	}
 	return f.add(name, "http", httpOpts(b, get, sget), f.quorate, layers.Quorate)
 }
@@ -173,7 +176,7 @@ func (f *field) startQuorate(ctx context.Context, o options, dir string) (err er
 	if slices.Contains(o.systems, "lease") {
 		env = append(env, "QUORATE_STRONG_LEASE=1s")
 	}
-	if f.quorate, err = servers.StartQuorate(ctx, bin, dir, f.size, f.frames, env...); err != nil {
+	if f.quorate, err = servers.StartQuorate(ctx, bin, dir, f.size, f.frames || o.frames, env...); err != nil {
 		return err
 	}
 	f.clusters = append(f.clusters, f.quorate)

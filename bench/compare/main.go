@@ -40,6 +40,7 @@ type options struct {
 	repo, bin     string
 	old           string
 	abreast       bool
+	frames        bool
 	dir           string
 	keep          bool
 	md, json      string
@@ -69,6 +70,7 @@ func parse(args []string) (options, error) {
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
 	fs.StringVar(&o.old, "old", "", "an earlier quorate binary, for the systems old and oldstrong")
 	fs.BoolVar(&o.abreast, "abreast", false, "run the systems of a phase at the same time instead of in turn: whatever else the machine does slows them down alike, so that their ratio is exact to a percent or so; rates say nothing by themselves then")
+	fs.BoolVar(&o.frames, "frames", false, "drive quorate's buckets, and those of old builds, by binary frames instead of HTTP")
 	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one); must be on a real disk")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
 	fs.StringVar(&o.md, "md", "", "write the report as markdown to this file too")
@@ -270,7 +272,7 @@ func (o options) describe() map[string]string {
 	}
 	return map[string]string{
 		"systems": strings.Join(o.systems, ","), "phases": strings.Join(phases, ","), "rounds": fmt.Sprint(o.rounds),
-		"keys": fmt.Sprint(o.keys), "warm": o.warm.String(), "dur": o.dur.String(), "abreast": fmt.Sprint(o.abreast),
+		"frames": fmt.Sprint(o.frames), "keys": fmt.Sprint(o.keys), "warm": o.warm.String(), "dur": o.dur.String(), "abreast": fmt.Sprint(o.abreast),
 	}
 }
 

@@ -242,6 +242,9 @@ func (rep *report) markdown() string {
 	}
 	fmt.Fprintf(&b, "- rounds: %s, each run %s after %s of warm-up, %s keys; medians; servers, clients and all on this machine\n",
 		rep.Options["rounds"], rep.Options["dur"], rep.Options["warm"], rep.Options["keys"])
+	if rep.Options["frames"] == "true" {
+		b.WriteString("- quorate is driven by frames\n")
+	}
 	if rep.Options["abreast"] == "true" {
 		b.WriteString("- abreast: all systems at the same time; ratios are medians of the rounds' ratios, rates say nothing by themselves\n")
 	} else if n := rep.noisy(); n > 0 {

@@ -55,7 +55,7 @@ func TestDownIsJudgedByMedians(t *testing.T) {
 			}
 		}
 		b := &bench{o: options{p99Most: 1.5}, rep: &report{}}
-		b.judge(&tm, c)
+		b.judge(&tm, c, 100)
 		return b.rep.missed()
 	}
 	if err := judged(1400 * time.Microsecond); err != nil {

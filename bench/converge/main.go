@@ -9,6 +9,10 @@
 //	         part of the store's
 //	down     five nodes under load, one is away for a while: the foreground's p99 while
 //	         what it missed is handed over, as a part of the undisturbed one
+//	grow     three nodes under load, a fourth one joins and leaves again: the foreground's
+//	         p99 meanwhile, and the bytes shipped for each byte that has to move
+//	dead     five nodes under light load, one is gone for good: until all its replicas are
+//	         elsewhere
 //
 // Linux only; everything runs on the loopback with data of its own.
 package main
@@ -42,22 +46,22 @@ type options struct {
 	keep           bool
 }
 
-var scenes = map[string]func(context.Context, *bench) error{"idle": idle, "emptied": emptied, "spread": spread, "down": down}
+var scenes = map[string]func(context.Context, *bench) error{"idle": idle, "emptied": emptied, "spread": spread, "down": down, "grow": grow, "dead": dead}
 
 // order of the scenes when none are named.
-var order = []string{"idle", "emptied", "spread", "down"}
+var order = []string{"idle", "emptied", "spread", "down", "grow", "dead"}
 
 func parse(args []string) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("converge", flag.ContinueOnError)
 	only := fs.String("only", strings.Join(order, ","), "scenes, comma separated")
-	fs.IntVar(&o.keys, "keys", 1_000_000, "records, but in idle and down: a tenth")
+	fs.IntVar(&o.keys, "keys", 1_000_000, "records; in idle and down a tenth, in dead a fiftieth, of 8 KiB")
 	fs.IntVar(&o.differ, "differ", 10_000, "records that differ in spread")
 	fs.IntVar(&o.value, "value", 80, "bytes of a record's value")
 	fs.IntVar(&o.rounds, "rounds", 30, "rounds of idle, on and off in turn")
 	fs.DurationVar(&o.idleDur, "dur", 4*time.Second, "measured time of each run of idle")
 	fs.DurationVar(&o.away, "away", time.Minute, "how long the node of down is away")
-	fs.Float64Var(&o.rate, "rate", 2000, "operations a second in down, half of them writes")
+	fs.Float64Var(&o.rate, "rate", 0, "operations a second in down, grow and dead, half of them writes; 0: 2000 in down, 200 in dead, in grow half of what the cluster can do")
 	fs.Float64Var(&o.p99Most, "p99-most", 1.5, "what the ratio of down may be")
 	fs.BoolVar(&o.missed, "missed-ok", false, "exit 0 although a figure was missed")
 	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
@@ -78,8 +82,8 @@ func parse(args []string) (options, error) {
 		}
 		o.only = append(o.only, name)
 	}
-	if o.keys < 1000 || o.differ < 1 || o.differ > o.keys/10 || o.rounds < 1 || o.rate <= 0 {
-		return o, errors.New("-keys must be at least 1000, -differ 1 to a tenth of them, -rounds and -rate above 0")
+	if o.keys < 1000 || o.differ < 1 || o.differ > o.keys/10 || o.rounds < 1 || o.rate < 0 {
+		return o, errors.New("-keys must be at least 1000, -differ 1 to a tenth of them, -rounds above 0 and -rate not below")
 	}
 	return o, nil
 }

@@ -14,6 +14,9 @@ import (
 // the object has around it: partition, kind, bucket and the client's key.
 const rowKey = 4 + 1 + 8 + 20
 
+// held is the bytes of a node's records.
+func (m metrics) held() float64 { return m.must("record_bytes") + rowKey*m.must("keys") }
+
 // emptied takes one node's data directory away.
 func emptied(ctx context.Context, b *bench) error {
 	q, err := b.start(ctx, "emptied", 5, true)
@@ -49,7 +52,7 @@ func emptied(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	missing := had.must("record_bytes") + rowKey*had.must("keys")
+	missing := had.held()
 	shipped := after.must("exchange_sent_bytes_total") - before.must("exchange_sent_bytes_total")
 	b.rep.add(figure{"bytes shipped for each byte missing, one of five replicas emptied", shipped / missing, "x", 1.2,
 		fmt.Sprintf("%d keys, %.0f of them on the node; whole %.0f s after its start; messages with hashes, of both ends", b.o.keys, had.must("keys"), took.Seconds())})

@@ -37,6 +37,7 @@ type Quorate struct {
 	api, gossip, peer []string
 	frames            []string // none: it takes no frames
 	procs             []*Proc
+	first             int // nodes that found the cluster
 }
 
 // StartQuorate starts n nodes with fresh data under dir and waits until each is
@@ -47,7 +48,7 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 	if err != nil {
 		return nil, err
 	}
-	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make([]*Proc, n)}
+	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make([]*Proc, n), first: n}
 	if frames {
 		q.frames = ports[3*n:]
 	}
@@ -72,7 +73,10 @@ func (q *Quorate) Start(i int) error {
 	args := []string{"serve", "--name", name, "--data", q.Data(i),
 		"--api", q.api[i], "--gossip", q.gossip[i], "--peer", q.peer[i]}
 	if len(q.procs) > 1 {
-		args = append(args, "--join", strings.Join(q.gossip, ","), "--bootstrap-expect", strconv.Itoa(len(q.procs)))
+		args = append(args, "--join", strings.Join(q.gossip[:q.first], ","))
+	}
+	if q.first > 1 && i < q.first {
+		args = append(args, "--bootstrap-expect", strconv.Itoa(q.first))
 	}
 	env := slices.Clone(q.env)
 	if q.frames != nil {
@@ -83,6 +87,24 @@ func (q *Quorate) Start(i int) error {
 		q.procs[i] = p
 	}
 	return err
+}
+
+// Add starts one more node, which joins the others, and returns once it is ready.
+func (q *Quorate) Add(ctx context.Context) error {
+	ports, err := freePorts(4)
+	if err != nil {
+		return err
+	}
+	q.api, q.gossip, q.peer, q.procs = append(slices.Clone(q.api), ports[0]), append(slices.Clone(q.gossip), ports[1]), append(slices.Clone(q.peer), ports[2]), append(q.procs, nil)
+	if q.frames != nil {
+		q.frames = append(slices.Clone(q.frames), ports[3])
+	}
+	return q.Restart(ctx, len(q.procs)-1)
+}
+
+// Post sends a request without a body to node i and wants one of these answers.
+func (q *Quorate) Post(ctx context.Context, i int, path string, want ...int) error {
+	return expect(ctx, http.MethodPost, q.url(i, path), nil, want...)
 }
 
 // AwaitReady returns once /readyz of node i answers 200.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +73,7 @@ func (a *app) root() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: false},
 	}
 	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newList(a), newInspect(a),
-		newCounter(a), newBucket(a), newCluster(a), newRing(a), newRepair(a), newBench(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
+		newCounter(a), newBucket(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newBench(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
 	return root
 }
 
@@ -146,4 +147,13 @@ func (a *app) ask(ctx context.Context, r rest.Request) (*rest.Reply, error) {
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
 	return c.Do(ctx, r)
+}
+
+// read asks for a document of JSON; see decode.
+func (a *app) read(ctx context.Context, r rest.Request, into any) (json.RawMessage, error) {
+	reply, err := a.ask(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return decode(reply.Body, into)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -35,14 +36,10 @@ func newBucket(a *app) *cobra.Command {
 
 func newBucketList(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the buckets", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/buckets"})
-		if err != nil {
-			return err
-		}
 		var body struct {
 			Buckets []json.RawMessage `json:"buckets"`
 		}
-		doc, err := decode(r.Body, &body)
+		doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/buckets"}, &body)
 		if err != nil {
 			return err
 		}
@@ -128,7 +125,7 @@ func bucketBody(fs *pflag.FlagSet) map[string]any {
 	}
 	if fs.Changed("ttl") {
 		ttl, _ := fs.GetDuration("ttl")
-		body["ttl_ms"] = ttl.Milliseconds()
+		body["ttl_ms"] = cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(ttl, 0))) // less than one is not 0, which is never
 	}
 	return body
 }

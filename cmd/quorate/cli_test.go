@@ -99,8 +99,15 @@ var sample = canned{
 	},
 	"GET /v1/kv/default/sib": func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("ETag", `"all"`)
-		w.WriteHeader(300)
+		w.Header().Set("Quorate-Siblings", "2")
+		w.WriteHeader(409)
 		_, _ = io.WriteString(w, `{"siblings":[{"etag":"\"e1\"","content_type":"text/plain","value":"b25l","hlc":"1"},{"etag":"\"e2\"","content_type":"","value":"/wA=","hlc":"2"}],"context":"both"}`)
+	},
+	"GET /v1/kv/default/none": func(w http.ResponseWriter, r *http.Request) {
+		for k, v := range map[string]string{"Quorate-Context": "nothing", "Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", "Quorate-Served-By": "n1"} {
+			w.Header().Set(k, v)
+		}
+		problemReply(404, "key_not_found", "")(w, r)
 	},
 	"GET /v1/kv/default": func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("cursor") == "" {
@@ -127,8 +134,9 @@ var sample = canned{
 		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000}]}`),
 	"GET /v1/cluster": jsonReply(`{"ring_version":17,"raft_leader":"n2","nodes":[
 		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,"api":"10.0.0.1:7400","later":"kept"},
-		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates and stands in for others"}],
-		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096},"repair":{"debt_keys":3}}`),
+		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates and stands in for others"},
+		{"name":"n3","state":"down","alive":false,"down_since":"2026-12-20T00:47:12Z","zone":"","version":""}],
+		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096,"dirty_partitions":7},"repair":{"debt_keys":3}}`),
 	"GET /v1/repair": jsonReply(`{"debt_keys":1234,"behind_ms":75400,"partitions":76,"in_sync":60,"running":1,"tombstones":12,"nodes":[
 		{"node":"n1","answered":true,"rate_bytes":4194304,"partitions":38,"in_sync":30,"debt_keys":1200,"behind_ms":75400,"running":1,"tombstones":12,"expiring":0,
 		"pairs":[{"partition":3,"n":3,"peer":"n2","state":"running","doing":"ship","keys":1200,"behind_ms":75400,"sent":10,"received":700},
@@ -200,6 +208,19 @@ func TestGoldenOutputs(t *testing.T) {
 	}
 }
 
+// A key without a value: the exit code says so, and the context to write with is there.
+func TestGetOfNothing(t *testing.T) {
+	srv := httptest.NewServer(sample)
+	defer srv.Close()
+	for _, format := range []string{"table", "json", "raw"} {
+		r := invoke(t, "", nil, "get", "none", "-o", format, "--addrs", srv.URL)
+		if r.code != exitNotFound || !strings.Contains(r.err, "key_not_found") {
+			t.Errorf("%s: exit %d: %s", format, r.code, r.err)
+		}
+		golden(t, "absent."+format, r.out)
+	}
+}
+
 func documents(name, out string) []string {
 	if strings.HasSuffix(name, ".ndjson") {
 		return strings.Split(strings.TrimSpace(out), "\n")
@@ -226,6 +247,11 @@ func TestExitCodes(t *testing.T) {
 		"internal":    problemReply(500, "internal", "unknown"),
 		"proxy":       func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) },
 		"siblings": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Quorate-Siblings", "2")
+			w.WriteHeader(409)
+			_, _ = io.WriteString(w, `{"code":"siblings","siblings":[{},{}]}`)
+		},
+		"forked": func(w http.ResponseWriter, _ *http.Request) { // by a node of an older build
 			w.WriteHeader(300)
 			_, _ = io.WriteString(w, `{"siblings":[{},{}]}`)
 		},
@@ -246,7 +272,7 @@ func TestExitCodes(t *testing.T) {
 		want int
 	}{
 		{"get ok", 0}, {"get missing", 3}, {"get unavailable", 5}, {"get slow", 5}, {"get denied", 7}, {"get who", 7},
-		{"get impossible", 2}, {"get siblings", 4}, {"get cut", 5},
+		{"get impossible", 2}, {"get siblings", 4}, {"get forked", 4}, {"get cut", 5},
 		{"put ok v", 0}, {"put conflict v", 4}, {"put failed v", 4}, {"put expired v", 6}, {"put unavailable v", 5},
 		{"put throttled v", 5}, {"put full v", 5}, {"put unknown v", 6}, {"put internal v", 6}, {"put proxy v", 6}, {"put cut v", 6},
 		{"list -b nowhere", 3},
@@ -397,7 +423,7 @@ func TestCommandsAreThoseThereAre(t *testing.T) {
 		names = append(names, c.Name())
 	}
 	got := strings.Join(names, " ")
-	if want := "bench bucket check cluster config counter delete demo get inspect list put repair ring serve sim version"; got != want {
+	if want := "bench bucket check cluster config counter delete demo get inspect list node put repair ring serve sim version"; got != want {
 		t.Fatalf("got %s", got)
 	}
 }

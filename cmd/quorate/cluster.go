@@ -37,14 +37,22 @@ type clusterDoc struct {
 	Hints struct {
 		Pending int64 `json:"pending"`
 		Bytes   int64 `json:"bytes"`
+		Dirty   int   `json:"dirty_partitions"`
 	} `json:"hints"`
-	Repair struct {
+	Waiting string `json:"waiting"`
+	Repair  struct {
 		DebtKeys int64 `json:"debt_keys"`
 	} `json:"repair"`
 	PossibleLoss *struct {
 		Eventual []int `json:"eventual"`
 		Strong   []int `json:"strong"`
 	} `json:"possible_loss"`
+	Foreign []struct {
+		Cluster string   `json:"cluster"`
+		Node    string   `json:"node"`
+		Address string   `json:"address"`
+		SeenBy  []string `json:"seen_by"`
+	} `json:"foreign_clusters"`
 	Testing []string `json:"testing"`
 }
 
@@ -66,12 +74,8 @@ func newCluster(a *app) *cobra.Command {
 
 // clusterDoc asks a node for the state of the cluster, and gives it as it came too.
 func (a *app) clusterDoc(ctx context.Context) (*clusterDoc, json.RawMessage, error) {
-	r, err := a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	if err != nil {
-		return nil, nil, err
-	}
 	var d clusterDoc
-	doc, err := decode(r.Body, &d)
+	doc, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster"}, &d)
 	return &d, doc, err
 }
 
@@ -92,6 +96,9 @@ func (d *clusterDoc) head() string {
 		leader = "none"
 	}
 	g := grid{}
+	if d.Waiting != "" {
+		g.add("no ring yet", d.Waiting)
+	}
 	g.add("ring version", d.RingVersion)
 	g.add("raft leader", leader)
 	g.add("partitions", fmt.Sprintf("%d: %d ok, %d degraded, %d below quorum, %d lost", p.Total, p.OK, p.Degraded, p.BelowQuorum, p.Lost))
@@ -101,8 +108,15 @@ func (d *clusterDoc) head() string {
 	if l := d.PossibleLoss; l != nil {
 		g.add("possible loss", lossText(l.Eventual, "eventual")+lossText(l.Strong, "strong")+"given up by an operator")
 	}
-	g.add("hints", fmt.Sprintf("%d pending (%s)", d.Hints.Pending, bytesText(d.Hints.Bytes)))
+	hints := fmt.Sprintf("%d pending (%s)", d.Hints.Pending, bytesText(d.Hints.Bytes))
+	if d.Hints.Dirty > 0 {
+		hints += fmt.Sprintf("; %d partitions to be compared in full, which are not in the repair debt", d.Hints.Dirty)
+	}
+	g.add("hints", hints)
 	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys))
+	for _, c := range d.Foreign {
+		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join", c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))
+	}
 	if d.Testing != nil {
 		g.add("testing is on", strings.Join(d.Testing, ", "))
 	}
@@ -129,6 +143,7 @@ type nodeRow struct {
 	Name       string `json:"name"`
 	State      string `json:"state"`
 	Alive      *bool  `json:"alive"`
+	DownSince  string `json:"down_since"`
 	Zone       string `json:"zone"`
 	Version    string `json:"version"`
 	API        string `json:"api"`
@@ -138,12 +153,16 @@ type nodeRow struct {
 	Note       string `json:"note"`
 }
 
-// state is what Raft has, and gossip's opinion where it differs.
+// state is the node's state, and since when where it does not run.
 func (n *nodeRow) state() string {
-	if n.Alive != nil && !*n.Alive {
-		return n.State + ", unreachable"
+	state := n.State
+	if state == "up" && n.Alive != nil && !*n.Alive { // the word of an older node
+		state = "down"
 	}
-	return n.State
+	if n.DownSince != "" {
+		state += " since " + n.DownSince
+	}
+	return state
 }
 
 func nodeGrid(nodes []json.RawMessage) (*grid, error) {
@@ -167,15 +186,11 @@ type partitionRow struct {
 
 func newRing(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "ring", Short: "Show which nodes own which partitions", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/cluster/ring"})
-		if err != nil {
-			return err
-		}
 		var d struct {
 			RingVersion uint64            `json:"ring_version"`
 			Partitions  []json.RawMessage `json:"partitions"`
 		}
-		doc, err := decode(r.Body, &d)
+		doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/cluster/ring"}, &d)
 		if err != nil {
 			return err
 		}
@@ -191,7 +206,10 @@ func newRing(a *app) *cobra.Command {
 			table: func() string { return fmt.Sprintf("ring version %d\n\n%s", d.RingVersion, g.String()) }})
 	}}
 	a.clientFlags(c, asTable)
-	c.AddCommand(newLocate(a), newPrimaries(a), newMovePrimary(a), newRecover(a))
+	c.AddCommand(newLocate(a), newPrimaries(a), newMovePrimary(a), newRecover(a), newPlan(a), newApply(a), newReplicas(a), newMoves(a),
+		newMovesAction(a, "pause", "pause", "Begin no further moves; those on their way end"),
+		newMovesAction(a, "resume", "resume", "Begin moves again"),
+		newMovesAction(a, "abort", "cancel", "Give up the moves that are on their way, and begin no further ones"))
 	return c
 }
 
@@ -210,10 +228,6 @@ func newLocate(a *app) *cobra.Command {
 		if key64 {
 			q = url.Values{"bucket": {bucket}, "key64": {args[0]}}
 		}
-		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/cluster/locate", Query: q})
-		if err != nil {
-			return err
-		}
 		var d struct {
 			Partition int      `json:"partition"`
 			Epoch     uint64   `json:"epoch"`
@@ -221,7 +235,7 @@ func newLocate(a *app) *cobra.Command {
 			Replicas  []string `json:"replicas"`
 			Fallbacks []string `json:"fallbacks"`
 		}
-		doc, err := decode(r.Body, &d)
+		doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/cluster/locate", Query: q}, &d)
 		if err != nil {
 			return err
 		}

@@ -19,11 +19,12 @@ running, and print lines to try. Node i listens on --api-port+10(i-1), its gossi
 port above, its peer port two above. Data is in a fresh temporary directory that is
 removed at the end, unless --dir is given.
 
-On a terminal, keys kill, pause, continue, start and isolate nodes. --script does the same
-at given times, for automation:
+On a terminal, keys kill, pause, continue, start and isolate nodes, add one, and drain one:
+the status line shows what moves. --script does the same at given times, for automation:
 
   quorate demo --duration 20s --script "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"
   quorate demo --duration 20s --script "5s isolate n2; 12s heal n2"
+  quorate demo --nodes 3 --duration 60s --script "5s add n4; 25s drain n2"
 
 To isolate nodes, the traffic between them passes through this process, and they run with
 QUORATE_TESTING=1, which /v1/cluster shows; --isolation=false leaves that out.

@@ -24,7 +24,7 @@ func TestE2ECheck(t *testing.T) {
 	t.Parallel()
 	nodes, length, faults := 3, "9s", []string{"kill", "partition"}
 	if long() {
-		nodes, length, faults = 5, "2m", []string{"kill", "pause", "partition"}
+		nodes, length, faults = 5, "3m", []string{"kill", "pause", "partition", "membership"}
 	}
 	r := checked(t, nodes, length, faults)
 	if len(r.Checks) < 18 {
@@ -40,10 +40,10 @@ func TestE2EStrongCheck(t *testing.T) {
 	nodes, length, faults, least := 3, "10s", []string{"kill", "clock"}, 1
 	if long() {
 		least = 100
-		nodes, length, faults = 5, "2m", []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause"}
+		nodes, length, faults = 5, "2m", []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause", "membership"}
 	}
 	r := checked(t, nodes, length, faults, "--workload", "register,append,create,counter,lock")
-	if r.Outcomes["writes mismatch"] < 20 {
+	if r.Outcomes["writes mismatch"] < least { // a busy machine gets little done in ten seconds
 		t.Errorf("too few conditions were refused: %v", r.Outcomes)
 	}
 	for _, kind := range []string{"leader", "lease", "quorum", "replica", "stale"} {

@@ -103,7 +103,7 @@ func newNode(t *testing.T, name string, extra ...string) *tnode {
 // start runs the process; it does not wait for anything.
 func (n *tnode) start() {
 	n.t.Helper()
-	args := append([]string{"serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer", n.peer}, n.extra...)
+	args := append([]string{"serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer", n.peer, "--disk-reserve-bytes", "16777216"}, n.extra...)
 	cmd := exec.Command(binary, args...)
 	if n.env != nil {
 		cmd.Env = append(os.Environ(), n.env...)

@@ -216,7 +216,7 @@ func (l *strongLoad) drive(client *http.Client, key int) {
 }
 
 func (l *strongLoad) write(c *http.Client, at, key, value int) (bool, string) {
-	status, _, body, err := strongDo(c, http.MethodPut, l.nodes[at].api, l.keys[key], strconv.Itoa(value),
+	status, _, body, err := l.patiently(c, http.MethodPut, at, key, strconv.Itoa(value),
 		"Quorate-Timeout: "+loadTimeout.String(), "Idempotency-Key: "+rest.NewIdempotencyKey(time.Now()))
 	if err != nil || status >= 300 {
 		return false, fmt.Sprintf("PUT at %s: %d %s %v", l.nodes[at].name, status, body, err)
@@ -224,9 +224,22 @@ func (l *strongLoad) write(c *http.Client, at, key, value int) (bool, string) {
 	return true, ""
 }
 
+// patiently asks again where a node is at its limit, as clients do: other tests share the
+// machine. The time that it takes is the operation's.
+func (l *strongLoad) patiently(c *http.Client, method string, at, key int, value string, head ...string) (status int, etag, body string, err error) {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for began := time.Now(); ; <-tick.C {
+		status, etag, body, err = strongDo(c, method, l.nodes[at].api, l.keys[key], value, head...)
+		if err != nil || status != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"overloaded"`) || time.Since(began) > loadTimeout {
+			return status, etag, body, err
+		}
+	}
+}
+
 // read complains of a value older than what was acked, or newer than what was tried.
 func (l *strongLoad) read(c *http.Client, at, key, acked, tried int) (bool, string) {
-	status, _, body, err := strongDo(c, http.MethodGet, l.nodes[at].api, l.keys[key], "", "Quorate-Timeout: "+loadTimeout.String())
+	status, _, body, err := l.patiently(c, http.MethodGet, at, key, "", "Quorate-Timeout: "+loadTimeout.String())
 	if err != nil || status != 200 && status != 404 {
 		return false, fmt.Sprintf("GET at %s: %d %s %v", l.nodes[at].name, status, body, err)
 	}

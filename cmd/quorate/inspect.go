@@ -26,14 +26,10 @@ func newInspect(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: path})
-			if err != nil {
-				return err
-			}
 			var body struct {
 				Replicas []json.RawMessage `json:"replicas"`
 			}
-			doc, err := decode(r.Body, &body)
+			doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: path}, &body)
 			if err != nil {
 				return err
 			}

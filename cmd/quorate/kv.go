@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -73,8 +74,10 @@ func newGet(a *app) *cobra.Command {
 	var newest bool
 	c := &cobra.Command{Use: "get KEY", Short: "Read a key", Args: cobra.ExactArgs(1),
 		Long: `Read a key. The value goes to standard output as it is; -o table or json also show its
-version, its causal context and the receipt. A key with siblings ends with exit code 4
-in raw output; see them with -o table or json, or take one with --newest.`,
+version, its causal context and the receipt, also of a key that has no value (exit code
+3). Give that context to put or delete, and they replace nothing but what you have seen.
+A key with siblings ends with exit code 4 in raw output; see them with -o table or json,
+or take one with --newest.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/kv/", args[0])
 			if err != nil {
@@ -88,6 +91,10 @@ in raw output; see them with -o table or json, or take one with --newest.`,
 				h.Set("Quorate-Read-After", f.context)
 			}
 			r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: path, Query: q, Header: h})
+			var none *rest.Problem
+			if errors.As(err, &none) && none.Code == "key_not_found" {
+				return a.showAbsent(args[0], none)
+			}
 			if err != nil {
 				return err
 			}
@@ -125,7 +132,7 @@ idempotency key.`,
 			if pw != 0 {
 				q.Set("pw", strconv.Itoa(pw))
 			}
-			if ttl != 0 {
+			if c.Flags().Changed("ttl") {
 				q.Set("ttl", ttl.String())
 			}
 			h, err := cond.header()
@@ -139,7 +146,7 @@ idempotency key.`,
 	cond.add(c)
 	c.Flags().StringVar(&f.context, "context", "", "context of what this write overwrites")
 	c.Flags().IntVar(&pw, "pw", 0, "of the acknowledgements, how many must be owners'")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "time until the value expires")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "time until the value expires; 0: never (default: the bucket's)")
 	c.Flags().StringVarP(&file, "file", "f", "", "read the value from this file; - is standard input")
 	c.Flags().StringVar(&contentType, "content-type", "application/octet-stream", "kept with the value")
 	a.clientFlags(c, asTable)

@@ -144,13 +144,9 @@ func (l *listing) page(ctx context.Context, cursor string, left int) (*listPage,
 	if l.values {
 		q.Set("values", "true")
 	}
-	r, err := l.a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/kv/" + url.PathEscape(l.bucket), Query: q,
-		Header: http.Header{"Accept": {"application/json"}}})
-	if err != nil {
-		return nil, err
-	}
 	var page listPage
-	_, err = decode(r.Body, &page)
+	_, err := l.a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/kv/" + url.PathEscape(l.bucket), Query: q,
+		Header: http.Header{"Accept": {"application/json"}}}, &page)
 	return &page, err
 }
 

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
 // The last resorts: each shows what it would give up, and does it with --yes.
@@ -33,6 +31,7 @@ type lossDoc struct {
 		Partition int    `json:"partition"`
 		Reason    string `json:"reason"`
 	} `json:"refused"`
+	Cluster *refoundDoc `json:"cluster"`
 }
 
 // send asks for the plan, or for it to be carried out.
@@ -41,15 +40,12 @@ func (l *lastResort) send(c *cobra.Command, a *app, path string, body map[string
 		body["partitions"] = l.partitions
 	}
 	body["apply"] = l.yes
-	b, err := json.Marshal(body)
+	r, err := jsonRequest(http.MethodPost, path, body)
 	if err != nil {
 		return nil, d, err
 	}
-	r, err := a.ask(c.Context(), rest.Request{Method: http.MethodPost, Path: path, Body: b, Header: http.Header{"Content-Type": {"application/json"}}, Write: l.yes, Repeat: !l.yes})
-	if err != nil {
-		return nil, d, err
-	}
-	doc, err = decode(r.Body, &d)
+	r.Write, r.Repeat = l.yes, !l.yes
+	doc, err = a.read(c.Context(), r, &d)
 	return doc, d, err
 }
 
@@ -151,6 +147,9 @@ Without --yes nothing is changed.`,
 			doc, d, err := l.send(c, a, "/v1/cluster/recover", body)
 			if err != nil {
 				return err
+			}
+			if d.Cluster != nil {
+				return a.showRefound(doc, &d)
 			}
 			g := grid{head: []string{"partition", "epoch", "members", "goes on with", "gives up"}, nums: []int{1, 2}}
 			for _, raw := range d.Partitions {

@@ -46,12 +46,8 @@ type strongRing struct {
 }
 
 func (a *app) strongRing(ctx context.Context) (*strongRing, error) {
-	r, err := a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster/ring"})
-	if err != nil {
-		return nil, err
-	}
 	var ring strongRing
-	_, err = decode(r.Body, &ring)
+	_, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster/ring"}, &ring)
 	return &ring, err
 }
 

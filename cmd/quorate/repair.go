@@ -14,7 +14,7 @@ import (
 )
 
 func newRepair(a *app) *cobra.Command {
-	return group("repair", "Show how far replicas are alike, and what is on its way", newRepairStatus(a), newRepairStart(a), newRepairHints(a), newRepairForceFull(a))
+	return group("repair", "Show replica differences and pending repair work", newRepairStatus(a), newRepairStart(a), newRepairHints(a), newRepairForceFull(a))
 }
 
 type repairDoc struct {
@@ -72,12 +72,8 @@ type repairPurge struct {
 func newRepairStatus(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "status", Short: "Show what differs between replicas, and what purges of deleted keys wait for", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/repair"})
-			if err != nil {
-				return err
-			}
 			var d repairDoc
-			doc, err := decode(r.Body, &d)
+			doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/repair"}, &d)
 			if err != nil {
 				return err
 			}
@@ -109,7 +105,7 @@ func progress(done, of int) string {
 	if of == 0 {
 		return "no partition is compared"
 	}
-	return fmt.Sprintf("%d of %d partitions (%d %%)", done, of, done*100/of)
+	return fmt.Sprintf("%d of %d replicas of partitions (%d %%)", done, of, done*100/of)
 }
 
 // ago is a length of time as people say it.
@@ -218,14 +214,10 @@ func newRepairStart(a *app) *cobra.Command {
 		if c.Flags().Changed("partition") {
 			req.Body, req.Header = []byte(`{"partition":`+strconv.Itoa(partition)+`}`), http.Header{"Content-Type": {"application/json"}}
 		}
-		r, err := a.ask(c.Context(), req)
-		if err != nil {
-			return err
-		}
 		var d struct {
 			Asked []json.RawMessage `json:"asked"`
 		}
-		doc, err := decode(r.Body, &d)
+		doc, err := a.read(c.Context(), req, &d)
 		if err != nil {
 			return err
 		}
@@ -250,15 +242,11 @@ func newRepairStart(a *app) *cobra.Command {
 
 func newRepairHints(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "hints", Short: "Show what is kept for nodes that could not be reached", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/hints"})
-		if err != nil {
-			return err
-		}
 		var d struct {
 			Targets []json.RawMessage `json:"targets"`
 			Silent  []string          `json:"silent"`
 		}
-		doc, err := decode(r.Body, &d)
+		doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/hints"}, &d)
 		if err != nil {
 			return err
 		}

@@ -56,10 +56,17 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	}
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()
-	for mends := 0; ; mends++ {
+	for mends := 0; ; {
 		err := a.runNode(stop, &cfg, log)
+		if errors.Is(err, node.ErrRemoved) { // as was asked for: nothing is to start it again
+			log.Info("the node has ended", "reason", err)
+			return nil
+		}
 		if err == nil || mends == maxMends || !mendable(err) || stop.ctx.Err() != nil {
 			return err
+		}
+		if !node.Refounded(err) { // that sets nothing aside
+			mends++
 		}
 		log.Error("the node ended for its store; starting again, which sees to that", "error", err)
 	}

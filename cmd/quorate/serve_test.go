@@ -52,8 +52,8 @@ func TestLogFormats(t *testing.T) {
 	}{{"auto", false, true}, {"auto", true, false}, {"text", false, false}, {"json", true, true}} {
 		var out bytes.Buffer
 		a := &app{stderr: &out, errTTY: c.tty}
-		a.logger(&node.Config{Name: "n1", LogFormat: c.format, LogLevel: "warn"}, new(slog.LevelVar)).Warn("x")
-		if got := strings.HasPrefix(out.String(), "{"); got != c.json || !strings.Contains(out.String(), "n1") {
+		a.logger(&node.Config{Name: "n1", LogFormat: c.format, LogLevel: "warn"}, new(slog.LevelVar)).Warn("x", "at_most", 3*time.Second)
+		if got := strings.HasPrefix(out.String(), "{"); got != c.json || !strings.Contains(out.String(), "n1") || !strings.Contains(out.String(), "3s") {
 			t.Errorf("%+v: %s", c, out.String())
 		}
 	}

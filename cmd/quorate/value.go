@@ -31,12 +31,27 @@ type readResult struct {
 	Stale       string `json:"stale,omitempty"`
 }
 
+// readHeaders is what the headers of an answer to a read say.
+func readHeaders(key string, h http.Header) readResult {
+	return readResult{Key: key, ETag: h.Get("ETag"), Siblings: []sibling{}, Context: h.Get("Quorate-Context"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"),
+		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale")}
+}
+
+// showAbsent prints what belongs to a read that found no value, the context to write with
+// above all. The error is the read's, so that scripts see by the exit code that nothing is there.
+func (a *app) showAbsent(key string, p *rest.Problem) error {
+	res := readHeaders(key, p.Header)
+	if err := a.show(view{doc: res, table: res.table, raw: func(io.Writer) error { return nil }}); err != nil {
+		return err
+	}
+	return p
+}
+
 // showValue prints what a read returned: one value, or siblings.
 func (a *app) showValue(key string, r *rest.Reply) error {
 	h := r.Header
-	res := readResult{Key: key, ETag: h.Get("ETag"), Context: h.Get("Quorate-Context"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"),
-		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale")}
-	if r.Status == http.StatusMultipleChoices {
+	res := readHeaders(key, h)
+	if rest.Siblings(r.Status, h) {
 		var body struct {
 			Siblings []sibling `json:"siblings"`
 			Context  string    `json:"context"`

@@ -34,6 +34,8 @@ type disk struct {
 	// it any more, so it may be forgotten.
 	over atomic.Bool
 
+	group atomic.Uint64 // to which Raft group all of this belongs (group.go)
+
 	mu          sync.RWMutex
 	first, last uint64 // of the log; zero when it is empty
 }
@@ -62,32 +64,52 @@ func openDisk(db *leveldb.DB, bound time.Duration, fatal func(error)) (*disk, er
 	it := db.NewIterator(util.BytesPrefix([]byte{keyLog}), nil)
 	defer it.Release()
 	for it.Next() {
-		k := it.Key()
-		if len(k) != 9 {
-			return nil, fmt.Errorf("%w: log key of %d bytes", ErrCorrupt, len(k))
+		i, err := logIndex(it.Key())
+		if err != nil {
+			return nil, err
 		}
-		i := binary.BigEndian.Uint64(k[1:])
 		var e raft.Log
 		if err := decodeEntry(i, it.Value(), &e); err != nil {
 			return nil, err
 		}
+		if d.first != 0 && i != d.last+1 {
+			if err := d.dropBeforeGap(i); err != nil {
+				return nil, err
+			}
+		}
 		if d.first == 0 {
 			d.first = i
-		} else if i != d.last+1 {
-			return nil, fmt.Errorf("%w: log entries %d and %d follow each other", ErrCorrupt, d.last, i)
 		}
 		d.last = i
 	}
 	return d, it.Error()
 }
 
+// dropBeforeGap drops the entries read so far when a snapshot covers everything before
+// next: earlier builds left such entries in the log. Without the snapshot, entries are lost.
+func (d *disk) dropBeforeGap(next uint64) error {
+	_, covers, err := d.snapshotConfiguration()
+	if err != nil {
+		return err
+	}
+	if covers+1 < next {
+		return fmt.Errorf("%w: log entries %d and %d follow each other", ErrCorrupt, d.last, next)
+	}
+	return d.DeleteRange(d.first, d.last)
+}
+
 // write commits one synced batch. A failed or hanging write ends the process: the
 // heartbeats, which need no disk, would keep a leader in office that commits nothing.
 func (d *disk) write(b *leveldb.Batch) error {
-	t := time.AfterFunc(d.bound, func() {
-		d.fatal(fmt.Errorf("raft store: a synced write has not returned after %s", d.bound))
-	})
-	defer t.Stop()
+	done := make(chan struct{})
+	defer close(done)
+	go func() {
+		tick := time.NewTicker(max(d.bound/hangTicks, 1))
+		defer tick.Stop()
+		if hangs(tick.C, done) {
+			d.fatal(fmt.Errorf("raft store: a synced write has not returned after %s", d.bound))
+		}
+	}()
 	if err := d.db.Write(b, &opt.WriteOptions{Sync: true}); err != nil {
 		if d.over.Load() && errors.Is(err, leveldb.ErrClosed) {
 			return nil
@@ -99,7 +121,31 @@ func (d *disk) write(b *leveldb.Batch) error {
 	return nil
 }
 
+// hangTicks is in how many parts the time of a write is counted.
+const hangTicks = 10
+
+// hangs waits for all ticks, or for what is done before. A process that was paused, or whose
+// machine was, misses the ticks of that time: it is not the disk that hung.
+func hangs(ticks <-chan time.Time, done <-chan struct{}) bool {
+	for range hangTicks {
+		select {
+		case <-ticks:
+		case <-done:
+			return false
+		}
+	}
+	return true
+}
+
 func logKey(i uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyLog}, i) }
+
+// logIndex is the inverse of logKey.
+func logIndex(k []byte) (uint64, error) {
+	if len(k) != 9 {
+		return 0, fmt.Errorf("%w: log key of %d bytes", ErrCorrupt, len(k))
+	}
+	return binary.BigEndian.Uint64(k[1:]), nil
+}
 
 func appendEntry(b []byte, l *raft.Log) []byte {
 	start := len(b)
@@ -183,12 +229,21 @@ func (d *disk) GetLog(index uint64, l *raft.Log) error {
 // StoreLog appends one entry.
 func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries, as one synced batch.
+// StoreLogs appends entries, as one synced batch. When they do not follow the last one,
+// raft has just installed a snapshot that covers everything before them: the old entries
+// go in the same batch, so that the log has no gap.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
 	var b leveldb.Batch
+	d.mu.RLock()
+	first, last := d.first, d.last
+	d.mu.RUnlock()
+	gap := last > 0 && logs[0].Index > last+1
+	for i := first; gap && i <= last; i++ {
+		b.Delete(logKey(i))
+	}
 	for _, l := range logs {
 		b.Put(logKey(l.Index), appendEntry(nil, l))
 	}
@@ -197,7 +252,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.first == 0 {
+	if d.first == 0 || gap {
 		d.first = logs[0].Index
 	}
 	d.last = max(d.last, logs[len(logs)-1].Index)

@@ -277,3 +277,22 @@ func FuzzDecodeSnapshot(f *testing.F) {
 		}
 	})
 }
+
+// A write hangs once all its ticks have come. A pause of the process, however long, is one.
+func TestHangs(t *testing.T) {
+	for _, c := range []struct {
+		ticks int
+		want  bool
+	}{{hangTicks - 1, false}, {hangTicks, true}} {
+		ticks, done := make(chan time.Time), make(chan struct{})
+		go func() {
+			for range c.ticks {
+				ticks <- time.Time{}
+			}
+			close(done)
+		}()
+		if got := hangs(ticks, done); got != c.want {
+			t.Errorf("%d ticks: %v", c.ticks, got)
+		}
+	}
+}

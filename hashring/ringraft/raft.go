@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/opt"
 )
 
-// Config of Open. SID, PeerAddr, Dir, Layer and Log are required.
+// Config of Open. SID, PeerAddr, Dir, Layer, AddrOf and Log are required.
 type Config struct {
 	SID      hashring.SID
 	PeerAddr string // host:port of this node's peer port, as others reach it
@@ -31,9 +32,11 @@ type Config struct {
 	// MustExist refuses a missing or empty Dir: a store that has been part of a
 	// cluster must not vote without the votes it gave.
 	MustExist bool
-	Layer     Layer
-	// AddrOf gives the peer address of a store as known now; nil or "": the one in
-	// the Raft configuration.
+	// Group is the Raft group that the saved ring names (hashring.State.Group). What Dir
+	// holds of a former group is void and dropped.
+	Group uint64
+	Layer Layer
+	// AddrOf gives the peer address of a store as known now; "": not known.
 	AddrOf func(hashring.SID) string
 	// OnState gets every new state, on a goroutine of its own, in order; when it is
 	// slow, states in between are left out.
@@ -44,7 +47,9 @@ type Config struct {
 	// Paused, when true, cuts this node's Raft streams: a test takes the quorum away
 	// while the data path goes on. Nil: never.
 	Paused func() bool
-	Log    *slog.Logger
+	// Spare is taken from where the disk is full; nil: none.
+	Spare *leveldisk.Spare
+	Log   *slog.Logger
 
 	Fast          bool          // shorter timeouts, for tests
 	SnapshotEvery uint64        // log entries; 0: snapshotEvery
@@ -129,7 +134,10 @@ func (r *Raft) openDisk() error {
 	if bound == 0 {
 		bound = writeBound
 	}
-	if r.disk, err = openDisk(db, bound, r.fatal); err != nil {
+	if r.disk, err = openDisk(db, bound, r.fatal); err == nil {
+		err = r.disk.enter(r.cfg.Group)
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("raft store %s: %w", r.cfg.Dir, err), r.closeDB())
 	}
 	return nil
@@ -137,7 +145,7 @@ func (r *Raft) openDisk() error {
 
 // openDB opens what is there, or formats. An interrupted format is begun again.
 func (r *Raft) openDB() (*leveldb.DB, *leveldisk.Storage, error) {
-	o := leveldisk.Options{OnFatal: r.fatal, DB: &opt.Options{
+	o := leveldisk.Options{OnFatal: r.fatal, Spare: r.cfg.Spare, DB: &opt.Options{
 		WriteBuffer: 1 << 20, DisableBlockCache: true, OpenFilesCacheCapacity: 16, DisableSeeksCompaction: true,
 	}}
 	db, storage, err := leveldisk.Open(r.cfg.Dir, o)
@@ -162,21 +170,31 @@ func (r *Raft) fatal(err error) {
 }
 
 func (r *Raft) openTransport() {
-	r.streams = newStreams(r.cfg.Layer, r.cfg.Paused)
+	r.streams = newStreams(r.cfg.Layer, r.cfg.Paused, r.disk.group.Load)
 	c := &raft.NetworkTransportConfig{
 		Stream: r.streams, MaxPool: streamsMax, Timeout: rpcTimeout, Logger: newLogger(r.log),
 		MaxRPCsInFlight: 1, // pipelining can deadlock a follower for a whole leadership
 	}
-	if of := r.cfg.AddrOf; of != nil {
-		c.ServerAddressProvider = addresses{func(id raft.ServerID) string {
-			sid, err := hashring.ParseSID(string(id))
-			if err != nil {
-				return ""
-			}
-			return of(sid)
-		}}
-	}
+	c.ServerAddressProvider = addresses{r.addrOf}
 	r.transport = &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(c), matched: map[raft.ServerID]uint64{}}
+}
+
+// addrOf gives the address that the Raft configuration has where no other is known: voters
+// that restart together know the ring, and with it their addresses, only once they have a
+// leader.
+func (r *Raft) addrOf(id raft.ServerID) string {
+	sid, err := hashring.ParseSID(string(id))
+	if err != nil {
+		return ""
+	}
+	if addr := r.cfg.AddrOf(sid); addr != "" {
+		return addr
+	}
+	c, err := r.disk.configuration()
+	if i := slices.IndexFunc(c.servers, func(s raft.Server) bool { return s.ID == id }); err == nil && i >= 0 {
+		return string(c.servers[i].Address)
+	}
+	return ""
 }
 
 // config gives a new leader about 0.7 to 1.6 s after the old one fell silent.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,8 +24,28 @@ func TestMain(m *testing.M) {
 // tcpLayer is the peer port of a test.
 type tcpLayer struct{ net.Listener }
 
-func (tcpLayer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+// voters are the open nodes of all tests, by address.
+var voters sync.Map
+
+func (tcpLayer) Dial(addr string, target hashring.SID, timeout time.Duration) (net.Conn, error) {
+	if r, ok := voters.Load(addr); !ok || r.(*Raft).Voter() != target {
+		return nil, errors.New("another store was expected")
+	}
 	return net.DialTimeout("tcp", addr, timeout)
+}
+
+// place is a store of one test; places has their addresses.
+type place struct {
+	t   *testing.T
+	sid hashring.SID
+}
+
+var places sync.Map
+
+func (n *node) addrOf(sid hashring.SID) string {
+	addr, _ := places.Load(place{n.t, sid})
+	text, _ := addr.(string)
+	return text
 }
 
 type node struct {
@@ -70,9 +91,10 @@ func (n *node) open() {
 	n.eventually("its port", func() bool { ln, err = net.Listen("tcp", n.addr); return err == nil })
 	n.addr = ln.Addr().String()
 	n.fatal = make(chan error, 1)
+	places.Store(place{n.t, n.sid}, n.addr)
 	cfg := Config{
 		SID: n.sid, PeerAddr: n.addr, Dir: n.dir, Layer: tcpLayer{ln}, Fast: true, Log: slog.New(slog.DiscardHandler),
-		Paused: n.paused.Load, OnFatal: func(err error) { n.fatal <- err },
+		AddrOf: n.addrOf, Paused: n.paused.Load, OnFatal: func(err error) { n.fatal <- err },
 		OnState: func(s *hashring.State) {
 			if old := n.seen.Swap(s.Version); old >= s.Version {
 				n.t.Errorf("state %d published after %d", s.Version, old)
@@ -85,6 +107,7 @@ func (n *node) open() {
 	if n.Raft, err = Open(cfg); err != nil {
 		n.t.Fatal(err)
 	}
+	voters.Store(n.addr, n.Raft)
 }
 
 func (n *node) stop() {
@@ -246,6 +269,21 @@ func TestRestartFromDisk(t *testing.T) {
 	}
 }
 
+// Nobody tells voters that restart together where the others are, until one of them leads.
+func TestRestartWithoutAddresses(t *testing.T) {
+	g := newGroup(t, 3, nil)
+	g.bootstrap()
+	g.reconcile(1, 2, 3)
+	for _, n := range g.nodes {
+		n.stop()
+		n.opts = func(c *Config) { c.AddrOf = func(hashring.SID) string { return "" } }
+	}
+	for _, n := range g.nodes {
+		n.open()
+	}
+	g.leader()
+}
+
 func TestLeaderDiesAndAnotherTakesOver(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	g.bootstrap()
@@ -345,6 +383,26 @@ func TestVotersGrowAndShrink(t *testing.T) {
 	g.propose(bucket("three"))
 	g.reconcile(1, 4, 5) // and may come back
 	g.propose(bucket("back"))
+}
+
+// Of three voters one is lost and removed, and two nodes have one vote. Without the live one the
+// last would wait for the dead one's answer for ever.
+func TestADeadVoterGoesBeforeALiveOne(t *testing.T) {
+	g := newGroup(t, 3, nil)
+	g.bootstrap()
+	g.reconcile(1, 2, 3)
+	l := g.leader()
+	for _, dead := range []int{3, 2} { // the higher id of the other two
+		if n := g.nodes[dead-1]; n != l {
+			n.stop()
+			break
+		}
+	}
+	g.propose(bucket("without-it"))
+	if err := l.ReconcileVoters(timeout(t), []hashring.SID{l.sid}, g.addr); err != nil {
+		t.Fatal(err)
+	}
+	g.propose(bucket("alone"))
 }
 
 func TestDeadNewcomerDoesNotHarm(t *testing.T) {

@@ -3,10 +3,12 @@ package ringraft
 import (
 	"errors"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/quoratedb/quorate/hashring"
 )
 
 // Layer gives raw streams on the peer port; node/peer's Layer is one.
@@ -14,8 +16,11 @@ type Layer interface {
 	Accept() (net.Conn, error)
 	Close() error
 	Addr() net.Addr
-	Dial(addr string, timeout time.Duration) (net.Conn, error)
+	// Dial refuses a node at addr that is not target, as Raft.Voter says there.
+	Dial(addr string, target hashring.SID, timeout time.Duration) (net.Conn, error)
 }
+
+var errNoAddress = errors.New("the store's address is not known")
 
 // errPaused is what Raft's streams say while Config.Paused is true.
 var errPaused = errors.New("raft traffic is paused")
@@ -25,6 +30,7 @@ var errPaused = errors.New("raft traffic is paused")
 type streams struct {
 	Layer
 	paused func() bool
+	group  func() uint64 // of this store's votes and log
 
 	mu     sync.Mutex
 	conns  map[*stream]struct{}
@@ -36,11 +42,11 @@ type stream struct {
 	of *streams
 }
 
-func newStreams(l Layer, paused func() bool) *streams {
+func newStreams(l Layer, paused func() bool, group func() uint64) *streams {
 	if paused == nil {
 		paused = func() bool { return false }
 	}
-	return &streams{Layer: l, paused: paused, conns: map[*stream]struct{}{}}
+	return &streams{Layer: l, paused: paused, group: group, conns: map[*stream]struct{}{}}
 }
 
 func (s *streams) keep(c net.Conn, err error) (net.Conn, error) {
@@ -63,7 +69,11 @@ func (s *streams) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn
 	if s.paused() {
 		return nil, errPaused
 	}
-	return s.keep(s.Layer.Dial(string(addr), timeout))
+	at, target := splitTarget(addr)
+	if target.IsZero() {
+		return nil, errNoAddress // raft falls back to the one in its configuration, which names nobody
+	}
+	return s.keep(s.Layer.Dial(at, Voter(target, s.group()), timeout))
 }
 
 func (s *streams) Close() error {
@@ -144,7 +154,25 @@ type addresses struct{ of func(raft.ServerID) string }
 
 func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if addr := a.of(id); addr != "" {
-		return raft.ServerAddress(addr), nil
+		return raft.ServerAddress(addr) + targetMark + raft.ServerAddress(id), nil
 	}
-	return "", errors.New("address not known")
+	return "", errNoAddress
+}
+
+// targetMark stands between an address and the store that is meant: raft dials addresses, and
+// a new store at the address of a lost one must not vote for it.
+const targetMark = "#"
+
+func splitTarget(addr raft.ServerAddress) (at string, target hashring.SID) {
+	at, id, ok := strings.Cut(string(addr), targetMark)
+	if ok {
+		target, _ = hashring.ParseSID(id) // our own text
+	}
+	return at, target
+}
+
+// EncodePeer is what others are told of this store's address.
+func (t *transport) EncodePeer(id raft.ServerID, addr raft.ServerAddress) []byte {
+	at, _ := splitTarget(raft.ServerAddress(t.NetworkTransport.EncodePeer(id, addr)))
+	return []byte(at)
 }

@@ -70,15 +70,15 @@ func (r *Raft) ReconcileVoters(ctx context.Context, want []hashring.SID, addr fu
 		if !r.IsLeader() {
 			return r.notLeader()
 		}
-		f := r.raft.GetConfiguration()
-		if err := f.Error(); err != nil {
-			return fmt.Errorf("raft: configuration: %w", err)
+		c, err := r.disk.configuration()
+		if err != nil {
+			return err
 		}
-		s, err := r.nextStep(f.Configuration().Servers, want, addr)
+		s, err := r.nextStep(c.servers, want, addr)
 		if err != nil || s.kind == stepNone {
 			return err
 		}
-		if err := r.take(ctx, s, f); err != nil {
+		if err := r.take(ctx, s, c); err != nil {
 			return err
 		}
 		if s.kind == stepRemove && s.id == serverID(r.cfg.SID) {
@@ -88,19 +88,19 @@ func (r *Raft) ReconcileVoters(ctx context.Context, want []hashring.SID, addr fu
 	return errors.New("raft: voters are not settled yet")
 }
 
-// take carries out one step against configuration c.
-func (r *Raft) take(ctx context.Context, s step, c raft.ConfigurationFuture) error {
+// take carries out one step that was planned on c. Raft refuses it when another
+// configuration has followed c.
+func (r *Raft) take(ctx context.Context, s step, c configuration) error {
 	var f raft.Future
-	index := c.Index()
 	switch s.kind {
 	case stepWait:
-		return r.awaitNewcomers(ctx, c.Configuration().Servers)
+		return r.awaitNewcomers(ctx, c.servers)
 	case stepRemove:
-		f = r.raft.RemoveServer(s.id, index, enqueueWait)
+		f = r.raft.RemoveServer(s.id, c.index, enqueueWait)
 	case stepAdd:
-		f = r.raft.AddNonvoter(s.id, s.addr, index, enqueueWait)
+		f = r.raft.AddNonvoter(s.id, s.addr, c.index, enqueueWait)
 	default:
-		f = r.raft.AddVoter(s.id, s.addr, index, enqueueWait)
+		f = r.raft.AddVoter(s.id, s.addr, c.index, enqueueWait)
 	}
 	if err := r.wait(ctx, f); err != nil {
 		return fmt.Errorf("raft voters: %s of %s: %w", s.kind, s.id, r.failed(err))
@@ -203,8 +203,10 @@ func (r *Raft) nextVote(servers []raft.Server, wanted map[raft.ServerID]raft.Ser
 		}
 	}
 	self := serverID(r.cfg.SID)
-	slices.SortFunc(out, func(a, b raft.Server) int { // this store goes last
-		return cmp.Or(boolCompare(a.ID == self, b.ID == self), cmp.Compare(a.ID, b.ID))
+	// The store that is furthest behind goes first: if a live voter went before a dead one, those
+	// left could be without a majority for ever. This store goes last.
+	slices.SortFunc(out, func(a, b raft.Server) int {
+		return cmp.Or(boolCompare(a.ID == self, b.ID == self), cmp.Compare(r.transport.match(a.ID), r.transport.match(b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 	switch {
 	case len(in) > 0 && behind && voters%2 == 1:

@@ -1,8 +1,10 @@
 package leveldisk
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
@@ -84,5 +86,27 @@ func TestAheadGrowsSeldom(t *testing.T) {
 	}
 	if want := n*4000/aheadBytes + 2; grown > want || st.Stats().Syncs < n {
 		t.Fatalf("the journal grew %d times in %d syncs, %d at most were needed", grown, st.Stats().Syncs, want)
+	}
+}
+
+// noZeros is a journal that takes records and fails to take zeros.
+type noZeros struct {
+	aheadFile
+	err error
+}
+
+func (f noZeros) WriteAt([]byte, int64) (int, error) { return 0, f.err }
+
+// A lack of space, a used-up quota included, does not keep records out.
+func TestAheadWithoutSpace(t *testing.T) {
+	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT} {
+		a := ahead{file: noZeros{err: err}}
+		if got := a.wrote(100); got != nil {
+			t.Error(got)
+		}
+	}
+	a := ahead{file: noZeros{err: syscall.EIO}}
+	if got := a.wrote(100); !errors.Is(got, syscall.EIO) {
+		t.Error(got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
 	"github.com/syndtr/goleveldb/leveldb/opt"
 	"github.com/syndtr/goleveldb/leveldb/storage"
+	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 )
@@ -565,4 +567,82 @@ func TestDirectory(t *testing.T) {
 	if err := errors.Join(db.Close(), st.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// badTables is a storage on which, from some time on, tables cannot be written.
+type badTables struct {
+	*crashfs.Dir
+	bad atomic.Bool
+}
+
+func (b *badTables) Create(fd storage.FileDesc) (storage.Writer, error) {
+	w, err := b.Dir.Create(fd)
+	if fd.Type == storage.TypeTable && b.bad.Load() {
+		return fullWriter{w}, err
+	}
+	return w, err
+}
+
+type fullWriter struct{ storage.Writer }
+
+func (fullWriter) Write([]byte) (int, error) { return 0, crashfs.ErrFull }
+
+// countTables tells of each table that goleveldb begins.
+type countTables struct {
+	*Storage
+	begun chan struct{}
+}
+
+func (c countTables) Create(fd storage.FileDesc) (storage.Writer, error) {
+	if fd.Type == storage.TypeTable {
+		select {
+		case c.begun <- struct{}{}:
+		default: // the test has seen enough
+		}
+	}
+	return c.Storage.Create(fd)
+}
+
+// goleveldb repeats a compaction that has failed. That must end in errors, not in a panic,
+// which would hide the reason why the process ends.
+func TestFailedCompactionIsRepeated(t *testing.T) {
+	o := small()
+	o.CompactionL0Trigger, o.DisableCompactionBackoff = 100, true
+	disk := &badTables{Dir: crashfs.New(1).Dir("db")}
+	for _, format := range []bool{true, false, false} { // each start makes a table of its journal
+		db, _, err := OpenOn(disk, Options{Format: format, DB: o})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range 100 {
+			if err := db.Put(key(i), value(i, 100), synced); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := db.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	st := countTables{&Storage{base: disk}, make(chan struct{}, 5)}
+	db, err := leveldb.Open(st, enforced(Options{DB: o}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for len(st.begun) > 0 { // of the journal
+		<-st.begun
+	}
+	disk.bad.Store(true)
+	// Once only: while a compaction fails, goleveldb closes the channel on which a second call
+	// waits in a way that the race detector reports.
+	if err := db.CompactRange(util.Range{}); !errors.Is(err, crashfs.ErrFull) || !errors.Is(st.Err(), crashfs.ErrFull) {
+		t.Fatal(err, st.Err())
+	}
+	for range cap(st.begun) {
+		select {
+		case <-st.begun:
+		case <-time.After(time.Minute):
+			t.Fatal("the compaction is not repeated")
+		}
+	}
+	_ = db.Close() // without its disk it cannot end well
 }

@@ -60,9 +60,11 @@ const (
 	ResentContext       Bug = "resent-context"        // E16: a re-sent write's answer covers what came beside it
 	ResentMintedAgain   Bug = "resent-minted-again"   // E16: a re-sent write is minted anew where it stands
 	LateForward         Bug = "late-forward"          // E16: an owner does not look how old a forwarded write is
+	LateIsGone          Bug = "late-is-gone"          // E2: a store that is only slow is taken for a dead one
 	CorruptIsAbsent     Bug = "corrupt-is-absent"     // D4: a record that fails its checksum reads as absent
 	ExpiredShown        Bug = "expired-shown"         // E8: reads show expired values
 	ExpiredDropped      Bug = "expired-dropped"       // E8: a replica forgets expired siblings on its own
+	ExpiryByOneClock    Bug = "expiry-by-one-clock"   // E8: values expire by the clock of the machine that is asked
 	DeadlineForgotten   Bug = "deadline-forgotten"    // a read that lacks replies is never answered
 	CountersDrift       Bug = "counters-drift"        // D5: the counters miss what a tombstone replaced
 	BuildingCounts      Bug = "building-counts"       // 1: the ack of a store that is being built counts
@@ -105,7 +107,7 @@ func eventual() []Bug {
 		UnconfirmedSelf, OldEpoch, RingRegresses, ActorSurvivesCrash, ActorAfterLostHint, FallbackKeepsActor, OneActor, ContextTooWide,
 		EmptyContext, StaleContextWins, JoinDropsConcurrent, JoinKeepsCovered, MergeReplaces, TombstoneDropped, SiblingDropped, LWWByDot,
 		ClockForgetsBound, StampBeforeBound, FallbackAbsence, SessionIgnored, NoWriteBack, NotAppliedForgets, ResentContext,
-		ResentMintedAgain, LateForward, CorruptIsAbsent, ExpiredShown, ExpiredDropped, DeadlineForgotten, CountersDrift, BuildingCounts,
+		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock, DeadlineForgotten, CountersDrift, BuildingCounts,
 		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven, SkewTaken, DroppedUnmarked, SweptUnheld}
 }
 

@@ -126,10 +126,12 @@ func TestLook(t *testing.T) {
 		code   Code
 	}{
 		{"one", one, "", false, 200, "a", OK},
-		{"two", two, "", false, 300, "ba", OK},
+		{"two", two, "", false, 0, "ba", Siblings},
+		{"two, known", two, ETag(two.Hash()), false, 0, "ba", Siblings},
+		{"newest, known", two, ETag(two.Hash()), true, 304, "", OK},
 		{"newest", two, "", true, 200, "b", OK},
 		{"known", one, ETag(one.Hash()), false, 304, "", OK},
-		{"known among others", two, `"x", W/` + ETag(two.Hash()), false, 304, "", OK},
+		{"known among others", one, `"x", W/` + ETag(one.Hash()), false, 304, "", OK},
 		{"not known", one, `"x"`, false, 200, "a", OK},
 		{"one has run out", brief, ETag(brief.Hash()), false, 200, "a", OK},
 		{"damaged", damaged, "", false, 0, "", Internal},
@@ -137,10 +139,18 @@ func TestLook(t *testing.T) {
 		{"run out", object(at(1, "a", 50)), "", false, 0, "", KeyNotFound},
 	} {
 		var room Room
-		v, f := Look(&core.Reply{Object: c.o}, 100, c.none, c.newest, &room)
+		v, f := Look(&core.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &room)
 		var shown strings.Builder
-		for _, s := range v.Values {
-			shown.Write(s.Value)
+		if v.Value != nil {
+			shown.Write(v.Value.Value)
+		}
+		if f != nil {
+			for _, s := range f.Siblings {
+				shown.Write(s.Value)
+			}
+			if lacks := f.Reply != nil && f.Reply.Context.IsZero(); lacks != f.Damaged {
+				t.Errorf("%s: a context where nothing is shown, or none: %v", c.name, f)
+			}
 		}
 		if v.Status != c.status || shown.String() != c.shown || (f == nil) != (c.code == OK) || f != nil && (f.Code != c.code || f.Damaged != (c.code == Internal)) {
 			t.Errorf("%s: %d %q, %v", c.name, v.Status, shown.String(), f)

@@ -52,7 +52,7 @@ func CheckTimeout(d time.Duration) *Fault {
 // CheckTTL holds a time to live to its bounds.
 func CheckTTL(d time.Duration) *Fault {
 	if d < time.Millisecond || d > MaxTTL {
-		return Refuse(InvalidArgument, "ttl is a duration such as 90s or 24h, from 1ms to 100 years")
+		return Refuse(InvalidArgument, "ttl is a duration such as 90s or 24h, from 1ms to 100 years, or 0 for ever")
 	}
 	return nil
 }

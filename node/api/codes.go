@@ -19,6 +19,7 @@ const (
 	NotFound
 	MethodNotAllowed
 	UnsupportedMedia
+	Siblings
 	Conflict
 	SiblingLimit
 	IdempotencyInFlight
@@ -46,6 +47,7 @@ const (
 	InsufficientStorage
 	Internal
 	ClockSkew
+	LimitReached
 	CodeCount
 )
 
@@ -74,12 +76,14 @@ var Table = [CodeCount]Row{
 
 	KeyNotFound:    {"key_not_found", 404, core.OutcomeNone, false, "The key has no value"},
 	BucketNotFound: {"bucket_not_found", 404, core.NotApplied, false, "There is no such bucket"},
-	NotFound:       {"not_found", 404, core.NotApplied, false, "There is no such route"},
+	NotFound:       {"not_found", 404, core.NotApplied, false, "There is no such route or name"},
 
 	MethodNotAllowed: {"method_not_allowed", 405, core.NotApplied, false, "The route does not take this method"},
 	UnsupportedMedia: {"unsupported_media", 415, core.NotApplied, false, "The body's media type or coding is not taken"},
 
+	Siblings:            {"siblings", 409, core.OutcomeNone, false, "The key has several concurrent values"},
 	Conflict:            {"conflict", 409, core.NotApplied, false, "What is there is of another kind"},
+	LimitReached:        {"limit_reached", 409, core.NotApplied, false, "The cluster has as many of these as it can have"},
 	SiblingLimit:        {"sibling_limit", 409, core.NotApplied, false, "The key has too many siblings"},
 	IdempotencyInFlight: {"idempotency_in_flight", 409, core.NotApplied, false, "The first request with this key is still running"},
 	IdempotencyExpired:  {"idempotency_expired", 409, core.Unknown, false, "The idempotency key is too old"},
@@ -109,7 +113,7 @@ var Table = [CodeCount]Row{
 	PrimaryChanged:      {"primary_changed", 503, core.Unknown, true, "The primary changed during the request"},
 	InsufficientStorage: {"insufficient_storage", 507, core.NotApplied, false, "Too few replicas have free space"},
 	Internal:            {"internal", 500, core.Unknown, false, "The node failed to serve the request"},
-	ClockSkew:           {"clock_skew", 503, core.NotApplied, true, "The key's newest stamp is too far ahead of this node's clock"},
+	ClockSkew:           {"clock_skew", 503, core.NotApplied, true, "The key's newest stamp is too far ahead of the members' clocks"},
 }
 
 // coreCodes maps the core's verdicts into the table.

@@ -89,6 +89,7 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		{Params{Op: core.OpIncrement, W: 2}, InvalidArgument},
 		{Params{Op: core.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, OK},
 		{Params{Op: core.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, OK},
+		{Params{Op: core.OpPut, TTL: core.Forever, IdempotencyKey: "7-a"}, OK},
 		{Params{Op: core.OpIncrement, Delta: -4, IfNoneMatch: "*"}, OK},
 	} {
 		c.p.Bucket, c.p.Key = "b", []byte("k")

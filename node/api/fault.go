@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
@@ -21,6 +22,8 @@ type Fault struct {
 	Detail string      // one sentence with the numbers, never a key or a value
 	Reply  *core.Reply // when the core refused: receipt, failures, owners
 	ETag   string      // the current version, quotes included
+	// Siblings are the values of a read that found several, newest first.
+	Siblings []*version.Sibling
 	// Damaged: the fault is this node's, and it should log it.
 	Damaged bool
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"strconv"
 	"strings"
 
 	"github.com/quoratedb/quorate/node/core"
@@ -10,29 +11,57 @@ import (
 )
 
 const (
-	// MaxIdempotencyKey: a stamp and a random part; longer ones are not ids.
+	// MaxIdempotencyKey: a time and a random part; longer ones are not keys.
 	MaxIdempotencyKey = 256
 	// maxStampDigits holds unix milliseconds until the year 33658.
 	maxStampDigits = 15
+	// uuidLen is the length of a UUID as text.
+	uuidLen = 36
 )
 
 // BadIdempotencyKey refuses what ValidIdempotencyKey does not take.
 func BadIdempotencyKey() *Fault {
-	return Refuse(InvalidArgument, "Idempotency-Key is UNIX_MS-RANDOM, such as 1795388772846-4f2a9c, at most 256 characters")
+	return Refuse(InvalidArgument, "Idempotency-Key is a UUID of version 7, or UNIX_MS-RANDOM such as 1795388772846-4f2a9c, at most 256 characters; "+
+		"a key without its time, such as a UUID of version 4, cannot be forgotten safely")
 }
 
-// ValidIdempotencyKey tells whether v has the form of one.
+// ValidIdempotencyKey reports whether v is an idempotency key: a UUID of version 7 or
+// <unix_ms>-<random>.
 func ValidIdempotencyKey(v string) bool {
-	stamp, random, ok := strings.Cut(v, "-")
-	if !ok || random == "" || len(v) > MaxIdempotencyKey || len(stamp) == 0 || len(stamp) > maxStampDigits {
-		return false
+	_, ok := keyTime(v)
+	return ok
+}
+
+// keyTime returns the time that an idempotency key carries, in unix milliseconds.
+func keyTime(v string) (ms int64, ok bool) {
+	// A UUID may begin with eight decimal digits, which are no milliseconds.
+	if ms, ok = uuidTime(v); ok {
+		return ms, true
 	}
-	for i := range len(stamp) {
-		if stamp[i] < '0' || stamp[i] > '9' {
-			return false
+	stamp, random, ok := strings.Cut(v, "-")
+	if !ok || random == "" || len(v) > MaxIdempotencyKey || len(stamp) > maxStampDigits {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(stamp, 10, 63) // takes digits only
+	return int64(n), err == nil
+}
+
+// uuidTime returns the time of a UUID of version 7 (RFC 9562, 5.7).
+func uuidTime(v string) (ms int64, ok bool) {
+	if len(v) != uuidLen || v[14] != '7' || !strings.ContainsRune("89abAB", rune(v[19])) {
+		return 0, false
+	}
+	for i := range len(v) {
+		if dash := i == 8 || i == 13 || i == 18 || i == 23; dash != (v[i] == '-') || !dash && !isHex(v[i]) {
+			return 0, false
 		}
 	}
-	return true
+	n, err := strconv.ParseUint(v[:8]+v[9:13], 16, 48)
+	return int64(n), err == nil
+}
+
+func isHex(c byte) bool {
+	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }
 
 // HashID is the request id that a valid Idempotency-Key stands for.

@@ -12,7 +12,7 @@ import (
 
 const (
 	// MaxTTL keeps an expiry, unix milliseconds as int64, far from its end.
-	MaxTTL = 100 * 365 * 24 * time.Hour
+	MaxTTL = core.Forever
 	// MaxCount is what core.Count holds; every n is far below.
 	MaxCount = 127
 	// TypeOctets is the content type of a value that was written without one.
@@ -75,6 +75,7 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *Fault {
 	if b.Mode == hashring.Strong {
 		a := p.ask()
+		req.TTL = p.TTL
 		return a.Fill(req)
 	}
 	if p.Op == core.OpIncrement {
@@ -102,7 +103,7 @@ func NoCounters() *Fault {
 
 // ask is what a strong bucket looks at.
 func (p *Params) ask() Ask {
-	a := Ask{TTL: p.TTL != 0, Consistency: p.Consistency}
+	a := Ask{Consistency: p.Consistency}
 	switch {
 	case p.R != 0:
 		a.Counts = "r"

@@ -2,8 +2,6 @@ package api
 
 import (
 	"crypto/sha256"
-	"strconv"
-	"strings"
 
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -13,7 +11,6 @@ import (
 // value. The zero value of each member means that it was not given.
 type Ask struct {
 	Counts         string // the parameter among r, w, pw and sloppy that was given
-	TTL            bool
 	Token          string // the header of a causal token that was given
 	Consistency    string
 	IfMatch        string // as the header has it; that of a read is Looking.Match
@@ -28,13 +25,14 @@ func (a *Ask) Fill(req *core.Request) (f *Fault) {
 	switch {
 	case a.Counts != "":
 		return Refuse(InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read says consistency leader, quorum, replica or stale")
-	case a.TTL:
+	case req.TTL != 0 && req.TTL != core.Forever:
 		return Refuse(NotSupported, "values of strong buckets do not expire: ttl is not supported")
 	case a.Token != "":
 		return Refuse(ContextInvalid, a.Token+" is for eventual buckets; a strong bucket compares ETags (If-Match) and its reads need no token")
 	case write && a.Consistency != "":
 		return Refuse(InvalidArgument, "a strong write always needs a majority; consistency is for reads")
 	}
+	req.TTL = 0 // for ever, as all values there
 	if !write {
 		req.Level, f = ParseLevel(a.Consistency)
 		return f
@@ -73,10 +71,9 @@ func ParseLevel(word string) (core.Level, *Fault) {
 }
 
 // StrongID is the request id that a valid Idempotency-Key stands for in a strong
-// bucket: its stamp, and the hash of all of it.
+// bucket: its time, and the hash of all of it.
 func StrongID(key string) (id strong.RequestID) {
-	stamp, _, _ := strings.Cut(key, "-")
-	id.StampMS, _ = strconv.ParseInt(stamp, 10, 64) // digits only, and few enough
+	id.StampMS, _ = keyTime(key)
 	sum := sha256.Sum256([]byte(key))
 	copy(id.Nonce[:], sum[:])
 	return id

@@ -10,21 +10,26 @@ import (
 
 // View is what a reader is shown of a reply.
 type View struct {
-	// Status is 200 with one value, 300 with siblings, 304 with none.
+	// Status is 200, or 304 without the value.
 	Status int
-	// Values are what is shown, newest first; with Newest only the first is.
-	Values []*version.Sibling
+	Value  *version.Sibling
 	// Siblings counts the live ones, shown or not.
 	Siblings int
 	Hash     uint64 // the version, see AppendETag
+}
+
+// severalValues refuses to call one of several siblings the value.
+func severalValues(rep *core.Reply, hash uint64, seen []*version.Sibling) *Fault {
+	return &Fault{Code: Siblings, Reply: rep, ETag: ETag(hash), Siblings: seen,
+		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write what they come to with this context, or read with resolve=newest"}
 }
 
 // Room spares the usual object, one value, an allocation; it is the caller's.
 type Room = [1]*version.Sibling
 
 // Look says what a reader at wall time nowMS is shown of a reply to a read.
-// noneMatch is an If-None-Match list, newest asks for one of several siblings.
-// Every value's checksum is checked here.
+// noneMatch is an If-None-Match list, newest asks for one of several siblings, which are
+// a fault otherwise. Every value's checksum is checked here.
 func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Room) (View, *Fault) {
 	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
 		return View{}, FromReply(rep)
@@ -35,19 +40,28 @@ func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Roo
 	}
 	for _, s := range seen {
 		if Checksum(s.Value) != s.Sum {
-			return View{}, &Fault{Code: Internal, Detail: "the value fails its checksum and is not shown", Reply: rep, Damaged: true}
+			return View{}, damaged(rep)
 		}
 	}
-	v := View{Status: 200, Values: seen, Siblings: len(seen), Hash: rep.Object.Hash()}
-	switch {
-	case noneMatch != "" && !expired(rep.Object, nowMS) && matches(noneMatch, v.Hash):
-		v.Status, v.Values = 304, nil
-	case len(seen) > 1 && newest:
-		v.Values = seen[:1]
-	case len(seen) > 1:
-		v.Status = 300
+	v := View{Siblings: len(seen), Hash: rep.Object.Hash()}
+	if len(seen) > 1 && !newest {
+		// Whatever If-None-Match says: it speaks of answers that would be a 200 (RFC 9110,
+		// 13.2.1), and with resolve=newest this very version is one.
+		return v, severalValues(rep, v.Hash, seen)
 	}
+	if noneMatch != "" && !expired(rep.Object, nowMS) && matches(noneMatch, v.Hash) {
+		v.Status = 304
+		return v, nil
+	}
+	v.Status, v.Value = 200, seen[0]
 	return v, nil
+}
+
+// damaged is without the reply's context: a write with it would replace what was not shown.
+func damaged(rep *core.Reply) *Fault {
+	bare := *rep
+	bare.Context = version.Context{}
+	return &Fault{Code: Internal, Detail: "the value fails its checksum and is not shown", Reply: &bare, Damaged: true}
 }
 
 // Live is what a reader sees of an object at wall time nowMS, newest first.

@@ -18,17 +18,17 @@ func (c *Core) onClient(r *Request) {
 	case c.draining:
 		c.refuse(to, r, 0, Draining, "this node is stopping")
 	case c.ring == nil || !c.ring.HasRing():
-		c.refuse(to, r, 0, Starting, "this node does not know the ring yet")
+		c.refuse(to, r, 0, Starting, "this node has just started and does not serve yet")
 	case len(c.ops)+c.strong.running >= MaxOps:
 		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
-	default:
+	case c.takeTurn(&to, r):
 		c.begin(to, r)
 	}
 }
 
 // onForward takes a request that another node could not coordinate as an owner.
 func (c *Core) onForward(m *Message) {
-	to := origin{from: m.From, id: m.ID}
+	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // whoever asks, a client waits
 	r := m.Request
 	bucket, ok := c.ring.Bucket(r.Bucket)
 	if ok && former(m, bucket.ID) { // maybe of another mode

@@ -77,6 +77,9 @@ type Config struct {
 
 	// Strong are the options of strong partitions' replicas.
 	Strong strong.Options
+	// WaitCount and WaitBytes are how many requests of clients to strong buckets may wait for
+	// long, and the bytes of their values. 0: 1,024 and 64 MiB.
+	WaitCount, WaitBytes int
 }
 
 // Core is one shard. Not safe for concurrent use: one goroutine steps it.
@@ -86,6 +89,7 @@ type Core struct {
 
 	now       Now
 	ring      *hashring.Ring
+	standIns  *hashring.StandIns // of ring
 	view      *View
 	confirmed bool // answers as an owner (D6)
 	lowSpace  bool // below the reserve (D3)
@@ -96,27 +100,30 @@ type Core struct {
 	parts    map[uint32]*part
 	overlay  overlay
 	clock    version.Clock
-	suspects map[hashring.SID]time.Duration // until
+	suspects map[hashring.SID]suspicion
 
 	ops     map[uint64]op
 	lastOp  uint64
 	loads   map[uint64]func(*Loaded)
 	timers  timers
+	turns   turns
 	waits   fifo[wait]
 	parked  []parkedMessage
 	stalled []stalled // at most one for each op
 
-	repair    repair
-	pace      pace
-	pulls     int       // hint pulls under way
-	noticed   []pullKey // and those that wait for one of them to end
-	moving    *moveOp   // the walk over hints under way
-	moveAfter time.Duration
-	owing     map[pullKey]*owing    // marks that this store, as a target, is making up for
-	book      *antientropy.HintBook // what this store keeps for others, and owes them (E3)
+	repair     repair
+	pace       pace
+	pulls      int       // hint pulls under way
+	noticed    []pullKey // and those that wait for one of them to end
+	moving     *moveOp   // the walk over hints under way
+	moveAfter  time.Duration
+	sweepAfter time.Duration         // no sweep before: there was none to begin
+	owing      map[pullKey]*owing    // marks that this store, as a target, is making up for
+	book       *antientropy.HintBook // what this store keeps for others, and owes them (E3)
 
 	purge  purge
 	fill   fills
+	leave  leaving
 	strong strongs
 	heard  uint64 // the newest ring version that anybody spoke of
 
@@ -165,16 +172,23 @@ func New(cfg Config, eng Engine) *Core {
 	if cfg.PurgeEvery == 0 {
 		cfg.PurgeEvery = purgeEvery
 	}
+	if cfg.WaitCount == 0 {
+		cfg.WaitCount = defaultWaitCount
+	}
+	if cfg.WaitBytes == 0 {
+		cfg.WaitBytes = defaultWaitBytes
+	}
 	return &Core{
 		cfg: cfg, eng: eng,
-		strong:   newStrongs(eng, cfg.Starts),
+		strong:   newStrongs(eng, &cfg),
 		book:     antientropy.NewHintBook(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
 		parts:    map[uint32]*part{},
 		overlay:  newOverlay(),
 		clock:    version.NewClock(cfg.HLCBound),
 		echoes:   map[hashring.SID]Echo{},
-		suspects: map[hashring.SID]time.Duration{},
+		suspects: map[hashring.SID]suspicion{},
 		pace:     newPace(),
+		turns:    newTurns(cfg.Shards),
 		repair:   newRepair(&cfg),
 		ops:      map[uint64]op{},
 		lastOp:   cfg.Rand.Uint64() >> 16, // a late reply to the process before this one must meet no op of this one
@@ -187,18 +201,25 @@ func New(cfg Config, eng Engine) *Core {
 // Step takes what has happened and returns what is to be done. The Ready is valid
 // until the next Step; its Batch stays valid.
 func (c *Core) Step(now Now, events []Event) *Ready {
+	if now.ClusterMS == 0 || plant.Is(plant.ExpiryByOneClock) {
+		now.ClusterMS = now.WallMS
+	}
 	c.now = now
 	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Words: c.ready.Words[:0]}
+	c.turns.begin(now.Mono)
 	for i := range events {
 		c.event(&events[i])
 	}
 	c.fireTimers()
+	c.nextTurns()
 	c.strongDue()
 	c.strongFinish()
+	c.sendBeats()
 	c.strongCarry()
 	c.repairPump()
 	c.closeBatch()
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strongCarryBy())
+	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
 	return &c.ready
 }
 
@@ -222,6 +243,8 @@ func (c *Core) event(e *Event) {
 		c.onLoaded(e.Loaded)
 	case !e.Down.IsZero():
 		c.onDown(e.Down)
+	case !e.Up.IsZero():
+		delete(c.suspects, e.Up)
 	case e.Ring != nil:
 		c.onRing(e.Ring)
 	case e.View != nil:
@@ -231,14 +254,15 @@ func (c *Core) event(e *Event) {
 	case e.Confirmed:
 		c.confirmed = true
 		c.repairView()
-		c.strongRing()
+		c.leaveNext()
+		c.strongRing(nil)
 	case e.Space != Unset:
 		c.lowSpace = e.Space == No
 	case e.Drain:
 		c.draining = true
 		c.strongDrain()
 	case e.Decided != nil:
-		if !c.filled(e.Decided) {
+		if !c.filled(e.Decided) && !c.left(e.Decided) {
 			c.onDecided(e.Decided)
 		}
 	}
@@ -253,8 +277,12 @@ func (c *Core) onMessage(m *Message) {
 		c.heard = max(c.heard, m.RingVersion)
 		c.want(m.RingVersion, m.From)
 	}
-	if m.Kind == MsgStrong {
+	switch m.Kind {
+	case MsgStrong:
 		c.onStrong(m)
+		return
+	case MsgBeats:
+		c.onBeats(m)
 		return
 	}
 	if m.Kind.IsReply() {
@@ -347,7 +375,7 @@ func (c *Core) addOp(o op) uint64 {
 func ShardOf(id uint64) int { return int(id >> 56) }
 
 func (c *Core) onDown(store hashring.SID) {
-	c.suspect(store)
+	c.lose(store)
 	c.strong.downs[store] = c.now.Mono + strongDownFor
 	c.repairDown(store)
 	c.purgeDown(store)

@@ -61,6 +61,9 @@ func (d *disk) loadObjects(l Load) (out Loaded) {
 			out.More = true
 			break
 		}
+		if d.warm != nil {
+			d.warm[rowKey{partition: l.Partition, bucket: k.Bucket, key: string(k.Key)}] = true
+		}
 		o, err := d.Record(l.Partition, k.Bucket, k.Key)
 		size += o.Size()
 		out.Rows = append(out.Rows, Row{Bucket: k.Bucket, Key: k.Key, Object: o, Damaged: err != nil})

@@ -23,6 +23,10 @@ type disk struct {
 	bound    version.HLC
 	corrupt  map[rowKey]bool // rows that cannot be trusted
 	strong   map[uint32]*strongDisk
+	// warm, if a test sets it, are the records that a load has read; cold counts what a step
+	// had to read from the disk by itself.
+	warm map[rowKey]bool
+	cold int
 }
 
 type storedHint struct {
@@ -36,6 +40,9 @@ func newDisk() *disk {
 
 func (d *disk) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	k := rowKey{partition: p, bucket: b, key: string(key)}
+	if d.warm != nil && !d.warm[k] {
+		d.cold++
+	}
 	if d.corrupt[k] {
 		return nil, ErrCorrupt
 	}

@@ -42,7 +42,7 @@ func (c *Core) lead(due antientropy.Due) {
 	}
 	c.lastOp++
 	l := &lead{id: uint64(c.cfg.Shard)<<56 | c.lastOp, pair: due.Pair, tree: tree, class: antientropy.ClassExchange}
-	if role, _ := c.ring.Role(due.Partition, due.Peer); role == hashring.Building {
+	if _, building := c.ring.Building(due.Partition, due.Peer); building {
 		l.class = antientropy.ClassRefill
 	}
 	at := &c.ring.Partitions[due.Partition]
@@ -73,12 +73,20 @@ func (c *Core) carry(l *lead, do antientropy.Do) {
 		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) { c.carry(l, l.x.Applied(c.now.Mono, why)) })
 	case do.Send != nil && !l.sending:
 		l.sending = true
-		c.pay(l.class, int64(do.Send.Size()), func() {
+		c.pay(l.class, shipCost(do.Send), func() {
 			if l.sending = false; !l.over {
 				c.sendExchange(l.pair, do.Send)
 			}
 		})
 	}
+}
+
+// shipCost is what a message still costs: rows were paid for when they were read.
+func shipCost(m *antientropy.Message) int64 {
+	if len(m.Rows) > 0 {
+		return 0
+	}
+	return int64(m.Size())
 }
 
 // endLead: the result counts once all it speaks of is durable here; at the other end

@@ -49,7 +49,7 @@ func (c *Core) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.part(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
 		each := int64(p.counters.Bytes/max(1, p.counters.Keys+p.counters.Tombstones)) + leafRowBytes
-		return min(int64(len(l.Keys))*each, int64(l.MaxBytes))
+		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*rowCost
 	}
 	cost := int64(0)
 	if t := p.treeOf(pair.N); t != nil {
@@ -73,7 +73,7 @@ func (c *Core) loadObjects(pair antientropy.Pair, class antientropy.Class, cost 
 		size := int64(0)
 		for i := range rows {
 			rows[i] = c.newest(pair.Partition, &l.Keys[i], &in.Rows[i], staged[i])
-			size += int64(rows[i].RecordSize())
+			size += int64(rows[i].RecordSize()) + rowCost
 		}
 		c.repair.pace.charge(class, size-cost)
 		if alive() {
@@ -97,33 +97,40 @@ func (c *Core) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool)
 
 // exchangeApply merges rows that came by an exchange, and tells when they are durable.
 func (c *Core) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
-	cost := int64(0)
+	cost, keys := int64(0), make([]Row, len(rows))
 	for i := range rows {
-		cost += int64(rows[i].RecordSize())
+		cost += int64(rows[i].RecordSize()) + rowCost
+		keys[i] = Row{Bucket: rows[i].Bucket, Key: rows[i].Key}
 	}
 	epoch, generation := c.ring.Partitions[pair.Partition].PlanEpoch(), c.ring.Purge(pair.Partition).Generation
 	c.pay(class, cost, func() {
 		if !alive() {
 			return
 		}
-		at := c.exchangeView(pair)
-		if at.Epoch != epoch || at.Generation != generation {
-			then(antientropy.ReasonEpoch) // its session is closed (E7)
-			return
-		}
-		seq, why := c.applyRows(pair, rows)
-		c.whenDurable(seq, func() {
-			if alive() {
-				then(why)
+		c.warm(pair.Partition, keys, func() {
+			if !alive() {
+				return
 			}
+			at := c.exchangeView(pair)
+			if at.Epoch != epoch || at.Generation != generation {
+				then(antientropy.ReasonEpoch) // its session is closed (E7)
+				return
+			}
+			seq, why := c.applyRows(pair, rows)
+			c.whenDurable(seq, func() {
+				if alive() {
+					then(why)
+				}
+			})
 		})
 	})
 }
 
-// applyRows merges them all, or as far as there is room. A store that is being built
-// takes them raw: they come from a full owner in its present session (E6b).
+// applyRows merges them all, or as far as there is room. A store that is being built,
+// or was away, takes them raw: they come from a full owner in its present session (E6b). So
+// does who takes over from the only owner of a key: nobody else has ever held it.
 func (c *Core) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uint64, why antientropy.Reason) {
-	_, building := c.ring.Building(pair.Partition, c.cfg.Self)
+	raw := c.lacks(pair.Partition) || pair.N == 1 && isIn(c.ring.Partitions[pair.Partition].Absent, pair.Peer)
 	for i := range rows {
 		r := &rows[i]
 		bucket, ok := c.ring.BucketByID(r.Bucket)
@@ -131,7 +138,7 @@ func (c *Core) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uin
 			continue // dropped since
 		}
 		merge := c.mergeRecord
-		if building {
+		if raw {
 			merge = c.mergeRaw
 		}
 		at, refused := merge(pair.Partition, bucket, r.Key, r.Hash, r.Object)

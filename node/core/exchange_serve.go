@@ -110,7 +110,7 @@ func (c *Core) carryServing(v *serving, do antientropy.Do) {
 	case do.Apply != nil:
 		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.carryServing(v, v.s.Applied(why)) })
 	case do.Send != nil:
-		c.pay(v.class, int64(do.Send.Size()), func() { c.sendServed(v, do.Send) })
+		c.pay(v.class, shipCost(do.Send), func() { c.sendServed(v, do.Send) })
 	}
 }
 

@@ -22,6 +22,11 @@ import (
 // taken part takes no write of the stage before any more. What is written meanwhile the
 // new store gets like every owner, or misses like one that is down: Ring.Quorum counts
 // on no more.
+//
+// A place that moves between two live stores is filled in the same way, twice (2.2), by the
+// store that gives it away: it needs nobody's agreement, since the place is its own. And a
+// store that was away so long that another has its place is compared once with the source,
+// which then has what it held (V13).
 const (
 	maxFills    = 16                     // partitions a shard fills at a time: as many exchanges as it leads
 	fillEvery   = 100 * time.Millisecond // while there is something to fill
@@ -29,13 +34,13 @@ const (
 	fillLost    = 15 * time.Second       // a proposal, or the newer ring, that nothing is heard of
 	fillAccord  = 30 * time.Second       // then a read quorum's agreement is enough
 	fillTurn    = 5 * time.Minute        // then the next partition has its turn, if one waits
-	wishAgain   = 30 * time.Second       // an exchange not had by then is wished for again: its pair may have come anew
+	wishAgain   = 30 * time.Second       // an exchange not had by then is wished for again
 	wishLongest = 16 * wishAgain
 )
 
 // fills are a shard's.
 type fills struct {
-	todo    []uint32 // partitions of this shard that are being built and of which this store is full
+	todo    []uint32 // partitions of this shard of which this store is full and another is not yet, or was away
 	at      int      // in todo: whose turn is next
 	running map[uint32]*fill
 	ticking bool
@@ -44,6 +49,7 @@ type fills struct {
 // fill is one store's in one partition, at its source.
 type fill struct {
 	place  hashring.Place
+	kind   hashring.PlaceKind // what is proposed in the end; empty: that the store is full
 	began  time.Duration
 	peers  []fillPeer // the other full owners
 	agreed bool
@@ -55,6 +61,7 @@ type fill struct {
 type fillPeer struct {
 	sid hashring.SID
 	wish
+	after wish // once it has been had from all, where a list gets shorter
 }
 
 // wish is for one complete exchange; met for good when it has been had.
@@ -70,7 +77,8 @@ func (c *Core) fillRing() {
 	f := &c.fill
 	f.todo = f.todo[:0]
 	for p := range c.ring.Partitions {
-		if p%c.cfg.Shards != c.cfg.Shard || len(c.ring.Partitions[p].Building) == 0 {
+		part := &c.ring.Partitions[p]
+		if p%c.cfg.Shards != c.cfg.Shard || len(part.Building)+len(part.Absent) == 0 && part.Moving == nil && !part.Leaving {
 			continue
 		}
 		if role, ok := c.ring.Role(uint32(p), c.cfg.Self); ok && role == hashring.Full {
@@ -118,38 +126,74 @@ func (c *Core) fillTick() {
 	}
 }
 
-// fillBegin takes up the first building store that this one can fill now.
+// fillBegin takes up the first store that this one can fill now.
 func (c *Core) fillBegin(p uint32) {
 	part := &c.ring.Partitions[p]
+	place := hashring.Place{Partition: p, Epoch: part.PlanEpoch(), Session: part.Session}
 	for _, sid := range part.Building {
-		place := hashring.Place{Partition: p, Epoch: part.PlanEpoch(), SID: sid, Session: part.Session}
-		if !c.mayFill(place) {
-			continue
+		if place.SID = sid; c.fillOne(place, "") {
+			return
 		}
-		if c.fill.running == nil {
-			c.fill.running = map[uint32]*fill{}
-		}
-		r := &fill{place: place, began: c.now.Mono}
-		c.fill.running[p] = r
-		c.fillOn(r)
-		return
 	}
+	if m := part.Moving; m != nil {
+		kind := hashring.PlaceJoint
+		if m.Joint {
+			kind = hashring.PlaceGone
+		}
+		if place.SID = m.To; c.fillOne(place, kind) {
+			return
+		}
+	}
+	if part.Leaving {
+		if place.SID = part.Replicas[len(part.Replicas)-1]; c.fillOne(place, hashring.PlaceShorter) {
+			return
+		}
+	}
+	for _, sid := range part.Absent {
+		if place.SID = sid; !plant.Is(plant.AbsentForgotten) && c.fillOne(place, hashring.PlaceReturned) {
+			return
+		}
+	}
+}
+
+func (c *Core) fillOne(place hashring.Place, kind hashring.PlaceKind) bool {
+	if !c.mayFill(place) {
+		return false
+	}
+	if c.fill.running == nil {
+		c.fill.running = map[uint32]*fill{}
+	}
+	r := &fill{place: place, kind: kind, began: c.now.Mono, agreed: kind != "" && kind != hashring.PlaceShorter}
+	c.fill.running[place.Partition] = r
+	c.fillOn(r)
+	return true
 }
 
 // mayFill tells whether place is what the ring says now, and this store its source.
 func (c *Core) mayFill(place hashring.Place) bool {
-	session, building := c.ring.Building(place.Partition, place.SID)
-	return building && session == place.Session && c.ring.Partitions[place.Partition].PlanEpoch() == place.Epoch &&
-		c.alive(place.SID) && c.sourceOf(place.Partition, place.SID) == c.cfg.Self
+	part := &c.ring.Partitions[place.Partition]
+	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.lost(place)) && c.sourceOf(place.Partition, place.SID) == c.cfg.Self
 }
 
-// sourceOf is the store that fills a building one, zero: nobody can now. Buckets with one
-// owner, where the list is longer, have no other copy to fill it from.
+// sourceOf is the store that fills another one, zero: nobody can now, or it needs nothing.
+// The place of a moving list is filled by who gives it away. Buckets with one owner, where
+// the list is longer, have no other copy to fill a building one from; a store that was away
+// may have that copy, so who takes over from it owns the keys of every bucket.
 func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
-	list := len(c.ring.Partitions[p].Replicas)
-	least := list
+	part := &c.ring.Partitions[p]
+	if m := part.Moving; m != nil && m.To == builder {
+		if c.alive(m.From) {
+			return m.From
+		}
+		return hashring.SID{}
+	}
+	last := part.Leaving && part.Replicas[len(part.Replicas)-1] == builder
+	least, away := len(part.Replicas), isIn(part.Absent, builder)
+	if !away && !isIn(part.Building, builder) && !last {
+		return hashring.SID{}
+	}
 	for _, n := range c.widths() {
-		if n > 1 && n < least && c.ring.Owns(p, n, builder) {
+		if n < least && (away || n > 1 && c.ring.Owns(p, n, builder)) {
 			least = n
 		}
 	}
@@ -159,6 +203,12 @@ func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 		}
 	}
 	return hashring.SID{}
+}
+
+// lost tells that a place is given up by a store that is retired: nobody waits for it.
+func (c *Core) lost(place hashring.Place) bool {
+	st, ok := c.ring.Store(place.SID)
+	return ok && st.State == hashring.StoreRetired && c.ring.Partitions[place.Partition].Leaving
 }
 
 // alive is gossip's word alone: a moment's suspicion must not change who fills whom.
@@ -184,19 +234,40 @@ func (c *Core) fillOn(r *fill) {
 			return
 		}
 	}
-	if !c.had(&r.pass, p, r.place.SID) && !plant.Is(plant.FilledUnproven) || c.now.Mono < r.rest {
+	if r.kind == hashring.PlaceShorter && !c.spread(r) {
+		return
+	}
+	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
 		return
 	}
 	c.lastOp++
 	r.token, r.rest = uint64(c.cfg.Shard)<<56|c.lastOp, c.now.Mono+fillLost
+	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
+}
+
+func (r *fill) unproven() bool {
+	return plant.Is(plant.FilledUnproven) && r.kind == "" || plant.Is(plant.MoveUnproven) && r.kind == hashring.PlaceGone
+}
+
+// proposal is what the source has to say of the store now.
+func (r *fill) proposal(self hashring.SID) Proposal {
 	place := r.place
-	c.ready.Proposals = append(c.ready.Proposals, Proposal{Token: r.token, Filled: &place})
+	change := &hashring.PlaceChange{Partition: place.Partition, Epoch: place.Epoch, Kind: r.kind, From: self, To: place.SID, Session: place.Session}
+	switch r.kind {
+	case "":
+		return Proposal{Token: r.token, Filled: &place}
+	case hashring.PlaceReturned:
+		change.From, change.To, change.Session = place.SID, hashring.SID{}, 0
+	case hashring.PlaceShorter:
+		change.From, change.To = place.SID, hashring.SID{}
+	}
+	return Proposal{Token: r.token, Place: change}
 }
 
 // agreed tells whether this store holds what the full owners have acked among them.
 func (c *Core) agreed(r *fill) bool {
 	p := r.place.Partition
-	all, had := true, []hashring.SID{c.cfg.Self}
+	all, everybody, had := true, true, []hashring.SID{c.cfg.Self}
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
 		if s == c.cfg.Self || !c.shares(p, s) {
 			continue
@@ -208,14 +279,32 @@ func (c *Core) agreed(r *fill) bool {
 		}
 		if i >= 0 && c.had(&r.peers[i].wish, p, s) {
 			had = append(had, s)
-		} else if c.alive(s) {
-			all = false
+			continue
 		}
+		everybody = false
+		all = all && !c.alive(s)
 	}
-	if plant.Is(plant.FillWithoutAccord) {
+	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.kind == hashring.PlaceShorter {
 		return true
 	}
+	if r.kind == hashring.PlaceShorter {
+		return everybody // V12: nobody may be missing
+	}
 	return (all || c.now.Mono >= r.began+fillAccord) && c.readQuorums(r, had)
+}
+
+// spread tells whether all others have, after this store has what all of them held, had a
+// complete exchange with it: what a store that leaves has acked is with those that stay.
+func (c *Core) spread(r *fill) bool {
+	if plant.Is(plant.LeavingUnproven) {
+		return true
+	}
+	all := true
+	for i := range r.peers {
+		f := &r.peers[i]
+		all = c.had(&f.after, r.place.Partition, f.sid) && all
+	}
+	return all
 }
 
 // shares tells whether this store has a tree in common with a store.
@@ -243,6 +332,9 @@ func (c *Core) readQuorums(r *fill, some []hashring.SID) bool {
 func (c *Core) had(w *wish, p uint32, peer hashring.SID) bool {
 	if w.met {
 		return true
+	}
+	if c.lapsed(w.tickets) {
+		w.again, w.gap = c.now.Mono, 0
 	}
 	if c.now.Mono >= w.again {
 		w.gap = min(max(2*w.gap, wishAgain), wishLongest)

@@ -17,15 +17,18 @@ type fillWorld struct {
 	decide   func(p Proposal) verdict // nil: what the ring state says
 	onFilled func(*hashring.Place)
 	lag      func() time.Duration // of a new ring state, to each node by itself; nil: none
+	purges   bool                 // rounds are committed
 	apart    map[string]bool      // pairs whose exchanges fail
 	passes   []string             // thorough exchanges, as "ab": a led
 	filled   []string             // stores that became full, and by whom: "e<a"
+	steps    []string             // of moves, by who said them: "a gone"
 }
 
 // newFillWorld has partitions owned by the first five or fewer of names; "z" is a node
 // of no store yet.
 func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	w := &fillWorld{world: emptyWorld(t, names+"z", 1), apart: map[string]bool{}}
+	w.purgeEvery = 2 * time.Second
 	s := ringState(names, partitions, n)
 	s.Feature, s.Cluster = hashring.FeatureBuilding, sidOf("cluster")
 	for i := range s.Stores {
@@ -50,12 +53,21 @@ func (w *fillWorld) onPropose(n *wnode, p Proposal) {
 	w.at(w.now+5*time.Millisecond, func() {
 		v, applied := asItIs, false
 		switch {
-		case p.Filled == nil: // purge rounds have tests of their own
+		case p.Purge != nil && !w.purges: // purge rounds have tests of their own
 			v = lost
 		case w.decide != nil:
 			v = w.decide(p)
 		}
-		if v != lost {
+		switch {
+		case v == lost:
+		case p.Place != nil:
+			applied = w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}}}) == nil
+			if applied {
+				w.steps = append(w.steps, fmt.Sprintf("%s %s", n.name, p.Place.Kind))
+			}
+		case p.Purge != nil:
+			applied = w.command(hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}}}) == nil
+		default:
 			err := w.command(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{*p.Filled}}})
 			if applied = err == nil; applied {
 				w.filled = append(w.filled, string(p.Filled.SID[:1])+"<"+n.name)
@@ -102,7 +114,9 @@ func (w *fillWorld) replace(name string) {
 }
 
 func (w *fillWorld) settled() bool {
-	return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool { return len(p.Building) > 0 })
+	return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool {
+		return len(p.Building)+len(p.Left)+len(p.Absent) > 0 || p.Moving != nil || p.Leaving
+	})
 }
 
 // lacking counts the keys of a bucket that a store lacks.

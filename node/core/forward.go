@@ -1,10 +1,12 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -49,22 +51,26 @@ func (c *Core) startForward(to origin, r *Request, pl plan) {
 // next tries the next owner.
 func (o *forwardOp) next(c *Core) {
 	assert.That(o.over(c), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
-	for len(o.left) > 0 {
-		s := o.left[0]
-		o.left = o.left[1:]
-		if !c.reachable(s) {
-			o.why = append(o.why, quorum.Failure{Store: s, Reason: quorum.ReasonUnreachable})
-			continue
+	if i := c.next(o.left); i >= 0 {
+		s := o.left[i]
+		o.left = slices.Delete(o.left, i, i+1)
+		f := o.copyTo(s)
+		if f == nil {
+			o.copies = append(o.copies, forwardCopy{to: s})
+			f = &o.copies[len(o.copies)-1]
 		}
-		o.copies = append(o.copies, forwardCopy{to: s})
-		o.send(c, &o.copies[len(o.copies)-1])
+		o.send(c, f)
 		return
 	}
+	for _, s := range o.left {
+		o.why = append(o.why, quorum.Failure{Store: s, Reason: quorum.ReasonUnreachable})
+	}
+	o.left = nil
 	o.exhausted(c)
 }
 
 func (o *forwardOp) send(c *Core, f *forwardCopy) {
-	o.to, f.sent, f.echo, f.done = f.to, c.now.Mono, c.echoes[f.to], false
+	o.to, f.sent, f.echo, f.done, f.lost = f.to, c.now.Mono, c.echoes[f.to], false, false
 	r := *o.req
 	r.Hops++
 	c.send(&Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - c.now.Mono, Echo: f.echo})
@@ -88,7 +94,7 @@ func (o *forwardOp) exhausted(c *Core) {
 	if o.stalled {
 		return
 	}
-	if refusedAsOld(o.why) {
+	if refusedAsOld(o.why) || c.outdated(&o.plan) {
 		o.stalled = true
 		c.stall(o, o.id, &o.plan)
 		return
@@ -101,7 +107,7 @@ func (o *forwardOp) exhausted(c *Core) {
 		return
 	}
 	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(c.cfg.Self) || c.out {
-		o.fail(c, QuorumUnavailable, noOwner)
+		o.insist(c)
 		return
 	}
 	delete(c.ops, o.id)
@@ -109,6 +115,28 @@ func (o *forwardOp) exhausted(c *Core) {
 	r.Timeout = max(o.deadline-c.now.Mono, time.Millisecond)
 	o.origin.maybe = o.maybe
 	c.coordinateWrite(o.origin, &r, o.plan, false)
+}
+
+// insist goes on where nobody can stand in for the owners: as long as one of them is only
+// slow, it may still answer by the deadline.
+func (o *forwardOp) insist(c *Core) {
+	waits := false
+	for i := range o.copies {
+		f := &o.copies[i]
+		waits = waits || !f.done && !f.lost
+		if f.done && f.tardy {
+			f.tardy, f.again = false, false
+			o.left = append(o.left, f.to)
+		}
+	}
+	switch {
+	case plant.Is(plant.LateIsGone):
+		o.fail(c, QuorumUnavailable, noOwner)
+	case len(o.left) > 0:
+		o.next(c)
+	case !waits:
+		o.fail(c, QuorumUnavailable, noOwner)
+	}
 }
 
 func (o *forwardOp) onMessage(c *Core, m *Message) {
@@ -134,7 +162,7 @@ func (o *forwardOp) onMessage(c *Core, m *Message) {
 		f.again = true
 		o.send(c, f)
 	default:
-		f.done = true
+		f.done, f.tardy = true, m.Reason == quorum.ReasonLate
 		o.giveUp(c, f.to, m.Reason)
 	}
 }
@@ -177,7 +205,7 @@ func (o *forwardOp) finish(c *Core) {
 
 func (o *forwardOp) onDown(c *Core, store hashring.SID) {
 	if f := o.copyTo(store); f != nil && !f.done {
-		o.maybe = true
+		o.maybe, f.lost = true, true
 		o.giveUp(c, store, quorum.ReasonUnreachable)
 	}
 }

@@ -148,7 +148,7 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 		silence(w)
 		w.step(w.node("b"), Event{Drain: true})
 		w.step(w.node("c"), Event{Drain: true})
-		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "replica_failure unknown")
+		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "write_quorum_timeout unknown") // a might still have said so
 	})
 	t.Run("another owner refuses", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)

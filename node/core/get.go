@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -17,7 +18,9 @@ type getOp struct {
 	plan     plan
 	req      *Request
 	key      []byte
+	policy   quorum.Policy
 	tally    *quorum.Get
+	patient  bool // there is no quorum without the stores that are late, so they are asked
 	stalled  bool // waits for a newer ring
 	strict   bool
 	round    uint64          // of purges, when it was planned
@@ -48,7 +51,7 @@ func (c *Core) startGet(to origin, r *Request, pl plan) {
 
 // readHere is the whole of a read with R=1 at an owner whose copy is settled.
 func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
-	if !c.confirmed || !pl.leads(c.cfg.Self) {
+	if !c.confirmed || len(pl.missing) > 0 || !pl.leads(c.cfg.Self) || pl.joint.From == c.cfg.Self && !plant.Is(plant.JointHalfAnswers) {
 		return false
 	}
 	o, seq, err := c.record(pl.partition, pl.bucket.ID, r.Key)
@@ -65,13 +68,20 @@ func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) b
 // read starts gathering; done is called once, with OK and the joined object in g,
 // or with why there is none. nil: it is answered.
 func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done func(*Core, *getOp, Code)) {
-	g := &getOp{origin: to, plan: pl, req: r, key: r.Key, started: c.now.Mono, deadline: c.deadlineOf(r), done: done}
+	g := &getOp{origin: to, plan: pl, req: r, key: r.Key, policy: policy, deadline: c.deadlineOf(r), done: done}
 	w := pl.bucket.W
 	if w == 0 {
 		w = pl.write
 	}
 	g.strict = !policy.Sloppy && policy.Need+w > policy.N
-	g.round = c.ring.Purge(pl.partition).Generation
+	c.pace.began()
+	g.gather(c)
+}
+
+// gather asks for the replies.
+func (g *getOp) gather(c *Core) {
+	pl, r := &g.plan, g.req
+	g.started, g.round = c.now.Mono, c.ring.Purge(pl.partition).Generation
 	var after version.Vector
 	if r.HasAfter {
 		after = r.After.Seen
@@ -80,21 +90,22 @@ func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done f
 	if plant.Is(plant.NoReadGuard) {
 		purged = nil
 	}
-	c.pace.began()
-	g.tally = quorum.NewGet(policy, c.readOrder(&pl), c.fallbacks(&pl), c.reachable, after, purged)
+	g.tally = quorum.NewGet(g.policy, c.readOrder(pl), c.fallbacks(pl, g.patient), c.askable(g.patient), after, purged)
 	g.id = c.addOp(g)
 	c.timers.add(g.deadline, g.id, timerDeadline)
-	if len(pl.full) > policy.Need {
+	if len(pl.full) > g.policy.Need {
 		c.timers.add(c.now.Mono+c.pace.hedgeAfter(g.waiting(c)), g.id, timerHedge)
 		c.timers.add(c.now.Mono+lateAfter, g.id, timerLate)
+	} else {
+		c.timers.add(c.now.Mono+lateAfter, g.id, timerRetry)
 	}
 	g.pump(c)
 }
 
 // readOrder puts this store first, then the other full owners, beginning behind it, so
 // that the reads of different coordinators fall on different replicas; a store that
-// answers much later than the next one comes after it. It is valid
-// until the next call.
+// answers much later than the next one comes after it, and last a place that two stores
+// share, which costs two questions. It is valid until the next call.
 func (c *Core) readOrder(pl *plan) []hashring.SID {
 	n := len(pl.full)
 	at := int(c.lastOp) % n
@@ -105,6 +116,11 @@ func (c *Core) readOrder(pl *plan) []hashring.SID {
 	}
 	c.order = append(append(c.order[:0], pl.full[at:]...), pl.full[:at]...)
 	c.pace.shun(c.order)
+	if from := pl.joint.From; !from.IsZero() { // seldom: the common read looks no further
+		if i := slices.Index(c.order, from); i >= 0 {
+			c.order = append(slices.Delete(c.order, i, i+1), from)
+		}
+	}
 	return c.order
 }
 
@@ -129,7 +145,7 @@ func (g *getOp) ask(c *Core, a quorum.Ask) {
 	switch {
 	case a.To == c.cfg.Self:
 		g.readOwn(c, fallback)
-	case !c.reachable(a.To):
+	case !c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
 	default:
 		c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback})
@@ -139,6 +155,7 @@ func (g *getOp) ask(c *Core, a quorum.Ask) {
 // readOwn reads this store's copy. One that is not durable yet counts when it is.
 func (g *getOp) readOwn(c *Core, fallback bool) {
 	o, seq, why := c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback)
+	c.turns.saw(o.Size()) // before others, which would hold as much, are begun
 	switch {
 	case why != quorum.ReasonNone:
 		g.tally.Fail(c.cfg.Self, why)
@@ -206,7 +223,14 @@ func (g *getOp) onTimer(c *Core, k timerKind) {
 				g.tally.More()
 			}
 		}
+		c.timers.add(c.now.Mono+lateAfter, g.id, timerRetry)
 		g.pump(c)
+	case timerRetry: // a large reply is dropped when its outbox is full
+		if g.repair == nil && !g.stalled {
+			c.timers.add(2*c.now.Mono-g.started, g.id, timerRetry)
+			g.tally.Again(c.cfg.Self)
+			g.pump(c)
+		}
 	case timerDeadline:
 		if plant.Is(plant.DeadlineForgotten) {
 			return
@@ -271,14 +295,18 @@ func (g *getOp) settle(c *Core) {
 	}
 }
 
-// lost: too few stores answer a read planned like this. Was it refused for its plan's
-// age, it is planned anew.
+// lost: too few stores answer a read planned like this. If it was refused because its plan
+// was stale, it is planned anew; if other stores are only late, all are asked again.
 func (g *getOp) lost(c *Core, code Code, failed []quorum.Failure) {
 	switch {
 	case g.stalled:
 	case refusedAsOld(failed):
 		g.stalled = true
 		c.stall(g, g.id, &g.plan)
+	case !g.patient && c.patienceHelps(&g.plan, failed):
+		delete(c.ops, g.id)
+		g.patient, g.hedged, g.spare, g.repair = true, false, hashring.SID{}, nil
+		g.gather(c)
 	default:
 		g.finish(c, code)
 	}
@@ -315,8 +343,8 @@ func (g *getOp) won(c *Core) {
 		for _, s := range behind {
 			g.repairOne(c, s, 0)
 		}
-		for i, role := range g.plan.roles { // those being built get every repair too
-			if role == hashring.Building && c.reachable(g.plan.owners[i]) {
+		for i, role := range g.plan.roles { // those being filled get every repair too
+			if (role == hashring.Building || role == hashring.Joining) && c.reachable(g.plan.owners[i]) {
 				g.repairOne(c, g.plan.owners[i], 0)
 			}
 		}
@@ -324,8 +352,8 @@ func (g *getOp) won(c *Core) {
 		return
 	}
 	n := len(g.plan.full)
-	policy := quorum.Policy{N: n, Need: min(n, max(g.plan.write, g.plan.bucket.W))}
-	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, c.reachable)
+	policy := quorum.Policy{N: n, Need: min(n, max(g.plan.write, g.plan.bucket.W)), Joint: g.plan.joint, Leaving: g.plan.leaving}
+	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, c.askable(g.patient))
 	for _, s := range g.tally.Abreast(g.object) {
 		g.repair.Ack(s, hashring.SID{})
 	}
@@ -355,6 +383,9 @@ func (g *getOp) repairOne(c *Core, s hashring.SID, id uint64) {
 }
 
 func (g *getOp) finish(c *Core, code Code) {
+	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(c.now.ClusterMS) {
+		code = QuorumUnavailable // a stand-in's silence says nothing
+	}
 	delete(c.ops, g.id)
 	if g.done == nil {
 		c.answer(g.origin, g.reply(c, code))
@@ -371,10 +402,12 @@ func (g *getOp) reply(c *Core, code Code) *Reply {
 		return r
 	}
 	r := &Reply{Code: code, Partition: g.plan.partition, Receipt: g.tally.Receipt(), Failed: g.tally.Failures(), RetryAfter: retryAfter}
-	switch code {
-	case ReadTimeout:
+	switch {
+	case len(g.plan.missing) > 0:
+		r.Detail = c.missing(&g.plan).Error()
+	case code == ReadTimeout:
 		r.Detail = "not enough replicas had answered by the deadline"
-	case StaleReplica:
+	case code == StaleReplica:
 		r.Detail = "no replica that answered has what Quorate-Read-After asks for"
 	default:
 		r.Detail = "too few replicas that may answer can be reached"
@@ -385,13 +418,20 @@ func (g *getOp) reply(c *Core, code Code) *Reply {
 // readReply shows an object to a reader at this moment.
 func (c *Core) readReply(pl *plan, o *version.Object) *Reply {
 	r := &Reply{Code: OK, Object: o, Partition: pl.partition}
-	if !o.IsLive(c.now.WallMS) {
+	if !o.IsLive(c.now.ClusterMS) {
 		r.Code, r.Detail = KeyNotFound, "the key does not exist"
 	}
-	if o != nil {
-		r.Context = contextOf(pl, o.MaxHLC(), o.Context)
-	}
+	r.Context = seenOf(pl, o)
 	return r
+}
+
+// seenOf is the context of a client that has seen o, which may be nil: a write with it then
+// replaces nobody.
+func seenOf(pl *plan, o *version.Object) version.Context {
+	if o == nil {
+		return contextOf(pl, 0, nil)
+	}
+	return contextOf(pl, o.MaxHLC(), o.Context)
 }
 
 // readThenDelete is a delete without a context: it covers what R owners hold, and
@@ -419,13 +459,16 @@ func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
 		case g.object == nil:
 			reply := g.reply(c, OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
-			reply.Context = contextOf(&pl, 0, nil) // a client that has seen nothing: a write with it takes away nothing either
 			c.answer(to, reply)
 		default:
 			rest := *r
 			// E9: the tombstone is newer than what it deletes.
-			rest.HasContext, rest.ReadFirst, rest.Context = true, true, contextOf(&pl, g.object.MaxHLC(), g.object.Context)
+			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)
+			if c.outdated(&pl) { // this store may have no place there any more
+				c.begin(to, &rest)
+				return
+			}
 			c.beginWrite(to, &rest, pl)
 		}
 	})

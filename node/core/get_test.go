@@ -185,9 +185,34 @@ func TestHedgeAndSuspicion(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	w.fate = nil
-	w.expect("while suspected", w.show(w.get("a", "strict", "k")), "quorum_unavailable")
-	w.run(suspectFor)
-	w.expect("suspicion ends by itself", w.show(w.get("a", "strict", "k")), "v")
+	w.expect("while suspected", w.show(w.get("a", "strict", "k")), "v")
+}
+
+// Clients that have read that there is nothing, and write with the context of that answer,
+// replace nobody: not each other, nor what was there before the purge of a deleted key. Where the last
+// write wins, it does.
+func TestFirstWritesAreAllKept(t *testing.T) {
+	for bucket, want := range map[string]string{"strict": "va vb vd", "sloppy": "va vb vd", "lww": "vd"} {
+		w := newWorld(t, "abcde", 1)
+		seen := map[string]*Reply{}
+		for _, at := range []string{"a", "b", "d"} { // two owners, and a node that forwards
+			for _, r := range []Count{0, 1} {
+				seen[at] = w.get(at, bucket, "k", rOf(r))
+				w.expect("nothing", w.show(seen[at]), "key_not_found")
+				if c := seen[at].Context; c.IsZero() || len(c.Seen) != 0 {
+					t.Errorf("%s, r=%d: %+v is not what was seen", at, r, c)
+				}
+			}
+		}
+		for _, at := range []string{"a", "b", "d"} {
+			w.expect("put", w.show(w.put(at, bucket, "k", "v"+at, having(seen[at]))), "applied")
+		}
+		w.expect("afterwards", w.settle(bucket, "k"), want)
+		if bucket != "lww" {
+			w.expect("delete", w.show(w.del("b", bucket, "k", having(seen["b"]))), "applied")
+			w.expect("what it had not seen stays", w.settle(bucket, "k"), want)
+		}
+	}
 }
 
 // Deletes: with a context just what was seen goes; without one what R owners hold;

@@ -34,8 +34,8 @@ func vectorOf(clock hashring.Clock) version.Vector {
 // guard is E6: what an incoming object may still bring here; nil: nothing, and that is
 // as good as done.
 //
-// A full owner strips what was purged. A store that is being built cannot: that it does
-// not hold a sibling says nothing, and the object without it would still bring a context
+// A full owner strips what was purged. A store that is being built, or was away, cannot:
+// that it does not hold a sibling says nothing, and the object without it would bring a context
 // that covers it, so that its source's copy of a value that lives would be dropped as
 // replaced, here first and by the next exchange everywhere. So it refuses the whole
 // object: the coordinator keeps a hint, which waits until this store is full and can
@@ -50,8 +50,15 @@ func (c *Core) guard(p uint32, in, local *version.Object) (*version.Object, quor
 		return in, quorum.ReasonNone
 	}
 	c.stats.Guarded++
-	if _, building := c.ring.Building(p, c.cfg.Self); building && !plant.Is(plant.BuilderStrips) {
+	if c.lacks(p) && !plant.Is(plant.BuilderStrips) {
 		return nil, quorum.ReasonBuilding
 	}
 	return out, quorum.ReasonNone
+}
+
+// lacks tells that it says nothing of a value that this store does not hold it: it is being
+// built, or was away while others went on.
+func (c *Core) lacks(p uint32) bool {
+	_, building := c.ring.Building(p, c.cfg.Self)
+	return building || isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
 }

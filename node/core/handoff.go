@@ -20,16 +20,14 @@ const (
 	pullRows    = 128  // hints a slice
 	pullTimeout = 5 * time.Second
 	pullCost    = 16 << 10 // bytes asked of the pacer before a slice is there; then what it is
-	// hintCost in bytes is added for each hint: merging, syncing and dropping a small one
-	// is as much work as reading and shipping so many bytes.
-	hintCost = 1 << 10
 )
 
 // tick is the shard's own timer: notices to targets that are back, parked messages
 // that have waited long enough, what the hint book asks for.
 func (c *Core) tick() {
-	c.timers.add(c.now.Mono+tickEvery, 0, 0)
+	c.timers.add((c.now.Mono/tickEvery+1)*tickEvery, 0, 0)
 	c.expireParked()
+	c.strongYield()
 	c.repairTick()
 	for _, id := range c.book.Partitions() {
 		for _, l := range c.book.Lines(id) {
@@ -54,9 +52,18 @@ func (c *Core) offer(p uint32, l *antientropy.HintLine) {
 	case l.Dirty != 0:
 		c.tellMark(p, l)
 	}
-	if role, _ := c.ring.Role(p, heir); l.Hints > 0 && role != hashring.Out && c.reachable(heir) {
+	if role, _ := c.ring.Role(p, heir); l.Hints > 0 && role != hashring.Out && c.reachable(heir) && !c.shared(p, heir) {
 		c.send(&Message{Kind: MsgHintNotice, To: heir, Partition: p})
 	}
+}
+
+// shared tells whether a store shares a place of p with another one, or is getting one (V8).
+// It pulls no hints meanwhile: what it alone had would be lost if the other one keeps the
+// place, for a hint goes once it is delivered. The stages are short, and then the place is one
+// store's.
+func (c *Core) shared(p uint32, s hashring.SID) bool {
+	m := c.ring.Partitions[p].Moving
+	return m != nil && (s == m.To || s == m.From && m.Joint) && !plant.Is(plant.JointPullsHints)
 }
 
 // heir is the owner of now that a target's hints are for: the target itself, or the
@@ -81,7 +88,7 @@ type pullOp struct {
 	pullKey
 	id    uint64
 	since time.Duration
-	waits bool // for the pacer
+	waits bool // for the pacer, or for the disk
 }
 
 func (c *Core) onHintNotice(m *Message) {
@@ -108,7 +115,7 @@ func (c *Core) nextPull() {
 	for c.pulls < maxPulls && len(c.noticed) > 0 {
 		key := c.noticed[0]
 		c.noticed = slices.Delete(c.noticed, 0, 1)
-		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) {
+		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) || c.shared(key.partition, c.cfg.Self) {
 			continue
 		}
 		p := &pullOp{pullKey: key}
@@ -167,7 +174,7 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 		var cursor []byte
 		if n := len(l.Rows); n > 0 {
 			cursor = l.Rows[n-1].Cursor
-			l.Rows = c.soundHints(c.part(p), l.Rows)
+			l.Rows = c.ownHints(p, from, line, c.soundHints(c.part(p), l.Rows))
 		}
 		switch n := len(l.Rows); {
 		case l.Err != nil: // the target asks again
@@ -179,13 +186,35 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 			if n > 0 {
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
 			}
-			c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*hintCost-pullCost)
+			c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*rowCost-pullCost)
 			c.send(&Message{Kind: MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
 			if plant.Is(plant.HintDroppedOnSend) {
 				c.onHintDone(&Message{From: from, Partition: p, Rows: l.Rows})
 			}
 		}
 	})
+}
+
+// ownHints are those that a store may pull. It may have come to a place of the list that
+// some buckets do not use: their hints go to the owners of now, like those of a line whose
+// target nobody follows.
+func (c *Core) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
+	var strays []Row
+	own := rows[:0]
+	for i := range rows {
+		if b, ok := c.ring.BucketByID(rows[i].Bucket); ok && !c.ring.Owns(p, c.ring.N(b, p), from) {
+			strays = append(strays, rows[i])
+		} else {
+			own = append(own, rows[i])
+		}
+	}
+	if len(strays) > 0 && c.moving == nil && c.now.Mono >= c.moveAfter {
+		o := &moveOp{Place: antientropy.Place{Partition: p, Target: line}, rows: strays}
+		o.id = c.addOp(o)
+		c.moving = o
+		o.push(c)
+	}
+	return own
 }
 
 // lineFor is the first line with hints for a store to pull, from a target on, and
@@ -218,7 +247,20 @@ func (p *pullOp) onMessage(c *Core, m *Message) {
 	if m.Kind != MsgHintPage || m.From != p.holder || p.waits {
 		return
 	}
-	c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*hintCost-pullCost)
+	c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*rowCost-pullCost)
+	p.waits = true
+	c.warm(p.partition, m.Rows, func() {
+		if c.ops[p.id] != nil {
+			p.merge(c, m)
+		}
+	})
+}
+
+func (p *pullOp) merge(c *Core, m *Message) {
+	if c.shared(p.partition, c.cfg.Self) {
+		p.end(c)
+		return
+	}
 	var seq uint64
 	done := make([]Row, 0, len(m.Rows))
 	for i := range m.Rows {

@@ -330,7 +330,8 @@ func TestAHintOfABucketNotKnownYetIsKept(t *testing.T) {
 		}
 		page := &Message{Kind: MsgHintPage, From: sidOf("d"), ID: out[0].Message.ID, RingVersion: 10, Epoch: 5,
 			Rows: []Row{{Bucket: bucket, Key: []byte("k"), Gen: 1, Object: &version.Object{}}}}
-		for _, o := range c.Step(Now{Mono: w.now}, []Event{{Message: page}}).Now {
+		read := c.Step(Now{Mono: w.now}, []Event{{Message: page}}).Loads
+		for _, o := range c.Step(Now{Mono: w.now}, []Event{{Loaded: &Loaded{Token: read[0].Token}}}).Now {
 			if o.Message.Kind == MsgHintDone {
 				return "dropped"
 			}
@@ -380,8 +381,49 @@ func TestBothEndsPayForAHandOff(t *testing.T) {
 	w.until("handed off", func() bool { return w.keeps("d") == "" })
 	w.run(time.Second)
 	for _, n := range []*wnode{w.node("c"), w.node("d")} {
-		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*hintCost || got > 20*hintCost+2*pullCost {
+		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*rowCost || got > 20*rowCost+2*pullCost {
 			t.Errorf("%s paid for %d bytes", n.name, got)
 		}
 	}
+}
+
+// A target can come back to a place that the hint's bucket does not use, once places move:
+// the hint goes to who owns the key now, and is not offered for ever.
+func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
+	w := newFillWorld(t, "abcd", 1, 3)
+	order := func(names string) {
+		s := *w.ring.State
+		s.Version++
+		b := s.Buckets["sloppy"]
+		b.N = 2
+		s.Buckets = map[string]hashring.Bucket{"sloppy": b}
+		p := s.Partitions[0]
+		p.Epoch, p.Replicas = p.Epoch+1, nil
+		for _, name := range names {
+			p.Replicas = append(p.Replicas, sidOf(string(name)))
+		}
+		s.Partitions = []hashring.Partition{p}
+		w.ring = hashring.NewRing(&s)
+		for _, n := range w.nodes {
+			w.step(n, Event{Ring: w.ring})
+		}
+	}
+	order("abc")
+	w.crash(w.node("b"), true)
+	w.view("", "acdz")
+	w.expect("put", w.show(w.put("a", "sloppy", "k", "v")), "applied")
+	order("acb")
+	w.start(w.node("b"), true)
+	w.view("", "abcdz")
+	w.run(2 * time.Minute)
+	for _, n := range w.nodes {
+		if n.core != nil && n.core.part(0).counters.Hints != nil {
+			for _, l := range n.core.book.Lines(0) {
+				if l.Hints > 0 {
+					t.Errorf("%s still keeps %d hints for %s", n.name, l.Hints, l.Target.Short())
+				}
+			}
+		}
+	}
+	w.expect("c has it", w.has("c", "sloppy", "k"), "v")
 }

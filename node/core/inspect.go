@@ -26,7 +26,7 @@ type inspectOp struct {
 func (c *Core) startInspect(to origin, r *Request, pl plan) {
 	o := &inspectOp{origin: to, plan: pl}
 	o.id = c.addOp(o)
-	stores := append(append([]hashring.SID{}, pl.owners...), c.ring.Fallbacks(pl.partition, len(pl.owners))...)
+	stores := append(append([]hashring.SID{}, pl.owners...), c.standIns.Of(pl.partition, pl.n)...)
 	for i, s := range stores {
 		o.rows = append(o.rows, InspectRow{Store: s, Fallback: i >= len(pl.owners), State: Unreachable})
 		o.objects = append(o.objects, nil)
@@ -45,7 +45,7 @@ func (c *Core) startInspect(to origin, r *Request, pl plan) {
 			} else {
 				o.set(i, obj, why)
 			}
-		case c.reachable(s):
+		case c.living(s):
 			c.send(&Message{Kind: MsgRead, To: s, ID: o.id, Partition: pl.partition, Bucket: pl.bucket.ID, Key: r.Key, Hash: pl.hash, Fallback: o.rows[i].Fallback})
 		default:
 			o.open[i] = false
@@ -138,6 +138,9 @@ func (o *inspectOp) finish(c *Core) {
 	}
 	rows := make([]InspectRow, 0, len(o.rows))
 	for _, row := range o.rows {
+		if row.Fallback && isIn(o.plan.missing, row.Store) { // it may have the only copy, and shows it to nobody yet
+			row.Fallback, row.State = false, Unreachable
+		}
 		answered := row.State == Present || row.State == TombstoneState || row.State == Absent
 		row.InSync = answered && row.Hash == all.Hash()
 		if !row.Fallback || row.State == Present || row.State == TombstoneState {

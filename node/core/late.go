@@ -52,7 +52,9 @@ type forwardCopy struct {
 	sent  time.Duration
 	echo  Echo // that it carried
 	done  bool // answered or declined
+	lost  bool // the connection that it was sent by
 	again bool // declined as late once before
+	tardy bool // declined as late twice running
 }
 
 // before tells that an answer with echo e was given before the copy was sent: it

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -15,7 +16,8 @@ import (
 // else here, so it is the unit of listing too; frames are coalesced, so asking by
 // partition costs little more than asking by node.
 
-// scanAfter is when a silent owner is given up for the next one.
+// scanAfter is when a silent owner is given up for the next one. The last one is waited for
+// as long as the deadline allows; a page without its partition is better than none.
 const scanAfter = 700 * time.Millisecond
 
 type listOp struct {
@@ -28,6 +30,8 @@ type listOp struct {
 	rows     []ListRow
 	complete bool
 	slice    int
+	held     bool // some partitions are asked when others have answered
+	deadline time.Duration
 }
 
 type listPart struct {
@@ -40,12 +44,12 @@ type listPart struct {
 }
 
 func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
-	o := &listOp{origin: to, req: r, bucket: bucket, complete: true}
+	o := &listOp{origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
 	n := len(c.ring.Partitions)
 	o.parts = make([]listPart, n)
 	o.slice = max(8, 2*r.List.Limit/n+1)
 	o.id = c.addOp(o)
-	c.timers.add(c.deadlineOf(r), o.id, timerDeadline)
+	c.timers.add(o.deadline, o.id, timerDeadline)
 	c.timers.add(c.now.Mono+scanAfter, o.id, timerLate)
 	for i := range o.parts {
 		p := &o.parts[i]
@@ -54,8 +58,8 @@ func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
 		} else {
 			p.owners = c.listOrder(c.ring.Full(uint32(i), c.ring.N(bucket, uint32(i))))
 		}
+		o.complete = o.complete && len(c.ring.Missing(uint32(i), bucket)) == 0
 		p.cursor, p.more = r.List.After, true
-		o.ask(c, i)
 	}
 	o.settle(c)
 }
@@ -83,14 +87,13 @@ func (o *listOp) ask(c *Core, i int) {
 	if p.from.IsZero() {
 		o.open++
 	}
-	for len(p.owners) > 0 && !c.reachable(p.owners[0]) {
-		p.owners = p.owners[1:]
-	}
-	if len(p.owners) == 0 {
+	next := c.next(p.owners)
+	if next < 0 {
 		p.from, p.more, o.complete = hashring.SID{}, false, false
 		o.open--
 		return
 	}
+	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
 	p.from, p.since = p.owners[0], c.now.Mono
 	l := &o.req.List
 	c.send(&Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
@@ -130,7 +133,7 @@ func (c *Core) onScan(m *Message) {
 			reply.Cursor = l.Rows[n-1].Key
 		}
 		for _, row := range l.Rows {
-			if row.Object.IsLive(c.now.WallMS) {
+			if row.Object.IsLive(c.now.ClusterMS) {
 				reply.Rows = append(reply.Rows, row)
 			}
 		}
@@ -155,6 +158,11 @@ func (o *listOp) onMessage(c *Core, m *Message) {
 	p.from = hashring.SID{}
 	o.open--
 	p.rows, p.more = m.Rows, m.More
+	for i := range p.rows {
+		if o.req.List.Values {
+			c.turns.saw(p.rows[i].size())
+		}
+	}
 	if len(m.Cursor) > 0 {
 		p.cursor = m.Cursor
 	}
@@ -169,22 +177,40 @@ func (o *listOp) retry(c *Core, i int) {
 
 // settle merges while every partition that may have more has something to offer.
 func (o *listOp) settle(c *Core) {
-	for o.open == 0 {
-		short := false
-		for i := range o.parts {
-			if p := &o.parts[i]; len(p.rows) == 0 && p.more {
-				o.ask(c, i)
-				short = true
-			}
-		}
-		if short {
-			continue // asked again, or found that nobody can answer
-		}
-		if o.merge() {
+	for o.open == 0 || o.held {
+		short := o.askShort(c)
+		switch {
+		case o.open > 0:
+			return
+		case short: // found that nobody can answer
+		case o.merge():
 			o.finish(c)
 			return
 		}
 	}
+}
+
+// askShort asks the partitions that may have more and have nothing to offer, with values only
+// so many at a time; false: there were none.
+func (o *listOp) askShort(c *Core) (short bool) {
+	width := len(o.parts)
+	if o.req.List.Values {
+		width = c.turns.slices(o.slice)
+	}
+	o.held = false
+	for i := range o.parts {
+		p := &o.parts[i]
+		switch {
+		case len(p.rows) > 0 || !p.more || !p.from.IsZero():
+		case o.open >= width:
+			o.held = true
+			return true
+		default:
+			o.ask(c, i)
+			short = true
+		}
+	}
+	return short
 }
 
 // merge takes the least keys until the page is full (true), until a partition that
@@ -238,8 +264,9 @@ func (o *listOp) onTimer(c *Core, k timerKind) {
 		return
 	}
 	c.timers.add(c.now.Mono+scanAfter, o.id, timerLate)
+	last := c.now.Mono+scanAfter >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.parts {
-		if p := &o.parts[i]; !p.from.IsZero() && c.now.Mono >= p.since+scanAfter {
+		if p := &o.parts[i]; !p.from.IsZero() && c.now.Mono >= p.since+scanAfter && (last || c.next(p.owners[1:]) >= 0) {
 			o.retry(c, i)
 		}
 	}

@@ -125,7 +125,7 @@ func (c *Core) makeUp() {
 		switch {
 		case !owns || role != hashring.Full:
 			delete(c.owing, key) // the holder tells whom it concerns then
-		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain:
+		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain || c.lapsed(o.tickets):
 			c.beginOwing(key, o)
 		case c.exchangesMet(o.tickets):
 			delete(c.owing, key)

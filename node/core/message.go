@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -33,11 +34,12 @@ const (
 	MsgMark       Kind = 17 // "something of this partition was not kept for you", generation Gen (E3)
 	MsgMarkMet    Kind = 18 // the target has had its full exchanges since: clear the mark of generation Gen
 	MsgStrong     Kind = 19 // between replicas of a strong partition: Strong
-	KindCount     Kind = 20
+	MsgBeats      Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
+	KindCount     Kind = 21
 )
 
 var kindNames = [KindCount]string{"", "write", "hint", "write_ack", "read", "read_reply", "forward", "forwarded",
-	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong"}
+	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong", "beats"}
 
 func (k Kind) String() string {
 	if k < KindCount {
@@ -98,9 +100,15 @@ type Message struct {
 	N        uint8                // exchange: of the tree, the n of the buckets it is for
 	Round    *RoundWords          // round ask, round word
 	Gen      uint64               // mark, mark met
-	// Strong are messages of one partition's log, in order (PROTOCOLS.md, 3). Epoch in the
-	// head is of no meaning with them: each has its own.
+	// Strong are messages of one partition's log, in order (PROTOCOLS.md, 3); beats: of
+	// several, each with its own. Epoch in the head is of no meaning with them.
 	Strong []*strong.Message
+}
+
+// IsFor tells whether a shard of the receiving store has to hear of heartbeats. Stores may
+// have different numbers of shards.
+func (m *Message) IsFor(shard, shards int) bool {
+	return slices.ContainsFunc(m.Strong, func(s *strong.Message) bool { return int(s.Partition)%shards == shard })
 }
 
 // RoundWords are a purge round's question or answer. Exactly one of Report and

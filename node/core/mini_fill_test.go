@@ -28,7 +28,7 @@ func TestMiniFills(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, _, err := playFills(seed, true)
+		m, _, err := playFills(seed, true, false)
 		t.Log("\n" + strings.Join(m.w.log, "\n"))
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestMiniFills(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := next.Add(1); seed <= runs && !t.Failed(); seed = next.Add(1) {
-				m, w, err := playFills(seed, false)
+				m, w, err := playFills(seed, false, false)
 				if err != nil {
 					t.Errorf("seed %d: %v\nplay it again: CORE_SEED=%d go test ./node/core -run TestMiniFills -v", seed, err, seed)
 				}
@@ -65,15 +65,20 @@ func TestMiniFills(t *testing.T) {
 type miniFills struct {
 	*fillWorld
 	replaced int
+	moving   bool                     // places move too
+	begun    int                      // moves
 	most     int                      // stores that may be building at a time
 	began    map[uint64]time.Duration // sessions, by ring version
 }
 
-func playFills(seed uint64, logs bool) (m *mini, w *miniFills, err error) {
+func playFills(seed uint64, logs, moving bool) (m *mini, w *miniFills, err error) {
 	n := []int{3, 3, 5}[seed%3]
 	names := "abcdefg"[:n+int(seed/3)%2]
+	if moving {
+		names = "abcdefgh"[:n+1+int(seed/3)%3]
+	}
 	fw := &fillWorld{world: emptyWorld(storyT{}, names, seed), apart: map[string]bool{}}
-	w = &miniFills{fillWorld: fw, most: n / 2, began: map[uint64]time.Duration{}}
+	w = &miniFills{fillWorld: fw, most: n / 2, moving: moving, began: map[uint64]time.Duration{}}
 	m = &mini{w: fw.world, tokens: map[string]*token{}, blocked: map[[2]*wnode]fate{}}
 	if logs {
 		fw.log, fw.trace = []string{}, fnv.New64a()
@@ -89,9 +94,12 @@ func playFills(seed uint64, logs bool) (m *mini, w *miniFills, err error) {
 	m.set(names, seed)
 	w.begin(names, n, m)
 	for range 60 {
-		if r := m.w.rng; r.IntN(12) == 0 {
+		switch r := m.w.rng; {
+		case moving && r.IntN(5) == 0:
+			w.stir(m)
+		case r.IntN(12) == 0:
 			w.wipe(m)
-		} else {
+		default:
 			m.act()
 		}
 		m.w.run(m.pause())
@@ -112,8 +120,11 @@ func (w *miniFills) begin(names string, n int, m *mini) {
 	m.bucket = "strict"
 	s := ringState(names, len(w.ring.Partitions), n)
 	s.Version, s.Feature, s.Cluster = 20, hashring.FeatureBuilding, sidOf("cluster")
+	if w.moving {
+		s.Feature = hashring.FeatureMoves
+	}
 	for i := range s.Stores {
-		s.Stores[i].FeatureMax = hashring.FeatureBuilding
+		s.Stores[i].FeatureMax = s.Feature
 	}
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
@@ -152,7 +163,7 @@ func (w *miniFills) wipe(m *mini) {
 	was := n.sid
 	n.sid = sidOf(fmt.Sprint(n.name, w.replaced))
 	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: was, Boot: st.Boot,
-		Store: hashring.Store{SID: n.sid, Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureBuilding, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
+		Store: hashring.Store{SID: n.sid, Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: w.ring.Feature, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
 	if err != nil {
 		n.sid = was
 		return

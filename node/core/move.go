@@ -47,15 +47,15 @@ type moveOp struct {
 
 // sweep begins a walk where the book is over its budget, unless one is under way.
 func (c *Core) sweep() {
-	if c.moving != nil || c.now.Mono < c.moveAfter || c.ring == nil || !c.ring.HasRing() {
+	if c.moving != nil || c.now.Mono < max(c.moveAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
 		return
 	}
-	s, ok := c.book.Sweep(c.now.WallMS, func(p uint32, target hashring.SID) bool {
+	s, ok := c.book.Sweep(c.now.ClusterMS, func(p uint32, target hashring.SID) bool {
 		to := c.keepers(p, target)
 		return len(to) > 0 && c.allReachable(to) || plant.Is(plant.SweptUnheld)
 	})
 	if !ok {
-		c.moveAfter = c.now.Mono + sweepAgain
+		c.sweepAfter = c.now.Mono + sweepAgain
 		return
 	}
 	c.move(&moveOp{Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})

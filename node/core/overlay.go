@@ -56,13 +56,18 @@ func (c *Core) open() *Batch {
 
 // stamp is the clock's next stamp, above seen. A bound that it moves is in this batch,
 // whatever becomes of the write; no stamp leaves this store before that is durable (E9).
+// What is far ahead comes from a wrong clock or a made-up token, and does not move this one.
 func (c *Core) stamp(seen version.HLC) version.HLC {
-	h, reserve := c.clock.Next(c.now.WallMS, seen)
+	near := seen
+	if c.aheadMS(seen) > MaxSkew.Milliseconds() {
+		near = 0
+	}
+	h, reserve := c.clock.Next(c.now.ClusterMS, near)
 	if reserve {
 		batch := c.open()
 		batch.HLCBound, c.boundSeq = c.clock.Bound(), batch.Seq
 	}
-	return h
+	return max(h, seen+1)
 }
 
 // stampBound is the batch that the newest stamp must wait for.
@@ -89,6 +94,16 @@ func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64
 	p.countRecord(old, -1)
 	p.countRecord(now, +1)
 	c.touch(p)
+	return batch.Seq
+}
+
+// stageGone drops the record of a partition that this store has left. The counters follow
+// when all of it is gone: that saves reading what goes.
+func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, hash uint64) uint64 {
+	batch := c.open()
+	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: LeafOf(hash)})
+	c.overlay.putRecord(p.id, b, key, nil, batch.Seq)
+	p.staged++
 	return batch.Seq
 }
 

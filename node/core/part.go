@@ -2,6 +2,7 @@ package core
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
@@ -47,7 +48,7 @@ func (c *Core) part(id uint32) *part {
 		p.counters, p.written = counters, counters
 		for _, l := range counters.Hints {
 			if l.Hints > 0 && l.OldestMS == 0 { // a row of an older version
-				l.OldestMS = c.now.WallMS
+				l.OldestMS = c.now.ClusterMS
 			}
 			c.book.Restore(id, l)
 		}
@@ -65,6 +66,9 @@ func (p *part) forgetActors() { p.actors, p.stoodIn = p.actors[:0], false }
 // contexts need more than one; each actor may add 16 bytes to the contexts of such keys.
 const exactActors = 8
 
+// maxActors bounds all of them; the oldest is forgotten for one more.
+const maxActors = 64
+
 // mint is the next dot for a key whose local object is local, where seen is what
 // the client has seen of it. Once exactActors are in use it makes do with an actor
 // of which no sibling survives: the client's next write then still takes nothing
@@ -72,20 +76,33 @@ const exactActors = 8
 // one it has not seen, and then vouches for less than a session asks.
 func (c *Core) mint(p *part, local *version.Object, seen version.Vector) version.Dot {
 	for i := range p.actors {
-		if a := &p.actors[i]; local == nil || seen.Get(a.name) >= local.Context.Get(a.name) || plant.Is(plant.OneActor) {
+		if a := &p.actors[i]; !a.free(local, seen) {
+			continue
+		} else if local == nil || seen.Get(a.name) >= local.Context.Get(a.name) || plant.Is(plant.OneActor) {
 			return a.mint(local)
 		}
 	}
 	for i := range p.actors {
-		if a := &p.actors[i]; len(p.actors) >= exactActors && !survives(local, seen, a.name) {
+		if a := &p.actors[i]; len(p.actors) >= exactActors && a.free(local, seen) && !survives(local, seen, a.name) {
 			return a.mint(local)
 		}
+	}
+	if len(p.actors) == maxActors {
+		p.actors = slices.Delete(p.actors, 0, 1)
 	}
 	p.actors = append(p.actors, actor{name: version.Actor(c.cfg.Rand.Uint64() | 1)})
 	if plant.Is(plant.ActorSurvivesCrash) {
 		p.actors[len(p.actors)-1].name = version.Actor(binary.BigEndian.Uint64(c.cfg.Self[:])) + version.Actor(len(p.actors))
 	}
 	return p.actors[len(p.actors)-1].mint(local)
+}
+
+// free tells that nobody claims to have seen the actor's next dot. Contexts come from clients:
+// one that was made up may cover dots that are still to be minted, and what got such a dot
+// would be taken for overwritten.
+func (a *actor) free(local *version.Object, seen version.Vector) bool {
+	next := a.minted + 1
+	return seen.Get(a.name) < next && (local == nil || local.Context.Get(a.name) < next) || plant.Is(plant.ActorSurvivesCrash)
 }
 
 // survives tells whether a sibling by a would stay beside a write that has seen seen.

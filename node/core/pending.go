@@ -41,6 +41,8 @@ func opKind(o op) string {
 		return "reads"
 	case *forwardOp:
 		return "forwards"
+	case *turn:
+		return "reads that wait for others"
 	case *listOp:
 		return "listings"
 	case *inspectOp:

@@ -3,6 +3,8 @@ package core
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -22,17 +24,26 @@ type plan struct {
 	// The default R and W, of the ring that the plan was made by: with the owners of one
 	// ring and the quorum of another a write could need no copy at all.
 	read, write int
+	// joint are the stores that share a place of the key; n is how many places it has.
+	joint   quorum.Joint
+	leaving hashring.SID // whose place is being given up
+	n       int
+	missing []hashring.SID // absent stores, one of which may have the only copy
 }
 
 func (c *Core) plan(bucket *hashring.Bucket, key []byte) plan {
 	pl := plan{bucket: bucket, hash: hashring.Hash(bucket.Name, key)}
 	pl.partition = c.ring.PartitionOf(pl.hash)
 	n := c.ring.N(bucket, pl.partition)
+	pl.n = n
 	pl.owners, pl.full = c.ring.Owners(pl.partition, n), c.ring.Full(pl.partition, n)
 	if len(pl.full) < len(pl.owners) {
 		pl.roles = c.ring.Roles(pl.partition, n)
+		pl.joint.From, pl.joint.To = c.ring.Joint(pl.partition, n)
 	}
 	pl.read, pl.write = c.ring.Quorum(pl.partition, n)
+	pl.leaving = c.ring.Leaving(pl.partition, n)
+	pl.missing = c.ring.Missing(pl.partition, bucket)
 	pl.epoch = c.ring.Partitions[pl.partition].PlanEpoch()
 	return pl
 }
@@ -55,7 +66,9 @@ func isIn(list []hashring.SID, s hashring.SID) bool {
 	return false
 }
 
-// place is what this store is to a partition for buckets with n owners; false: nothing.
+// place is what this store is to a partition for buckets with n owners; false: nothing. One
+// that was away so long that another has its place is out, and keeps what it holds until it
+// has handed it over.
 func (c *Core) place(p uint32, n int) (hashring.Role, bool) {
 	owners, roles := c.ring.Owners(p, n), c.ring.Roles(p, n)
 	for i := range owners {
@@ -63,7 +76,7 @@ func (c *Core) place(p uint32, n int) (hashring.Role, bool) {
 			return roles[i], true
 		}
 	}
-	return hashring.Out, false
+	return hashring.Absent, isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
 }
 
 // targetNow is the store that gets what was kept for sid: sid itself, or the store that
@@ -78,48 +91,20 @@ func (c *Core) targetNow(sid hashring.SID) (hashring.SID, bool) {
 	return now, ok && st.State != hashring.StoreRetired
 }
 
-// reachable is the coordinator's guess: gossip says alive, and nothing was missed
-// lately. It narrows whom to ask; it never decides what counts.
-func (c *Core) reachable(s hashring.SID) bool {
-	if s == c.cfg.Self {
-		return true
-	}
-	if until, ok := c.suspects[s]; ok {
-		if c.now.Mono < until {
-			return false
-		}
-		delete(c.suspects, s)
-	}
-	if c.view == nil {
-		return true
-	}
-	alive, known := c.view.Alive[s]
-	return alive || !known // a store that gossip has not met yet is worth a try
-}
-
-// suspect keeps requests away from a store for a moment (DESIGN: A GET). Any
-// message from it clears it.
-func (c *Core) suspect(s hashring.SID) {
-	c.suspects[s] = c.now.Mono + suspectFor
-	c.stats.Suspicions++
-}
-
 // fallbacks are the stores that may stand in. Unreachable ones are only filtered
 // when one is likely to be needed: the common write allocates nothing here.
-func (c *Core) fallbacks(pl *plan) []hashring.SID {
-	all := c.ring.Fallbacks(pl.partition, len(pl.owners))
-	for _, o := range pl.owners {
-		if !c.reachable(o) {
-			return c.onlyReachable(all)
-		}
+func (c *Core) fallbacks(pl *plan, patient bool) []hashring.SID {
+	all := c.standIns.Of(pl.partition, pl.n)
+	if patient || slices.ContainsFunc(pl.owners, func(o hashring.SID) bool { return !c.reachable(o) }) {
+		return only(all, c.askable(patient))
 	}
 	return all
 }
 
-func (c *Core) onlyReachable(all []hashring.SID) []hashring.SID {
+func only(all []hashring.SID, keep func(hashring.SID) bool) []hashring.SID {
 	out := make([]hashring.SID, 0, len(all))
 	for _, s := range all {
-		if c.reachable(s) {
+		if keep(s) {
 			out = append(out, s)
 		}
 	}
@@ -129,6 +114,25 @@ func (c *Core) onlyReachable(all []hashring.SID) []hashring.SID {
 // errNotFull is that there would be enough owners, and too few of them are full now:
 // others are being built, or suspect. It passes.
 var errNotFull = errors.New("being built or suspect")
+
+// missingError is that the key may be at a store that is absent, and nowhere else. Who has its
+// place now is no more than a stand-in for it: what it holds was written since (V14).
+type missingError string
+
+func (e missingError) Error() string {
+	return "node " + string(e) + " may have the only copy of the key, and was silent for so long that another one has its place: " +
+		"this ends when it is back and has handed over what it holds, or is removed from the cluster"
+}
+
+func (c *Core) missing(pl *plan) missingError {
+	var names []string
+	for _, sid := range pl.missing {
+		if st, ok := c.ring.Store(sid); ok {
+			names = append(names, st.Node)
+		}
+	}
+	return missingError(strings.Join(names, " or "))
+}
 
 // readPolicy resolves what a read and its bucket ask for, counted over full owners.
 func (c *Core) readPolicy(pl *plan, r *Request) (quorum.Policy, error) {
@@ -143,7 +147,7 @@ func (c *Core) writePolicy(pl *plan, r *Request) (quorum.Policy, error) {
 // policy: asking for more than there is, is the client's mistake: quorum_impossible.
 func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int) (quorum.Policy, error) {
 	n := len(pl.full)
-	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy}
+	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy, Joint: pl.joint, Leaving: pl.leaving}
 	switch {
 	case asked == All:
 		p.Need = n
@@ -159,10 +163,12 @@ func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int
 		p.Sloppy = r.Sloppy == Yes
 	}
 	switch most := max(p.Need, p.PW, 1); {
-	case most > len(pl.owners):
-		return p, fmt.Errorf("%d replicas were asked for and the key has %d", most, len(pl.owners))
+	case len(pl.missing) > 0 && most <= pl.n && (!p.Sloppy || p.PW > 0):
+		return p, c.missing(pl)
+	case most > pl.n:
+		return p, fmt.Errorf("%d replicas were asked for and the key has %d", most, pl.n)
 	case most > n:
-		return p, fmt.Errorf("%d replicas are needed and %d of the key's %d are %w", most, len(pl.owners)-n, len(pl.owners), errNotFull)
+		return p, fmt.Errorf("%d replicas are needed and %d of the key's %d are %w", most, pl.n-n, pl.n, errNotFull)
 	}
 	return p, nil
 }
@@ -170,7 +176,7 @@ func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int
 // impossible refuses a request whose policy cannot be had.
 func (c *Core) impossible(to origin, r *Request, pl *plan, err error) {
 	code := QuorumImpossible
-	if errors.Is(err, errNotFull) {
+	if errors.Is(err, errNotFull) || errors.As(err, new(missingError)) {
 		code = QuorumUnavailable
 	}
 	c.refuse(to, r, pl.partition, code, err.Error())

@@ -66,7 +66,7 @@ func (c *Core) purgeTick() {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		c.roundTick(c.purge.rounds[id])
 	}
-	c.beginWalks()
+	c.beginWalks(nil)
 	if c.now.Mono < c.purge.wave {
 		return
 	}
@@ -177,7 +177,7 @@ func (c *Core) look(p *part) {
 }
 
 // purgeRing follows the ring of now: the rounds it ends, the walks it asks for.
-func (c *Core) purgeRing() {
+func (c *Core) purgeRing(old *hashring.Ring) {
 	if !c.purges() || !c.ring.HasRing() {
 		return
 	}
@@ -185,7 +185,7 @@ func (c *Core) purgeRing() {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		c.roundRing(c.purge.rounds[id], stores)
 	}
-	c.beginWalks()
+	c.beginWalks(old)
 }
 
 // purgeView follows gossip.

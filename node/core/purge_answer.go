@@ -40,7 +40,7 @@ func (c *Core) onRoundAsk(m *Message) {
 func (c *Core) report(m *Message) {
 	p := c.part(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
-		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.WallMS}
+		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.ClusterMS}
 	if rep.Hints, rep.Marks = c.book.Pending(p.id); plant.Is(plant.PurgeSkipsHints) {
 		rep.Hints, rep.Marks = 0, 0
 	}
@@ -103,7 +103,7 @@ func (c *Core) beginSurvey(p *part, s *survey) {
 }
 
 func (s *survey) read(c *Core) {
-	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: c.now.WallMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
+	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: c.now.ClusterMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
 	c.purgeLoad(l, func(l *Loaded) {
 		if s.part.rounds.survey == s { // else a newer one has taken its place
 			s.loaded(c, l)

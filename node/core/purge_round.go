@@ -102,7 +102,7 @@ func (c *Core) roundPasses(r *roundRun) {
 		if pass.done {
 			continue
 		}
-		if slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
+		if c.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
 			pass.tickets = c.wantExchange(r.part.id, pass.with) // it may be compared with by now
 		}
 		met := c.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)

@@ -323,6 +323,9 @@ func TestPurgeOfWhatExpired(t *testing.T) {
 	})
 	w.run(time.Second)
 	w.expect("gone", w.everywhere("sloppy", "k"), "----")
+	if r := w.get("b", "sloppy", "k"); r.Code != KeyNotFound || r.Context.IsZero() || len(r.Context.Seen) != 0 {
+		t.Errorf("purged: %v %v", r.Code, r.Context)
+	}
 	if s := w.node("a").core.Stats(); s.Purge.Dropped != 2 || w.rounds != 2 {
 		t.Errorf("%d rounds, %+v", w.rounds, s.Purge)
 	}

@@ -47,12 +47,15 @@ func (c *Core) walkWaits(p *part) bool {
 	return true
 }
 
-func (c *Core) beginWalks() {
-	for _, id := range sortedKeys(c.parts) {
-		if c.purge.walks >= maxWalks {
-			return
+// beginWalks looks at the partitions that the ring has not kept of old; nil: at all of them,
+// as every tick does.
+func (c *Core) beginWalks(old *hashring.Ring) {
+	for at := c.cfg.Shard; at < len(c.ring.Partitions) && c.purge.walks < maxWalks; at += c.cfg.Shards {
+		id := uint32(at)
+		if c.ring.Kept(id, old) {
+			continue
 		}
-		if p := c.parts[id]; p.rounds.walk == nil && p.rounds.retry <= c.now.Mono && c.walkWaits(p) {
+		if p := c.parts[id]; p != nil && p.rounds.walk == nil && p.rounds.retry <= c.now.Mono && c.walkWaits(p) {
 			w := &purgeWalk{part: p, generation: c.ring.Purge(id).Generation}
 			w.id = c.addOp(w)
 			p.rounds.walk = w
@@ -131,7 +134,7 @@ func (w *purgeWalk) onDurable(c *Core) {
 		w.part.settled(c, w.settled > 0)
 	}
 	w.end(c)
-	c.beginWalks()
+	c.beginWalks(nil)
 }
 
 func (w *purgeWalk) end(c *Core) {

@@ -28,6 +28,7 @@ type putOp struct {
 	started  time.Duration
 	deadline time.Duration
 	owner    bool // of the key; else it stands in for all of them
+	patient  bool // there is no quorum without the stores that are late, so they are asked
 	stalled  bool // waits for a newer ring
 	answered bool
 }
@@ -54,7 +55,10 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.refuse(to, r, pl.partition, InsufficientStorage, "this node's disk is below its reserve of free space")
 		return
 	}
-	tally := c.newTally(policy, &pl, owner)
+	tally, patient := c.newTally(policy, &pl, owner, false), false
+	if tally.Verdict() == quorum.Lost && c.patienceHelps(&pl, tally.Failures()) {
+		tally, patient = c.newTally(policy, &pl, owner, true), true
+	}
 	if tally.Verdict() == quorum.Lost {
 		c.noQuorum(to, r, &pl, tally)
 		return
@@ -73,7 +77,7 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.refuse(to, r, pl.partition, code, tooMany(code))
 		return
 	}
-	o := &putOp{origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, started: c.now.Mono, deadline: c.deadlineOf(r)}
+	o := &putOp{origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
 	o.id, o.local = c.addOp(o), o.room[:0]
 	if owner {
 		o.stageOwn(c, local)
@@ -85,7 +89,15 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	o.pump(c)
 }
 
+// maxSeenActors is how long a key's context may become by what clients claim to have seen.
+// Above version.MaxContextActors they could not pass it back any more; the rest is for the
+// actors of process starts to come.
+const maxSeenActors = version.MaxContextActors / 2
+
 func tooMany(code Code) string {
+	if code == ContextInvalid {
+		return "the context names more processes than can have written the key"
+	}
 	if code == SiblingLimit {
 		return fmt.Sprintf("the key has %d concurrent values; read it and write with the context of that answer", MaxSiblings)
 	}
@@ -94,12 +106,12 @@ func tooMany(code Code) string {
 
 // newTally plans the slots. A fallback coordinates only when no owner can be had;
 // it is the first stand-in itself, since it must hold what it mints (E1).
-func (c *Core) newTally(policy quorum.Policy, pl *plan, owner bool) *quorum.Put {
+func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
 	if owner {
-		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl), c.reachable)
+		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
 	}
 	stand := []hashring.SID{c.cfg.Self}
-	for _, s := range c.onlyReachable(c.ring.Fallbacks(pl.partition, len(pl.owners))) {
+	for _, s := range only(c.standIns.Of(pl.partition, pl.n), c.askable(patient)) {
 		if s != c.cfg.Self {
 			stand = append(stand, s)
 		}
@@ -140,7 +152,7 @@ func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.
 	if r.Op == OpPut {
 		s.Value, s.ContentType, s.Sum = r.Value, r.ContentType, r.Sum
 		if ttl := ttlOf(pl.bucket, r); ttl > 0 {
-			s.ExpiryMS = c.now.WallMS + ttl.Milliseconds()
+			s.ExpiryMS = c.now.ClusterMS + ttl.Milliseconds()
 		}
 	}
 	s.Dot = c.mint(c.part(pl.partition), local, seen)
@@ -156,6 +168,9 @@ func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.
 	if object.Size() > MaxObject && r.Op == OpPut {
 		return nil, version.Context{}, ValueTooLarge
 	}
+	if len(object.Context) > maxSeenActors && (local == nil || !local.Context.Dominates(seen)) {
+		return nil, version.Context{}, ContextInvalid
+	}
 	if plant.Is(plant.ContextTooWide) {
 		seen = object.Context
 	}
@@ -166,10 +181,13 @@ func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.
 }
 
 func ttlOf(b *hashring.Bucket, r *Request) time.Duration {
-	if r.TTL > 0 {
-		return r.TTL
+	switch r.TTL {
+	case 0:
+		return b.TTL
+	case Forever:
+		return 0
 	}
-	return b.TTL
+	return r.TTL
 }
 
 func findRequest(o *version.Object, id version.RequestID) *version.Sibling {
@@ -238,7 +256,7 @@ func (o *putOp) ask(c *Core, a quorum.Ask) {
 		o.tally.Ack(a.To, a.Target)
 	case a.To == c.cfg.Self:
 		c.awaitSync(o.local[0].seq, o.id)
-	case !c.reachable(a.To):
+	case !c.mayAsk(a.To, o.patient):
 		o.tally.Fail(a.To, a.Target, quorum.ReasonUnreachable)
 	default:
 		c.sendAfter(c.stampBound(), o.message(a, c.now.Mono)) // E1 lets it leave before its own sync, E9 not before its stamp's bound
@@ -347,14 +365,17 @@ func (o *putOp) settle(c *Core) {
 
 const tooFewTook = "too few replicas took the write; it may still spread"
 
-// lost: too few stores take a write planned like this. Was it refused for its plan's
-// age, it is planned anew.
+// lost: too few stores take a write planned like this. If it was refused because its plan
+// was stale, or if other stores are only late, it is planned anew.
 func (o *putOp) lost(c *Core) {
 	switch {
 	case o.stalled:
 	case o.owner && refusedAsOld(o.tally.Failures()):
 		o.stalled = true
 		c.stall(o, o.id, &o.plan)
+	case o.owner && !o.patient && c.patienceHelps(&o.plan, o.tally.Failures()):
+		o.patient = true
+		o.replan(c)
 	default:
 		o.fail(c, ReplicaFailure, tooFewTook)
 	}

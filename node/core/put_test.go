@@ -250,6 +250,28 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
+// A bucket's default ttl is for writes that say nothing of it; one may want its value for good.
+func TestForeverInABucketThatExpires(t *testing.T) {
+	w := newWorld(t, "abcd", 1)
+	w.reshape(func(st *hashring.State) {
+		b := st.Buckets["sloppy"]
+		b.TTL = time.Minute
+		st.Buckets["sloppy"] = b
+	})
+	for _, at := range []string{"a", "d"} {
+		w.expect("by default", w.show(w.put(at, "sloppy", "k"+at, "v")), "applied")
+		w.expect("for ever", w.show(w.put(at, "sloppy", "f"+at, "v", ttl(Forever))), "applied")
+	}
+	w.run(time.Minute)
+	for _, at := range []string{"a", "d"} {
+		w.expect("by default", w.show(w.get(at, "sloppy", "k"+at)), "key_not_found")
+		r := w.get(at, "sloppy", "f"+at)
+		if w.expect("for ever", w.show(r), "v"); r.Object.Siblings[0].ExpiryMS != 0 {
+			t.Errorf("it expires at %d", r.Object.Siblings[0].ExpiryMS)
+		}
+	}
+}
+
 func TestBadBucketsContextsAndRoutes(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	one := w.put("a", "sloppy", "k", "v")

@@ -8,11 +8,14 @@ import (
 )
 
 // Now is the time as an argument. Mono never goes back while the process lives
-// and is for deadlines; WallMS is unix milliseconds and is for stamps only.
+// and is for deadlines. WallMS is this machine's clock, in unix milliseconds; ClusterMS is
+// the median of the members' clocks, by which values are stamped and expire (E8, E9): one
+// wrong clock must not decide. 0: the same as WallMS, fewer than three clocks being known.
 type Now struct {
-	Mono   time.Duration
-	WallMS int64
-	Boot   time.Duration // runs while the machine is suspended too: for leases, 0 without them
+	Mono      time.Duration
+	WallMS    int64
+	ClusterMS int64
+	Boot      time.Duration // runs while the machine is suspended too: for leases, 0 without them
 }
 
 // Event is one thing that happened. Exactly one field is set.
@@ -22,6 +25,7 @@ type Event struct {
 	Ring    *hashring.Ring
 	View    *View
 	Down    hashring.SID // the transport lost or could not make its connection to this store
+	Up      hashring.SID // the transport has a connection to this store again
 	Loaded  *Loaded
 	Synced  uint64 // the batches up to this Seq are durable
 	// Confirmed: this store's boot is registered through Raft, or its peers know
@@ -36,12 +40,13 @@ type Event struct {
 }
 
 // Proposal asks the driver to have something committed to the ring state through Raft.
-// Exactly one of Filled and Purge is set. The driver gathers those of all shards into
+// Exactly one of Filled, Purge and Place is set. The driver gathers those of all shards into
 // one command where it can; each gets one Decided, or none if the process ends.
 type Proposal struct {
 	Token  uint64 // echoed; the shard in its top byte, as in ids
 	Filled *hashring.Place
 	Purge  *hashring.PurgeRound
+	Place  *hashring.PlaceChange // a step of a move of which this store is a part
 }
 
 // Decided tells that a proposal was applied, or was not and may be made again: it was

@@ -17,6 +17,7 @@ import (
 // It begins at the feature level of convergence: below it peers know no exchange.
 type repair struct {
 	on    bool
+	own   []*part // this shard's partitions in which this store has a tree, in order
 	sched *antientropy.Schedule
 	pace  pacing
 
@@ -63,26 +64,32 @@ func (c *Core) repairSynced() {
 // for exchanges that were planned in another epoch.
 func (c *Core) repairRing(old *hashring.Ring) {
 	r := &c.repair
+	if !r.on {
+		old = nil
+	}
 	r.on = !c.cfg.RepairOff && c.ring.HasRing() && c.ring.Feature >= hashring.FeatureBuilding
 	if !r.on {
 		return
 	}
-	c.ownTrees(old)
+	changed := c.ownTrees(old)
 	for _, l := range slices.Clone(r.leads) {
 		c.leadChanged(l)
 	}
-	c.repairPairs()
+	if changed || !c.ring.KeptStores(old) {
+		c.repairPairs()
+	}
 }
 
 // repairPairs gives the schedule who is compared with whom: every full owner with
-// every other one, and a store that is being built with its source, which leads.
+// every other one, and a store that is being filled, or was away, with its source, which
+// leads.
 func (c *Core) repairPairs() {
 	r := &c.repair
 	if !r.on || !c.confirmed {
 		return // nobody's word but a registered store's is worth comparing (D6)
 	}
 	var pairs []antientropy.Pair
-	for _, p := range c.ownParts() {
+	for _, p := range r.own {
 		for i := range p.trees {
 			n := p.trees[i].n
 			if role, owns := c.place(p.id, n); !owns || role != hashring.Full {
@@ -90,7 +97,12 @@ func (c *Core) repairPairs() {
 			}
 			for _, peer := range c.ring.Owners(p.id, n) {
 				role, _ := c.ring.Role(p.id, peer)
-				if peer != c.cfg.Self && (role == hashring.Full || role == hashring.Building && c.sourceOf(p.id, peer) == c.cfg.Self) {
+				if peer != c.cfg.Self && (role == hashring.Full || c.sourceOf(p.id, peer) == c.cfg.Self) {
+					pairs = append(pairs, antientropy.Pair{Partition: p.id, N: n, Peer: peer})
+				}
+			}
+			for _, peer := range c.ring.Partitions[p.id].Absent {
+				if c.sourceOf(p.id, peer) == c.cfg.Self {
 					pairs = append(pairs, antientropy.Pair{Partition: p.id, N: n, Peer: peer})
 				}
 			}
@@ -109,7 +121,7 @@ func (c *Core) repairReachable() {
 			r.sched.Reachable(c.now.Mono, s.SID, c.alive(s.SID))
 		}
 	}
-	for _, p := range c.ownParts() {
+	for _, p := range r.own {
 		missing := 0
 		for _, s := range c.ring.Partitions[p.id].Replicas {
 			if role, _ := c.ring.Role(p.id, s); role != hashring.Full || !c.alive(s) {
@@ -119,16 +131,6 @@ func (c *Core) repairReachable() {
 		r.sched.Endangered(p.id, missing)
 	}
 	r.due = true
-}
-
-// ownParts are this shard's partitions in which this store has a tree, in order.
-func (c *Core) ownParts() (out []*part) {
-	for p := c.cfg.Shard; p < len(c.ring.Partitions); p += c.cfg.Shards {
-		if part := c.part(uint32(p)); len(part.trees) > 0 {
-			out = append(out, part)
-		}
-	}
-	return out
 }
 
 // repairView follows gossip: the source of a building store may be another one now.
@@ -216,10 +218,16 @@ func (c *Core) exchangesMet(tickets []ticket) bool {
 	return true
 }
 
-// sharedWith lists each n of which this store and peer are both owners in p, rising.
+// lapsed tells whether one of them is never met any more. It must be asked for anew.
+func (c *Core) lapsed(tickets []ticket) bool {
+	return slices.ContainsFunc(tickets, func(t ticket) bool { return t.wish != never && !c.repair.sched.Stands(t.pair, t.wish) })
+}
+
+// sharedWith lists each n of which this store and peer both have objects in p, rising.
 func (c *Core) sharedWith(p uint32, peer hashring.SID) (ns []int) {
+	away := isIn(c.ring.Partitions[p].Absent, peer)
 	for _, n := range c.widths() {
-		if c.ring.Owns(p, n, c.cfg.Self) && c.ring.Owns(p, n, peer) {
+		if c.ring.Owns(p, n, c.cfg.Self) && (away || c.ring.Owns(p, n, peer)) {
 			ns = append(ns, n)
 		}
 	}

@@ -261,6 +261,9 @@ func (c *Core) stageMended(o *mendOp, now *version.Object) {
 	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.repair.mend.keys[name] != o.d {
 		return
 	}
+	if c.ring.Partitions[name.part].PlanEpoch() != o.epoch {
+		return // this store may have left; if it has not, the next try mends
+	}
 	p := c.part(name.part)
 	batch := c.open()
 	v := now.Hash()

@@ -180,6 +180,37 @@ func TestMendAlone(t *testing.T) {
 	}
 }
 
+// A store that has left the partition meanwhile mends nothing there: what it has is being dropped.
+func TestMendEndsWithThePlace(t *testing.T) {
+	for name, mended := range map[string]uint64{"stays": 1, "leaves": 0} {
+		s := repairState("ab", 1)
+		b := s.Buckets["strict"]
+		b.N = 1
+		s.Buckets["strict"] = b
+		w := emptyWorld(t, "ab", 1)
+		w.ring, w.scrubEvery = hashring.NewRing(s), 5*time.Second
+		a := w.node("a")
+		w.keep(a, "strict", "key", valueOf(7, 1, "v"))
+		a.disk.counters = a.disk.count()
+		delete(a.disk.leaves, rowKey{bucket: 3, key: "key"})
+		for _, n := range w.nodes {
+			w.start(n, true)
+		}
+		w.until("the scrub has found it", func() bool { return a.core.Stats().Repair.Damaged == 1 })
+		a.holdSync = true // mending begins with a look at what is durable, and waits for this
+		w.startPut("a", "strict", "other", "v")
+		w.run(time.Second)
+		if name == "leaves" {
+			w.reshape(func(s *hashring.State) { s.Partitions[0].Replicas = []hashring.SID{sidOf("b")} })
+		}
+		w.release(a)
+		w.run(time.Second)
+		if st := a.core.Stats().Repair; st.Mended != mended {
+			t.Errorf("%s: %+v", name, st)
+		}
+	}
+}
+
 // A tree that has gone wrong is found by its check, counted, and read anew.
 func TestTreeDrift(t *testing.T) {
 	w := damagedWorld(t, 10*time.Second, func(*disk, rowKey) {})

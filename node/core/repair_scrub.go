@@ -56,7 +56,7 @@ func (c *Core) scrubNext() {
 	if !c.confirmed || c.now.Mono < s.next {
 		return
 	}
-	parts := c.ownParts()
+	parts := c.repair.own
 	if len(parts) == 0 {
 		return
 	}

@@ -106,7 +106,7 @@ func (c *Core) repairStats() RepairStats {
 		}
 	}
 	if r.on {
-		for _, p := range c.ownParts() {
+		for _, p := range c.repair.own {
 			for i := range p.trees {
 				if !p.trees[i].tree.Known() {
 					s.UnknownTrees++
@@ -165,8 +165,7 @@ func (c *Core) RepairStatus() RepairStatus {
 	}
 	for _, d := range r.sched.Pairs(c.now.Mono) {
 		row := RepairRow{Partition: d.Partition, N: d.N, Peer: d.Peer, Keys: d.Keys, Behind: d.Behind, Never: d.Never, Dirty: d.Dirty, Failures: d.Failures}
-		role, _ := c.ring.Role(d.Partition, d.Peer)
-		row.Building = role == hashring.Building
+		_, row.Building = c.ring.Building(d.Partition, d.Peer)
 		tree := c.part(d.Partition).treeOf(d.N)
 		switch {
 		case d.Running:

@@ -95,7 +95,7 @@ func (n *wnode) checkTrees(t testing.TB) {
 	if n.core.durable != n.core.lastSeq {
 		return
 	}
-	for _, p := range n.core.ownParts() {
+	for _, p := range n.core.repair.own {
 		for _, at := range p.trees {
 			if !at.tree.Known() {
 				continue
@@ -296,7 +296,7 @@ func TestRepairNeedsFeature(t *testing.T) {
 	seen := w.countExchange()
 	w.do(w.nodes[0], &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
 	w.run(30 * time.Second)
-	if a := w.nodes[0].core; len(seen) != 0 || len(a.ownParts()) != 0 || a.exchangesMet(a.wantExchange(0, sidOf("b"))) {
+	if a := w.nodes[0].core; len(seen) != 0 || len(a.repair.own) != 0 || a.exchangesMet(a.wantExchange(0, sidOf("b"))) {
 		t.Errorf("%v", seen)
 	}
 	s := repairState("abc", 2)

@@ -50,11 +50,15 @@ func (p *part) treeOf(n int) *antientropy.Tree {
 }
 
 // ownTrees gives each partition a tree for each n of which this store is a full or
-// building owner. When a bucket was dropped, its rows are no longer part of any tree:
-// those of its n are read anew.
-func (c *Core) ownTrees(old *hashring.Ring) {
+// building owner, and tells whether a partition of its own is not as old had it. When a
+// bucket was dropped, its rows are no longer part of any tree: those of its n are read anew.
+func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
 	widths, anew := c.widths(), c.droppedWidths(old)
+	kept, owned := c.ring.KeptBuckets(old), true
 	for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
+		if kept && c.ring.Kept(uint32(id), old) {
+			continue
+		}
 		p := c.part(uint32(id))
 		var trees []treeOf
 		for _, n := range widths {
@@ -69,9 +73,20 @@ func (c *Core) ownTrees(old *hashring.Ring) {
 				trees = append(trees, c.newTree(p, n))
 			}
 		}
+		changed = changed || len(p.trees)+len(trees) > 0
+		owned = owned && (len(p.trees) > 0) == (len(trees) > 0)
 		p.trees = trees
 	}
+	if !owned {
+		c.repair.own = nil
+		for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
+			if p := c.part(uint32(id)); len(p.trees) > 0 {
+				c.repair.own = append(c.repair.own, p)
+			}
+		}
+	}
 	c.scanNext()
+	return changed
 }
 
 func (c *Core) newTree(p *part, n int) treeOf {
@@ -108,7 +123,7 @@ func (c *Core) scanNext() {
 	if c.repair.scan != nil {
 		return
 	}
-	for _, p := range c.ownParts() {
+	for _, p := range c.repair.own {
 		for i := range p.trees {
 			if t := &p.trees[i]; !t.tree.Known() {
 				s := &scan{part: p, n: t.n, tree: t.tree}

@@ -93,7 +93,9 @@ func (o *forwardOp) replan(c *Core) {
 }
 
 // replan of a write that was minted here: the same object goes to the owners of now, and
-// what was acked under the older plan is asked for again.
+// what was acked under the older plan is asked for again. This store may have lost its place
+// meanwhile: then its own copy is on its way out, and counts no more. If it has the place
+// again, its copy counts only if it is still there.
 func (o *putOp) replan(c *Core) {
 	bucket, ok := c.ring.BucketByID(o.plan.bucket.ID)
 	if !ok {
@@ -103,7 +105,9 @@ func (o *putOp) replan(c *Core) {
 	}
 	pl := c.plan(bucket, o.key)
 	policy, err := c.writePolicy(&pl, o.req)
-	if err != nil || !pl.leads(c.cfg.Self) {
+	own, seq, _ := c.record(pl.partition, bucket.ID, o.key)
+	leads, holds := pl.leads(c.cfg.Self), own != nil && own.Context.Dominates(o.object.Context)
+	if err != nil || leads && !holds || !leads && (c.out || pl.owns(c.cfg.Self)) {
 		o.fail(c, ReplicaFailure, "too few replicas took the write before the key's owners changed; it may still spread")
 		o.settle(c)
 		return
@@ -111,8 +115,10 @@ func (o *putOp) replan(c *Core) {
 	delete(c.ops, o.id)
 	o.id = c.addOp(o)
 	o.plan, o.stalled = pl, false
-	o.tally = quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(&pl), c.reachable)
-	o.local = append(o.local[:0], localCopy{seq: o.local[0].seq})
+	o.tally = c.newTally(policy, &pl, true, o.patient)
+	if o.local = o.local[:0]; leads {
+		o.local = append(o.local, localCopy{seq: seq})
+	}
 	c.timers.add(c.now.Mono+lateAfter, o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump(c)

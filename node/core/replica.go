@@ -65,7 +65,7 @@ func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 	role, owns := c.place(p, c.ring.N(b, p))
 	switch {
-	case !owns:
+	case !owns, role == hashring.Absent:
 		return quorum.ReasonNotOwner
 	case role == hashring.Out:
 		return quorum.ReasonSuspect
@@ -98,6 +98,9 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 	if c.out {
 		return 0, quorum.ReasonSuspect // what it acked would be dropped elsewhere
 	}
+	if _, owns := c.place(p, c.ring.N(b, p)); !owns {
+		return 0, quorum.ReasonNotOwner // planned before this store has left: what it holds is on its way out (V10)
+	}
 	if why := c.room(in); why != quorum.ReasonNone {
 		return 0, why
 	}
@@ -116,7 +119,7 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 		merged = in
 	}
 	if plant.Is(plant.ExpiredDropped) {
-		merged = &version.Object{Context: merged.Context, Siblings: slices.DeleteFunc(slices.Clone(merged.Siblings), func(s version.Sibling) bool { return s.ExpiryMS != 0 && s.ExpiryMS <= c.now.WallMS })}
+		merged = &version.Object{Context: merged.Context, Siblings: slices.DeleteFunc(slices.Clone(merged.Siblings), func(s version.Sibling) bool { return s.ExpiryMS != 0 && s.ExpiryMS <= c.now.ClusterMS })}
 	}
 	if b.Conflict == hashring.LWW {
 		merged = c.reduce(merged)

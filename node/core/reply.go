@@ -18,7 +18,8 @@ type origin struct {
 	// maybe: an owner that the request was forwarded to before may have applied it,
 	// so nobody may say not_applied any more.
 	maybe bool
-	began time.Duration // of a client here, when its time counts for the pacer; else 0
+	began time.Duration // 0: its time does not count for the pacer
+	place place         // of a read of a client here, among those that hold values
 }
 
 // answer sends a reply to where the request came from. Everything in it must be
@@ -39,10 +40,12 @@ func (c *Core) answer(to origin, r *Reply) {
 	if r.ServedBy.IsZero() {
 		r.ServedBy = c.cfg.Self
 	}
+	if to.began != 0 {
+		c.repair.pace.took.add(c.now.Mono - to.began)
+	}
 	if to.from.IsZero() {
-		if to.began != 0 {
-			c.repair.pace.took.add(c.now.Mono - to.began)
-		}
+		r.AtMS = c.now.ClusterMS
+		c.endTurn(&to, r)
 		c.ready.Now = append(c.ready.Now, Out{Reply: r, Waiter: to.waiter})
 		return
 	}

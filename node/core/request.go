@@ -21,6 +21,10 @@ const (
 	MaxDeadline     = 60 * time.Second
 )
 
+// Forever is the longest TTL, and one that never ends, whatever the bucket's default is. Older
+// builds keep such a value for the hundred years that it says.
+const Forever = 100 * 365 * 24 * time.Hour
+
 // Op is what a client asks for.
 type Op uint8
 
@@ -181,8 +185,9 @@ type Reply struct {
 	Outcome Outcome
 	Detail  string // one sentence for a person, with the numbers; never keys or values
 
-	Object  *version.Object
-	Context version.Context // to hand to the client; Seen is empty when there is nothing to carry
+	Object *version.Object
+	// Context is to be handed to the client, also when it has seen nothing; zero: there is none.
+	Context version.Context
 	// NothingWritten marks a DELETE without a context that found all absent.
 	NothingWritten bool
 
@@ -195,6 +200,9 @@ type Reply struct {
 	Partition   uint32
 	ServedBy    hashring.SID // store that coordinated
 	RetryAfter  time.Duration
+	// AtMS is the cluster's time at the answer, in unix milliseconds: values that have
+	// expired by then are not shown. It does not leave the node.
+	AtMS int64
 
 	Inspect []InspectRow
 	List    *ListPage

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -18,21 +19,22 @@ func (c *Core) onRing(r *hashring.Ring) {
 		return
 	}
 	old := c.ring
-	c.ring = r
+	c.ring, c.standIns = r, r.StandIns()
 	clear(c.echoes)
 	c.pace.forget(r)
 	st, known := r.Store(c.cfg.Self)
 	c.out = known && (st.State == hashring.StoreSuspect || st.State == hashring.StoreRetired)
 	if old != nil {
-		c.forgetStandIns(old)
+		c.forgetRoles(old)
 	}
 	if old == nil || !old.HasRing() && r.HasRing() {
 		c.begins(r)
 	}
 	c.repairRing(old)
-	c.purgeRing()
+	c.purgeRing(old)
 	c.fillRing()
-	c.strongRing()
+	c.leaveRing()
+	c.strongRing(old)
 	c.replanRing()
 	parked := c.parked
 	c.parked = nil
@@ -46,12 +48,18 @@ func (c *Core) onRing(r *hashring.Ring) {
 	}
 }
 
-// forgetStandIns: where the owners have changed, the hints of a key may be kept under a
-// store that is none of them any more, so that they are not what the key's next mint
-// reflects: it needs a fresh actor (E1).
-func (c *Core) forgetStandIns(old *hashring.Ring) {
-	for id, p := range c.parts { // order-free: each by itself
-		if p.stoodIn && int(id) < len(old.Partitions) && old.Partitions[id].PlanEpoch() != c.ring.Partitions[id].PlanEpoch() {
+// forgetRoles: a mint must reflect all that its actor has minted of the key (E1). Where the
+// owners have changed, the hints of a key may be kept under a store that is none of them any
+// more; and a store that has got or lost a place goes on with hints where it had records, or
+// the other way round, and drops those. They need fresh actors.
+func (c *Core) forgetRoles(old *hashring.Ring) {
+	for id := uint32(c.cfg.Shard); int(id) < len(old.Partitions); id += uint32(c.cfg.Shards) {
+		p := c.parts[id]
+		if c.ring.Kept(id, old) || p == nil || len(p.actors) == 0 || old.Partitions[id].PlanEpoch() == c.ring.Partitions[id].PlanEpoch() {
+			continue
+		}
+		was, is := slices.Index(old.Partitions[id].Replicas, c.cfg.Self), slices.Index(c.ring.Partitions[id].Replicas, c.cfg.Self)
+		if p.stoodIn || was != is && !plant.Is(plant.LeaverKeepsActor) {
 			p.forgetActors()
 		}
 	}

@@ -16,8 +16,8 @@ import (
 // are never looked at: what was acked must spread, whatever its stamp.
 const MaxSkew = 500 * time.Millisecond
 
-// aheadMS is how far a stamp is ahead of this node's wall clock, in milliseconds.
-func (c *Core) aheadMS(h version.HLC) int64 { return h.MS() - c.now.WallMS }
+// aheadMS is how far a stamp is ahead of the cluster's time, in milliseconds.
+func (c *Core) aheadMS(h version.HLC) int64 { return h.MS() - c.now.ClusterMS }
 
 // clocksChecked: binaries that do not know the refusals may be in the cluster below
 // that level.
@@ -38,7 +38,7 @@ func (c *Core) skewed(pl *plan, r *Request, local *version.Object) string {
 		return ""
 	}
 	c.stats.SkewRefused++
-	return fmt.Sprintf("the write's stamp would be %d ms ahead of this node's clock, and %d ms is the most in a last-write-wins bucket", ms, MaxSkew.Milliseconds())
+	return fmt.Sprintf("the write's stamp would be %d ms ahead of the clocks of most nodes, and %d ms is the most in a last-write-wins bucket", ms, MaxSkew.Milliseconds())
 }
 
 // tooFresh is the same at a replica: a coordinator's clock may be the wrong one. Only

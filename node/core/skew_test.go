@@ -1,11 +1,13 @@
 package core
 
 import (
+	"math"
 	"testing"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // skewWorld has the level from which clocks are checked.
@@ -103,4 +105,27 @@ func TestClocksAreNotCheckedBelowTheLevel(t *testing.T) {
 	far := w.put("a", "lww", "k", "far", wOf(3))
 	w.expect("put", w.show(far), "applied")
 	w.expect("put at another", w.show(w.put("b", "lww", "k", "v", having(far))), "applied")
+}
+
+// E9: a stamp from a clock that is far ahead, or from a token that a client has made up, is
+// exceeded by what replaces its value, and moves no store's clock: else every store that such a
+// value comes to would have its last-write-wins writes refused by the others.
+func TestAStampFarAheadMovesNoClock(t *testing.T) {
+	for _, far := range []version.HLC{0, math.MaxUint64} { // 0: of a node whose clock is an hour ahead
+		w := skewWorld(t, "abcd")
+		w.node("a").skewMS = 3_600_000
+		first := w.put("a", "sloppy", "k", "far")
+		if far != 0 {
+			first.Context.HLC = far
+		}
+		next := w.put("b", "sloppy", "k", "next", having(first))
+		w.expect("what replaces it", w.show(next), "applied")
+		if next.Context.HLC <= first.Context.HLC && far == 0 {
+			t.Errorf("stamped %v over %v", next.Context.HLC, first.Context.HLC)
+		}
+		w.expect("b goes on", w.show(w.put("b", "lww", "other", "v", wOf(3), strictly)), "applied")
+		w.crash(w.node("b"), true)
+		w.start(w.node("b"), true)
+		w.expect("b goes on after a restart", w.show(w.put("b", "lww", "other", "v2", wOf(3), strictly)), "applied")
+	}
 }

@@ -26,6 +26,7 @@ type strongs struct {
 	stats    strongCounts
 	scrub    strongScrub
 	spread   strongSpread
+	beats    beats
 	holding  fifo[holding] // partitions that hold rows, the longest first
 	held     int           // bytes of them
 
@@ -33,6 +34,7 @@ type strongs struct {
 	lastPeek uint64
 	downs    map[hashring.SID]time.Duration // stores whose connection was lost, until when
 	running  int                            // requests that replicas here work on
+	queue    strongQueue
 }
 
 // strongCounts is what strong partitions have come across since the process started.
@@ -45,8 +47,8 @@ type strongCounts struct {
 	CommitTime time.Duration // from their arrival to their answer, together
 }
 
-func newStrongs(eng StrongEngine, starts uint64) strongs {
-	return strongs{eng: eng, parts: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: starts << strongBoot}
+func newStrongs(eng StrongEngine, cfg *Config) strongs {
+	return strongs{eng: eng, parts: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: cfg.Starts << strongBoot, beats: newBeats(&cfg.Strong)}
 }
 
 // strongPart is a strong partition as this shard sees it.
@@ -72,13 +74,13 @@ type strongPart struct {
 
 // strongRing takes what has changed in the ring state. A store that is not confirmed
 // yet may be an older copy of itself: it makes no promise and answers nothing (D6).
-func (c *Core) strongRing() {
+func (c *Core) strongRing(old *hashring.Ring) {
 	if c.ring == nil || !c.ring.HasRing() {
 		return
 	}
 	for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
 		p := &c.ring.Partitions[id]
-		if p.Strong == nil {
+		if p.Strong == nil || c.ring.Kept(uint32(id), old) {
 			continue
 		}
 		sp := c.strong.parts[uint32(id)]

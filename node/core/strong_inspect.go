@@ -69,7 +69,7 @@ func (c *Core) startStrongInspect(to origin, r *Request, sp *strongPart, bucket 
 func (o *strongInspect) ask(c *Core) {
 	var sends []strong.Send
 	for i, s := range o.members {
-		if o.answers[i] == nil && c.reachable(s) {
+		if o.answers[i] == nil && c.living(s) {
 			sends = append(sends, strong.Send{To: s, Msg: &strong.Message{Kind: strong.MsgPeek, Epoch: o.epoch, ID: o.peek, Bucket: o.bucket, Key: o.key}})
 		}
 	}
@@ -91,7 +91,7 @@ func (o *strongInspect) peeked(c *Core, from hashring.SID, m *strong.Message) {
 		case s == from:
 			o.answers[i] = m
 		}
-		if o.answers[i] == nil && c.reachable(s) {
+		if o.answers[i] == nil && c.living(s) {
 			missing++
 		}
 	}

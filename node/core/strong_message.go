@@ -26,6 +26,10 @@ func (c *Core) strongSend(p uint32, sends []strong.Send) {
 		if c.ring.Feature < hashring.FeatureLease {
 			s.Msg.Asked = 0 // it could not be read
 		}
+		if s.Msg.Calm && s.Gate == 0 && c.ring.Feature >= hashring.FeatureMoves {
+			c.beat(p, s.To, s.Msg)
+			continue
+		}
 		m := findParcel(out, s)
 		if m == nil {
 			parcel := &strongParcel{Message: Message{Kind: MsgStrong, To: s.To, Partition: p}}

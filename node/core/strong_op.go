@@ -49,6 +49,8 @@ type strongOp struct {
 	maybe bool
 	ended bool          // it is answered, or declined
 	wake  time.Duration // of q
+
+	before, behind *strongOp // in c.strong.queue
 }
 
 // strongCopy is one forward. Its id is its own: an answer that comes twice must not
@@ -123,7 +125,11 @@ func (c *Core) startStrong(to origin, r *Request, sp *strongPart, bucket *hashri
 	if r.isWrite() {
 		o.level = LevelLeader
 	}
+	if to.from.IsZero() {
+		c.strong.queue.push(o)
+	}
 	o.try(c)
+	c.strongYield()
 }
 
 // primarys tells that only the primary can carry the request out.
@@ -180,7 +186,7 @@ func (o *strongOp) tryPrimary(c *Core) {
 	case !o.origin.from.IsZero():
 		o.drop(c)
 		c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
-	case primary.IsZero() || !c.reachable(primary) || !o.repeatable() && c.now.Mono < c.strong.downs[primary]:
+	case primary.IsZero() || !c.living(primary) || !o.repeatable() && c.now.Mono < c.strong.downs[primary]:
 		o.wait(c)
 	default:
 		o.forward(c, primary)
@@ -199,11 +205,13 @@ func (o *strongOp) tryMember(c *Core) {
 		return
 	}
 	members := c.ring.StrongMembers(o.sp.id)
-	for range members {
-		o.last++
-		if s := members[o.last%uint64(len(members))]; s != c.cfg.Self && c.reachable(s) {
-			o.forward(c, s)
-			return
+	for _, ask := range [2]func(hashring.SID) bool{c.reachable, c.living} {
+		for range members {
+			o.last++
+			if s := members[o.last%uint64(len(members))]; s != c.cfg.Self && ask(s) {
+				o.forward(c, s)
+				return
+			}
 		}
 	}
 	o.wait(c)
@@ -258,6 +266,7 @@ func (o *strongOp) enlist(c *Core) {
 // drop forgets the request: it is answered.
 func (o *strongOp) drop(c *Core) {
 	o.ended = true
+	c.strong.queue.remove(o)
 	for i := range o.copies {
 		delete(c.ops, o.copies[i].id)
 	}

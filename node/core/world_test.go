@@ -79,7 +79,9 @@ type wnode struct {
 	skewMS    int64
 	deadline  time.Duration
 
-	holdSync bool // nothing becomes durable
+	syncFor  time.Duration // a sync takes so much longer
+	hearsFor time.Duration // and a message until it is looked at
+	holdSync bool          // nothing becomes durable
 	syncing  bool
 	inFlight []*Batch
 	pending  []*Batch
@@ -293,7 +295,7 @@ func (w *world) sync(n *wnode) {
 	}
 	n.syncing, n.inFlight, n.pending = true, n.pending, nil
 	boot := n.boot
-	w.at(w.now+w.delay(), func() {
+	w.at(w.now+w.delay()+n.syncFor, func() {
 		if n.core == nil || n.boot != boot {
 			return
 		}
@@ -367,7 +369,7 @@ func (w *world) emit(n *wnode, o Out) {
 // gets what was meant for the one before it, as over a new connection.
 func (w *world) carry(from, to *wnode, m *Message) {
 	link := [2]*wnode{from, to}
-	at := max(w.now+w.delay(), w.links[link])
+	at := max(w.now+w.delay()+to.hearsFor, w.links[link])
 	w.links[link] = at
 	w.at(at, func() { w.step(to, Event{Message: m}) })
 }

@@ -359,12 +359,14 @@ func (c *Conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 		case frameMessage:
 			err = c.deliver(f.id, f.payload, true)
 		case frameFirst, frameNext:
-			whole, why, bad := chunks.add(&f)
-			if err = bad; err == nil && why != 0 {
+			m, bad := chunks.add(&f)
+			switch {
+			case bad != nil:
+				err = bad
+			case m != nil && m.why != whole:
 				err = fmt.Errorf("%w: a reply above %d bytes", errFrame, wire.MaxClientReply)
-			}
-			if err == nil && whole != nil {
-				err = c.deliver(f.id, whole, false)
+			case m != nil:
+				err = c.deliver(f.id, m.buf, false)
 			}
 		case framePing:
 			c.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -19,10 +20,14 @@ const (
 	// each other's bytes alive, so that a small key that is kept for long pins at most
 	// this.
 	slabBytes = 4 << 10
+	// freeOwed is how many bytes of replies may wait on each connection. What is more is
+	// charged to Config.Answers, in steps of chargeStep.
+	freeOwed   = 256 << 10
+	chargeStep = 1 << 20
 	// pauseOwed is how many bytes of replies may wait before no further requests are
 	// read: a client that does not read its replies stops itself.
 	pauseOwed = 8 << 20
-	// maxOwed ends the connection: what was in flight when reading stopped was that large.
+	// maxOwed is the most that may wait; reads that were under way by then are refused.
 	maxOwed = 64 << 20
 	// maxControl bounds the pongs that wait.
 	maxControl = 64 << 10
@@ -32,6 +37,7 @@ var (
 	errSlow = errors.New("the client does not read its replies")
 	errIdle = errors.New("the client was idle")
 	errAway = errors.New("the client was told to go")
+	errLate = errors.New("a large request does not go on")
 )
 
 // conn is one client's connection.
@@ -54,13 +60,19 @@ type conn struct {
 	away    bool   // the client has been told to go
 	gone    bool
 
-	inFlight atomic.Int64
+	inFlight atomic.Int64 // requests whose replies are not encoded yet
 	owed     atomic.Int64 // about the bytes of replies that are not written yet
+	charged  charge       // what of them is charged
+	pace     intake.Pace  // of large requests that come in
+	born     time.Time
 
 	// What the janitor looks at instead of timers for every read and write.
 	reads  atomic.Uint64 // grows with every read
 	writes atomic.Uint64 // grows before and after every write: odd while one runs
-	watch  watch
+	// requests that came; pings are none.
+	requests atomic.Uint64
+	watch    watch
+	idle     atomic.Int64 // ticks without a request
 }
 
 // answer is a reply, or a fault of this server, to a request.
@@ -79,7 +91,7 @@ type pending struct {
 	id    uint32
 	op    wire.ClientOp
 	began time.Time
-	held  int // bytes of MaxBytes
+	held  *intake.Account // of a large request
 	in    int
 	// Of a read.
 	newest    bool
@@ -98,16 +110,27 @@ func (p *pending) Reply(r *core.Reply) {
 }
 
 func newConn(s *Server, nc net.Conn, h *hello) *conn {
-	return &conn{s: s, nc: nc, name: h.name, version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
+	return &conn{s: s, nc: nc, name: h.name, version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
 }
 
-// complete hands an answer to the writer.
+// complete hands an answer to the writer. The node's work is done: from here on the
+// request takes no place among those of all clients, whenever its own reads the reply.
 func (c *conn) complete(a answer) {
+	c.s.inFlight.Add(-1)
+	if a.p.held != nil {
+		a.p.held.Close()
+		a.p.held = nil
+	}
 	owed := c.owed.Add(a.size)
+	if owed > freeOwed && !c.mayOwe(owed) && a.fault == nil && !a.p.op.Write() {
+		c.s.count.shed.Add(1)
+		owed = c.owed.Add(faultSize - a.size)
+		a = answer{p: a.p, fault: api.Refuse(api.Overloaded, "too many bytes of replies wait for clients"), size: faultSize}
+	}
 	c.mu.Lock()
 	if c.gone {
 		c.mu.Unlock()
-		c.release(a.p)
+		c.inFlight.Add(-1)
 		return
 	}
 	c.done = append(c.done, a)
@@ -125,18 +148,11 @@ func (c *conn) refuse(p *pending, f *api.Fault) {
 	if p.req.ID.IsZero() {
 		p.req.ID = randomID()
 	}
-	c.complete(answer{p: p, fault: f, size: 256})
+	c.complete(answer{p: p, fault: f, size: faultSize})
 }
 
-// release gives back what a request has taken from the limits.
-func (c *conn) release(p *pending) {
-	c.inFlight.Add(-1)
-	c.s.inFlight.Add(-1)
-	if p.held != 0 {
-		c.s.held.Add(-int64(p.held))
-		p.held = 0
-	}
-}
+// faultSize is about what a refusal takes until it is written.
+const faultSize = 256
 
 // tell queues a control frame for the writer.
 func (c *conn) tell(kind byte, id uint32, text string) {
@@ -159,9 +175,16 @@ func (c *conn) goAway() {
 	}
 }
 
+func (c *conn) isAway() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.away
+}
+
 // cut ends the connection for what the client did.
 func (c *conn) cut(err error) {
 	c.s.count.cut.Add(1)
+	c.s.log.Info("cut", "frames client cut off", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
 	c.fail(err)
 }
 
@@ -171,15 +194,13 @@ func (c *conn) fail(err error) {
 		_ = c.nc.Close()
 		c.mu.Lock()
 		c.gone = true
-		left := c.done
+		c.inFlight.Add(-int64(len(c.done)))
 		c.done = nil
 		c.mu.Unlock()
-		for i := range left {
-			c.release(left[i].p)
-		}
+		c.charged.close()
 		close(c.dead)
 		c.s.remove(c)
-		c.s.Log.Info("frames client gone", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
+		c.s.Log.Debug("frames client gone", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
 	})
 }
 
@@ -193,12 +214,16 @@ func wake(ch chan struct{}) {
 // watch is what the janitor remembers of a connection.
 type watch struct {
 	reads, writes      uint64
+	requests           uint64
 	quiet, stuck, away int // ticks
 }
 
 const (
 	tick      = 250 * time.Millisecond
 	awayTicks = int(drainLinger / tick)
+	// dispensable is a connection without a request for so many ticks, two seconds: whoever
+	// connects anew every few seconds and asks for nothing must not keep others out.
+	dispensable = int64(2 * time.Second / tick)
 )
 
 // janitor looks at every connection a few times a second: counters that it compares
@@ -234,6 +259,16 @@ func (c *conn) inspect() {
 	} else {
 		w.quiet++
 	}
+	if n := c.requests.Load(); n != w.requests || busy {
+		w.requests = n
+		c.idle.Store(0)
+	} else {
+		c.idle.Add(1)
+	}
+	if c.pace.Late(time.Since(c.born)) {
+		c.cut(errLate)
+		return
+	}
 	n := c.writes.Load()
 	if n != w.writes || n%2 == 0 {
 		w.writes, w.stuck = n, 0
@@ -241,9 +276,7 @@ func (c *conn) inspect() {
 		c.cut(fmt.Errorf("%w: a write has waited for %v", errSlow, time.Duration(w.stuck)*tick))
 		return
 	}
-	c.mu.Lock()
-	away := c.away
-	c.mu.Unlock()
+	away := c.isAway()
 	switch {
 	case !away && w.quiet > int(c.s.Idle/tick):
 		c.goAway()

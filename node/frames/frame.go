@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 // A frame is CRC-32C(4), type(1), length(3), id(4), payload; the CRC covers all
@@ -129,18 +131,20 @@ func (c *chunker) appendRound(dst []byte) []byte {
 
 // incoming is a large message on its way in.
 type incoming struct {
-	buf   []byte // nil: what comes is thrown away
-	why   dropped
-	total int
-	got   int
+	buf     []byte
+	why     dropped // not whole: what comes is thrown away
+	total   int
+	got     int
+	account *intake.Account // nil: the client's, who knows what it has asked for
 }
 
 // assembly puts large messages together, at most maxParts at a time.
 type assembly struct {
 	parts map[uint32]*incoming
 	limit int // bytes of one message
-	// reserve asks for room for n bytes; false: the message is thrown away. nil: yes.
-	reserve func(n int) bool
+	// open begins the account of a message, whose buffer then grows with what comes. nil:
+	// there is none, and room for the whole message at once.
+	open func() *intake.Account
 }
 
 // maxParts is how many large messages may come in at a time, with room for senders
@@ -153,30 +157,31 @@ type dropped byte
 const (
 	whole       dropped = iota
 	tooLarge            // above limit
-	noRoom              // reserve said no
+	noRoom              // others needed the memory more
 	absurdTotal = 1 << 30
 )
 
 // add takes a chunk. At the last one it returns the message, or why it was thrown
-// away: not before, for until then the sender may not use its id again.
-func (a *assembly) add(f *frame) (done []byte, why dropped, err error) {
+// away: not before, for until then the sender may not use its id again. The account
+// of a whole message is then the caller's.
+func (a *assembly) add(f *frame) (done *incoming, err error) {
 	p := f.payload
 	m := a.parts[f.id]
 	if f.kind == frameFirst {
 		if m != nil || len(p) < chunkHead || len(a.parts) >= maxParts {
-			return nil, whole, fmt.Errorf("%w: large message %d begins, %d are open", errFrame, f.id, len(a.parts))
+			return nil, fmt.Errorf("%w: large message %d begins, %d are open", errFrame, f.id, len(a.parts))
 		}
 		total := binary.BigEndian.Uint32(p)
 		if total == 0 || total > absurdTotal {
-			return nil, whole, fmt.Errorf("%w: a message of %d bytes", errFrame, total)
+			return nil, fmt.Errorf("%w: a message of %d bytes", errFrame, total)
 		}
 		p = p[chunkHead:]
 		m = &incoming{total: int(total)}
 		switch {
 		case m.total > a.limit:
 			m.why = tooLarge
-		case a.reserve != nil && !a.reserve(m.total):
-			m.why = noRoom
+		case a.open != nil:
+			m.account = a.open()
 		default:
 			m.buf = make([]byte, 0, m.total)
 		}
@@ -186,23 +191,63 @@ func (a *assembly) add(f *frame) (done []byte, why dropped, err error) {
 		a.parts[f.id] = m
 	}
 	if m == nil || len(p) == 0 || m.got+len(p) > m.total {
-		return nil, whole, fmt.Errorf("%w: chunk of %d bytes of message %d", errFrame, len(p), f.id)
+		return nil, fmt.Errorf("%w: chunk of %d bytes of message %d", errFrame, len(p), f.id)
 	}
 	m.got += len(p)
-	if m.buf != nil {
-		m.buf = append(m.buf, p...)
+	if m.why == whole && !m.take(p) {
+		m.drop()
 	}
-	if m.got == m.total {
-		delete(a.parts, f.id)
-		return m.buf, m.why, nil
+	if m.got < m.total {
+		return nil, nil
 	}
-	return nil, whole, nil
+	delete(a.parts, f.id)
+	if m.account != nil && !m.account.Complete() {
+		m.drop()
+	}
+	return m, nil
 }
 
-// open is the bytes that messages coming in have reserved.
-func (a *assembly) open() (n int) {
-	for _, m := range a.parts {
-		n += cap(m.buf)
+// take appends p; false when there is no memory for it.
+func (m *incoming) take(p []byte) bool {
+	if m.account != nil {
+		m.account.Moved(len(p))
 	}
-	return n
+	for len(p) > 0 {
+		if len(m.buf) == cap(m.buf) {
+			buf, err := m.account.Extend(m.buf, m.total)
+			if err != nil {
+				return false
+			}
+			m.buf = buf
+		}
+		n := min(len(p), cap(m.buf)-len(m.buf))
+		m.buf, p = append(m.buf, p[:n]...), p[n:]
+	}
+	return true
+}
+
+// drop gives the memory back. The rest of the message is thrown away.
+func (m *incoming) drop() {
+	m.buf, m.why = nil, noRoom
+	m.account.Close()
+	m.account = nil
+}
+
+// dropEnded lets go of the messages whose accounts have given way.
+func (a *assembly) dropEnded() {
+	for _, m := range a.parts {
+		if m.account != nil && m.account.Ended() {
+			m.drop()
+		}
+	}
+}
+
+// close gives back what messages that never became whole hold.
+func (a *assembly) close() {
+	for id, m := range a.parts {
+		if m.account != nil {
+			m.drop()
+		}
+		delete(a.parts, id)
+	}
 }

@@ -3,6 +3,8 @@ package frames
 import (
 	"bytes"
 	"testing"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 // Large messages take turns, so that the last of a few is through soon after the
@@ -27,48 +29,51 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 				t.Fatal(err)
 			}
 			b = b[size:]
-			whole, why, err := in.add(&f)
-			if err != nil || why != 0 {
-				t.Fatal(why, err)
+			m, err := in.add(&f)
+			if err != nil {
+				t.Fatal(err)
 			}
-			if whole != nil {
+			if m != nil {
 				ended[f.id] = rounds
-				if !bytes.Equal(whole, want[f.id]) {
-					t.Errorf("message %d came as %d bytes", f.id, len(whole))
+				if m.why != whole || !bytes.Equal(m.buf, want[f.id]) {
+					t.Errorf("message %d came as %d bytes", f.id, len(m.buf))
 				}
 			}
 		}
 	}
-	if len(ended) != 2*turns || ended[0] != ended[turns-1] || ended[turns] <= ended[0] || in.open() != 0 {
+	if len(ended) != 2*turns || ended[0] != ended[turns-1] || ended[turns] <= ended[0] || len(in.parts) != 0 {
 		t.Errorf("ended in rounds %v", ended)
 	}
 }
 
 func TestLargeMessagesAreBounded(t *testing.T) {
-	asked := 0
-	in := assembly{limit: 100, reserve: func(n int) bool { asked += n; return n <= 50 }}
+	budget := intake.New(50, nil)
+	in := assembly{limit: 100, open: func() *intake.Account { return budget.Open(func() {}) }}
 	for _, c := range []struct {
 		total int
 		why   dropped
 	}{{10, whole}, {60, noRoom}, {101, tooLarge}} {
 		first := frame{kind: frameFirst, id: 1, payload: append([]byte{0, 0, 0, byte(c.total)}, make([]byte, 5)...)}
-		if b, why, err := in.add(&first); b != nil || why != whole || err != nil {
-			t.Errorf("%d: it ended with its first chunk: %v, %v", c.total, why, err)
+		if m, err := in.add(&first); m != nil || err != nil {
+			t.Errorf("%d: it ended with its first chunk: %v, %v", c.total, m, err)
 		}
-		b, why, err := in.add(&frame{kind: frameNext, id: 1, payload: make([]byte, c.total-5)})
-		if why != c.why || err != nil || (b != nil) != (c.why == whole) {
-			t.Errorf("%d: %v, %v", c.total, why, err)
+		m, err := in.add(&frame{kind: frameNext, id: 1, payload: make([]byte, c.total-5)})
+		if err != nil || m.why != c.why || (m.buf != nil) != (c.why == whole) || (m.account != nil) != (c.why == whole) {
+			t.Fatalf("%d: %+v, %v", c.total, m, err)
 		}
-	}
-	if asked != 70 {
-		t.Errorf("room was asked for %d bytes", asked)
+		if m.account != nil {
+			m.account.Close()
+		}
 	}
 	for id := range uint32(maxParts) {
-		if _, _, err := in.add(&frame{kind: frameFirst, id: id, payload: []byte{0, 0, 0, 9, 1}}); err != nil {
+		if _, err := in.add(&frame{kind: frameFirst, id: id, payload: []byte{0, 0, 0, 9, 1}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := in.add(&frame{kind: frameFirst, id: maxParts, payload: []byte{0, 0, 0, 9, 1}}); err == nil {
+	if _, err := in.add(&frame{kind: frameFirst, id: maxParts, payload: []byte{0, 0, 0, 9, 1}}); err == nil {
 		t.Error("there is no bound")
+	}
+	if in.close(); budget.Stats().Used != 0 {
+		t.Errorf("%+v", budget.Stats())
 	}
 }

@@ -3,12 +3,14 @@ package frames
 import (
 	"bytes"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -130,6 +132,34 @@ func TestStrangers(t *testing.T) {
 	eventually(t, "garbage", func() bool { return r.s.Stats().Garbage > 0 })
 }
 
+// TestStrangersDoNotFillTheLog: connections that anybody can make are counted, and few
+// of them are logged.
+func TestStrangersDoNotFillTheLog(t *testing.T) {
+	r := newRig(t, nil)
+	const n = 500
+	for i := range n {
+		nc, err := net.Dial("tcp", r.s.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i%2 == 0 {
+			_, err = nc.Write([]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"))
+		} else {
+			h := hello{min: 900, max: 900}
+			_, err = nc.Write(h.append(nil))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.Copy(io.Discard, nc) // until the server has closed it
+		_ = nc.Close()
+	}
+	eventually(t, "all are counted", func() bool { s := r.s.Stats(); return s.Garbage == n/2 && s.Refused == n/2 })
+	if lines := strings.Count(r.l.String(), "\n"); lines != 2 {
+		t.Errorf("%d lines for %d connections, want one for each kind:\n%s", lines, n, r.l)
+	}
+}
+
 func TestVersions(t *testing.T) {
 	r := newRig(t, nil)
 	for _, v := range []struct{ min, max, code uint16 }{{1, 1, 0}, {1, 9, 0}, {2, 9, 0}, {3, 9, uint16(RefusedVersion)}, {0, 0, uint16(RefusedVersion)}, {3, 1, uint16(RefusedVersion)}} {
@@ -182,7 +212,9 @@ func FuzzFrames(f *testing.F) {
 	f.Add(b)
 	f.Add(appendFrame(nil, frameFirst, 3, []byte{0, 0, 0, 2, 1}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		a := assembly{limit: 1 << 20}
+		budget := intake.New(1<<30, nil)
+		a := assembly{limit: 1 << 20, open: func() *intake.Account { return budget.Open(func() {}) }}
+		came := 0
 		for len(b) > 0 {
 			fr, size, err := parseFrame(b)
 			if err != nil || size > len(b) {
@@ -192,14 +224,15 @@ func FuzzFrames(f *testing.F) {
 				t.Fatalf("%x is written as %x", b[:size], again)
 			}
 			if fr.kind == frameFirst || fr.kind == frameNext {
-				if _, _, err := a.add(&fr); err != nil {
+				if _, err := a.add(&fr); err != nil {
 					return
 				}
+				came += len(fr.payload)
 			}
 			b = b[size:]
 		}
-		if a.open() > maxParts<<20 {
-			t.Fatalf("%d bytes are open", a.open())
+		if used := budget.Stats().Used; used > int64(maxParts*maxPayload+4*came) {
+			t.Fatalf("%d bytes are held of %d that came", used, came)
 		}
 	})
 }

@@ -1,13 +1,15 @@
 package frames
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"time"
 
-	"encoding/binary"
-
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -31,8 +33,8 @@ type reader struct {
 // read is the reader goroutine. It ends when the connection does.
 func (c *conn) read() {
 	r := reader{c: c}
-	r.large = assembly{limit: wire.MaxClientRequest, reserve: c.s.hold}
-	defer func() { c.s.held.Add(-int64(r.large.open())) }()
+	r.large = assembly{limit: wire.MaxClientRequest, open: r.openLarge}
+	defer r.large.close()
 	buf := make([]byte, readBuffer)
 	have := 0
 	for c.mayRead() {
@@ -45,6 +47,11 @@ func (c *conn) read() {
 		if bad != nil {
 			c.cut(bad)
 			return
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) { // see openLarge
+			_ = c.nc.SetReadDeadline(time.Time{})
+			r.large.dropEnded()
+			err = nil
 		}
 		if err != nil {
 			c.fail(fmt.Errorf("read: %w", err))
@@ -59,6 +66,11 @@ func (c *conn) read() {
 
 // mayRead waits until the client has taken enough of its replies.
 func (c *conn) mayRead() bool {
+	if c.owed.Load() <= pauseOwed {
+		return true
+	}
+	c.pace.Pause(time.Since(c.born))
+	defer func() { c.pace.Resume(time.Since(c.born)) }()
 	for c.owed.Load() > pauseOwed {
 		select {
 		case <-c.drained:
@@ -69,14 +81,13 @@ func (c *conn) mayRead() bool {
 	return true
 }
 
-// hold takes n bytes from the budget of large requests, if they are there.
-func (s *Server) hold(n int) bool {
-	if s.held.Add(int64(n)) > s.MaxBytes {
-		s.held.Add(-int64(n))
-		return false
-	}
-	return true
+// openLarge begins the account of a large request. When it has to give way, a deadline
+// wakes the reader, which lets go of what has come of it: only this request is refused.
+func (r *reader) openLarge() *intake.Account {
+	return r.c.s.Requests.Open(func() { _ = r.c.nc.SetReadDeadline(longAgo) })
 }
+
+var longAgo = time.Unix(1, 0)
 
 // frames takes all whole frames off the front of b and hands their requests on
 // together: used bytes; need is the size of the frame that is not whole yet.
@@ -96,7 +107,7 @@ func (r *reader) frames(b []byte) (used, need int, err error) {
 				slab = make([]byte, 0, max(n, min(slabBytes, len(b)-used-frameHead)))
 			}
 			slab = append(slab, f.payload...)
-			r.request(f.id, slab[len(slab)-n:len(slab):len(slab)], 0)
+			r.request(f.id, slab[len(slab)-n:len(slab):len(slab)], nil)
 		case frameFirst, frameNext:
 			if err := r.chunk(&f); err != nil {
 				return used, 0, err
@@ -111,19 +122,27 @@ func (r *reader) frames(b []byte) (used, need int, err error) {
 }
 
 func (r *reader) chunk(f *frame) error {
-	whole, why, err := r.large.add(f)
+	c := r.c
+	if len(r.large.parts) == 0 {
+		c.pace.Begin(time.Since(c.born))
+	}
+	m, err := r.large.add(f)
 	if err != nil {
 		return err
 	}
-	switch why {
-	case tooLarge:
-		r.refuse(f.id, api.TooLarge(-1, r.c.s.MaxValue))
-	case noRoom:
-		r.c.s.count.shed.Add(1)
-		r.refuse(f.id, api.Refuse(api.Overloaded, "the node holds as many bytes of requests as it may"))
+	c.pace.Moved(len(f.payload))
+	if len(r.large.parts) == 0 {
+		c.pace.End()
 	}
-	if whole != nil {
-		r.request(f.id, whole, cap(whole))
+	switch {
+	case m == nil:
+	case m.why == tooLarge:
+		r.refuse(f.id, api.TooLarge(-1, c.s.MaxValue))
+	case m.why == noRoom:
+		c.s.count.shed.Add(1)
+		r.refuse(f.id, api.Refuse(api.Overloaded, "the node holds as many bytes of requests as it may"))
+	default:
+		r.request(f.id, m.buf, m.account)
 	}
 	return nil
 }
@@ -137,9 +156,10 @@ func (r *reader) submit() {
 }
 
 // open counts a request in.
-func (r *reader) open(id uint32, held int) (p *pending, admitted bool) {
+func (r *reader) open(id uint32, held *intake.Account) (p *pending, admitted bool) {
 	c := r.c
 	c.s.count.requests.Add(1)
+	c.requests.Add(1)
 	p = &pending{c: c, id: id, began: r.now, held: held}
 	mine, all := c.inFlight.Add(1), c.s.inFlight.Add(1)
 	return p, mine <= int64(c.s.MaxInFlight) && all <= int64(c.s.MaxTotal)
@@ -147,12 +167,12 @@ func (r *reader) open(id uint32, held int) (p *pending, admitted bool) {
 
 // refuse answers a request that was not even decoded.
 func (r *reader) refuse(id uint32, f *api.Fault) {
-	p, _ := r.open(id, 0)
+	p, _ := r.open(id, nil)
 	r.c.refuse(p, f)
 }
 
-// request takes one request. It owns b, of which held bytes are reserved.
-func (r *reader) request(id uint32, b []byte, held int) {
+// request takes one request. It owns b, which held accounts for if it is large.
+func (r *reader) request(id uint32, b []byte, held *intake.Account) {
 	c := r.c
 	p, admitted := r.open(id, held)
 	if !admitted {

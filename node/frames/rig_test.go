@@ -175,8 +175,8 @@ func newRig(t testing.TB, change func(*Config)) *rig {
 	}
 	t.Cleanup(func() {
 		r.s.Close()
-		if s := r.s.Stats(); s.InFlight != 0 || r.s.held.Load() != 0 {
-			t.Errorf("closed with %d requests and %d bytes counted", s.InFlight, r.s.held.Load())
+		if s, in, out := r.s.Stats(), r.s.Requests.Stats().Used, r.s.Answers.Stats().Used; s.InFlight != 0 || in != 0 || out != 0 {
+			t.Errorf("closed with %d requests, %d bytes of them and %d of replies counted", s.InFlight, in, out)
 		}
 		goleak.VerifyNone(t, ignore)
 	})

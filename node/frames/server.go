@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -30,9 +32,9 @@ const (
 	// DefaultMaxInFlight bounds the requests of one connection; each is a few hundred
 	// bytes and its value.
 	DefaultMaxInFlight = 1024
-	// DefaultMaxBytes bounds the bytes of large requests being read at a time, all
-	// connections together.
-	DefaultMaxBytes = 256 << 20
+	// DefaultMemory bounds the bytes of large requests that are being read and served, and
+	// those of replies that wait for their clients, all connections together.
+	DefaultMemory = 256 << 20
 	// DefaultIdle is how long a connection may be silent with nothing in flight.
 	DefaultIdle = 5 * time.Minute
 	// DefaultStall is how long a write to a client may take before it is cut off.
@@ -81,11 +83,12 @@ type Config struct {
 	// Observe is called for every answered request, from many goroutines.
 	Observe func(*Served)
 
-	MaxValue    int   // bytes of one value, at most core.MaxValue; 1 MiB
-	MaxConns    int   // DefaultMaxConns
-	MaxInFlight int   // of one connection; DefaultMaxInFlight
-	MaxTotal    int   // requests of all connections; 4 * DefaultMaxInFlight
-	MaxBytes    int64 // DefaultMaxBytes
+	MaxValue    int            // bytes of one value, at most core.MaxValue; 1 MiB
+	MaxConns    int            // DefaultMaxConns
+	MaxInFlight int            // of one connection; DefaultMaxInFlight
+	MaxTotal    int            // requests of all connections; 4 * DefaultMaxInFlight
+	Requests    *intake.Budget // of large requests; DefaultMemory
+	Answers     *intake.Budget // of replies that wait for their clients; DefaultMemory
 	Idle        time.Duration
 	Stall       time.Duration // longest write to a client; DefaultStall
 	Log         *slog.Logger
@@ -104,8 +107,10 @@ func (c *Config) fill() {
 			*d.v = d.byDefault
 		}
 	}
-	if c.MaxBytes <= 0 {
-		c.MaxBytes = DefaultMaxBytes
+	for _, b := range []**intake.Budget{&c.Requests, &c.Answers} {
+		if *b == nil {
+			*b = intake.New(DefaultMemory, nil)
+		}
 	}
 	if c.Idle <= 0 {
 		c.Idle = DefaultIdle
@@ -125,14 +130,14 @@ func (c *Config) fill() {
 type Server struct {
 	Config
 	ln    net.Listener
-	ctx   context.Context // ends with Close
+	log   *limitlog.Logger // of what clients and strangers cause
+	ctx   context.Context  // ends with Close
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 	count counters
 	fetch *fetcher
 
-	inFlight atomic.Int64 // requests of all connections
-	held     atomic.Int64 // bytes of large requests
+	inFlight atomic.Int64 // requests of all connections that the node works on
 	draining atomic.Bool
 
 	mu      sync.Mutex
@@ -148,7 +153,7 @@ func Serve(ln net.Listener, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	cfg.fill()
-	s := &Server{Config: cfg, ln: ln, conns: map[*conn]struct{}{}, empty: make(chan struct{})}
+	s := &Server{Config: cfg, ln: ln, log: limitlog.New(cfg.Log), conns: map[*conn]struct{}{}, empty: make(chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.fetch = newFetcher(s)
 	s.wg.Go(s.accept)
@@ -167,7 +172,7 @@ func (s *Server) accept() {
 			if s.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			s.Log.Warn("frames port does not accept", "error", err)
+			s.log.Warn("accept", "frames port does not accept", "error", err)
 			select {
 			case <-time.After(acceptPause):
 				continue
@@ -238,10 +243,11 @@ func (s *Server) refused(raw net.Conn, err error) {
 	var no *RefusedError
 	if errors.As(err, &no) {
 		s.count.refused.Add(1)
-	} else {
-		s.count.garbage.Add(1)
+		s.log.Info(fmt.Sprint("refused ", no.Code), "frames client refused", "from", raw.RemoteAddr().String(), "reason", no.Reason)
+		return
 	}
-	s.Log.Info("frames client not let in", "from", raw.RemoteAddr().String(), "error", err)
+	s.count.garbage.Add(1)
+	s.log.Info("garbage", "stray connection on the frames port", "from", raw.RemoteAddr().String(), "error", err)
 }
 
 func (s *Server) add(c *conn) bool {
@@ -264,6 +270,28 @@ func (s *Server) remove(c *conn) {
 	if s.draining.Load() && len(s.conns) == 0 {
 		s.closeEmpty()
 	}
+}
+
+// hasRoom tells whether one more client may come in. When there are as many as may be,
+// the one that has asked for nothing for longest is told to go: it dials again when it
+// needs to. Those that are about to go are over the bound, at most one in eight.
+func (s *Server) hasRoom() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.conns) < s.MaxConns {
+		return true
+	}
+	var idle *conn
+	for c := range s.conns {
+		if i := c.idle.Load(); i >= dispensable && !c.isAway() && (idle == nil || i > idle.idle.Load()) {
+			idle = c
+		}
+	}
+	if idle == nil || len(s.conns) > s.MaxConns+s.MaxConns/8 {
+		return false
+	}
+	idle.goAway()
+	return true
 }
 
 func (s *Server) closeEmpty() {
@@ -318,16 +346,13 @@ func (s *Server) judge(h *hello) (challenge, *RefusedError) {
 		c.code, c.reason = code, fmt.Sprintf(format, args...)
 		return c, &RefusedError{Code: code, Reason: c.reason, Node: self.Node}
 	}
-	s.mu.Lock()
-	conns := len(s.conns)
-	s.mu.Unlock()
 	switch {
 	case h.min > wire.ClientMax || h.max < wire.ClientMin || h.min > h.max:
 		return no(RefusedVersion, "no common version: %s speaks %d to %d, the client %d to %d", self.Node, wire.ClientMin, wire.ClientMax, h.min, h.max)
 	case !h.cluster.IsZero() && h.cluster != self.Cluster:
 		return no(RefusedCluster, "%s is in cluster %s, the client means %s", self.Node, self.Cluster, h.cluster)
-	case conns >= s.MaxConns:
-		return no(RefusedBusy, "%s has %d connections of clients, as many as it may", self.Node, conns)
+	case !s.hasRoom():
+		return no(RefusedBusy, "%s has %d connections of clients, as many as it may", self.Node, s.MaxConns)
 	case s.draining.Load():
 		return no(RefusedDrain, "%s is being stopped", self.Node)
 	}

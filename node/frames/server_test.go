@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 func TestPutGetDelete(t *testing.T) {
@@ -186,7 +188,7 @@ func TestNewerRing(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxInFlight, c.MaxBytes = 4, 200<<10 })
+	r := newRig(t, func(c *Config) { c.MaxInFlight, c.Requests = 4, intake.New(200<<10, nil) })
 	c := r.dial(DialConfig{})
 	r.f.mu.Lock()
 	r.f.hold = true
@@ -391,5 +393,17 @@ func TestPing(t *testing.T) {
 	}
 	if f, _, err := parseFrame(b); err != nil || f.kind != framePong || f.id != 7 {
 		t.Errorf("%+v, %v", f, err)
+	}
+}
+
+// Whether a value has expired is judged by the cluster's time (E8), not by this machine's clock.
+func TestExpiryByTheClustersTime(t *testing.T) {
+	ring, self := testRing(t), api.Self{Node: "n1"}
+	o := &version.Object{Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: 1}, ExpiryMS: 5000}}}
+	for at, status := range map[int64]uint16{4999: 200, 5000: 404} {
+		var p Printer
+		if rep := p.Print(wire.ClientGet, hashring.Eventual, &core.Reply{Code: core.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
+			t.Errorf("at %d: %+v", at, rep)
+		}
 	}
 }

@@ -1,7 +1,9 @@
 package frames
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
@@ -67,11 +70,9 @@ func (w *writer) round(todo []answer, control []byte) bool {
 		a := &todo[i]
 		taken += a.size
 		w.add(a)
-		c.release(a.p)
+		c.inFlight.Add(-1)
 		if len(w.out) >= pieceBytes && !w.flush() {
-			for j := i + 1; j < len(todo); j++ {
-				c.release(todo[j].p)
-			}
+			c.inFlight.Add(-int64(len(todo) - i - 1))
 			return false
 		}
 	}
@@ -80,6 +81,7 @@ func (w *writer) round(todo []answer, control []byte) bool {
 	if owed := c.owed.Add(w.large.left() - before - taken); owed <= pauseOwed {
 		wake(c.drained)
 	}
+	c.took(0)
 	if cap(w.out) > keepBytes {
 		w.out = nil
 	}
@@ -103,10 +105,15 @@ func (w *writer) flush() bool {
 		c.writes.Add(1)
 		c.s.count.writes.Add(1)
 		c.s.count.bytesOut.Add(uint64(n))
+		if errors.Is(err, os.ErrDeadlineExceeded) { // see mayOwe
+			c.cut(fmt.Errorf("%w, and others need the memory", errSlow))
+			return false
+		}
 		if err != nil {
 			c.fail(fmt.Errorf("write: %w", err))
 			return false
 		}
+		c.took(n)
 		rest = rest[len(piece):]
 	}
 	w.out = w.out[:0]
@@ -171,14 +178,16 @@ func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.
 	if fault == nil {
 		return &x.rep, api.OK
 	}
-	x.fault(fault, p, ring)
+	if fault.Code != api.Siblings {
+		x.fault(fault, p, ring)
+	}
 	return &x.rep, fault.Code
 }
 
 func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 	p := a.p
-	v, fault := api.Look(a.reply, p.began.UnixMilli(), p.noneMatch, p.newest, &x.room)
-	if fault != nil {
+	v, fault := api.Look(a.reply, a.reply.AtMS, p.noneMatch, p.newest, &x.room)
+	if fault != nil && fault.Code != api.Siblings {
 		return fault
 	}
 	r := &x.rep
@@ -186,26 +195,28 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 	if v.Siblings > 1 {
 		r.Siblings = uint32(v.Siblings)
 	}
-	switch v.Status {
-	case 200:
-		s := v.Values[0]
-		r.ContentType, r.Size = api.KindOf(s), uint64(len(s.Value))
-		if p.op != wire.ClientHead {
-			r.Value = s.Value
-		}
-	case 300:
-		if p.op == wire.ClientHead {
-			break
-		}
-		x.values = x.values[:0]
-		for _, s := range v.Values {
-			x.values = append(x.values, wire.ClientSibling{Actor: uint64(s.Dot.Actor), Counter: s.Dot.Counter, HLC: uint64(s.HLC),
-				ContentType: s.ContentType, Value: s.Value})
-		}
-		r.Values = x.values
+	if fault != nil {
+		// As version 1 of the messages has it, which clients of all builds read: neither a
+		// code nor 409, the status of HTTP.
+		r.Status = 300
+		x.siblings(fault.Siblings)
+	} else if s := v.Value; s != nil {
+		r.ContentType, r.Size, r.Value = api.KindOf(s), uint64(len(s.Value)), s.Value
+	}
+	if p.op == wire.ClientHead {
+		r.Value, r.Values = nil, nil
 	}
 	x.common(a.reply, ring)
-	return nil
+	return fault
+}
+
+func (x *printer) siblings(seen []*version.Sibling) {
+	x.values = x.values[:0]
+	for _, s := range seen {
+		x.values = append(x.values, wire.ClientSibling{Actor: uint64(s.Dot.Actor), Counter: s.Dot.Counter, HLC: uint64(s.HLC),
+			ContentType: s.ContentType, Value: s.Value})
+	}
+	x.rep.Values = x.values
 }
 
 func (x *printer) ring(a *answer, ring *hashring.Ring) {
@@ -247,7 +258,7 @@ func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 // common fills in what every reply of the core carries.
 func (x *printer) common(rep *core.Reply, ring *hashring.Ring) {
 	r := &x.rep
-	if len(rep.Context.Seen) > 0 || rep.NothingWritten {
+	if !rep.Context.IsZero() {
 		x.token = rep.Context.AppendToken(x.token[:0])
 		r.Token = x.token
 	}
@@ -281,9 +292,9 @@ type Printer struct {
 }
 
 // Print is the reply that a client of self gets to a request of operation op on a bucket
-// of a mode that was taken at wall time now. It is good until the next call.
-func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *core.Reply, self *api.Self, ring *hashring.Ring, now time.Time) *wire.ClientReply {
-	p.x.self, p.p.op, p.p.mode, p.p.began = self, op, mode, now
+// of a mode. It is good until the next call.
+func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *core.Reply, self *api.Self, ring *hashring.Ring) *wire.ClientReply {
+	p.x.self, p.p.op, p.p.mode = self, op, mode
 	out, _ := p.x.print(&answer{p: &p.p, reply: rep}, ring)
 	return out
 }

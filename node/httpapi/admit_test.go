@@ -1,11 +1,16 @@
 package httpapi
 
 import (
+	"bufio"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 // A shard that does not keep up sheds before the body is read: nothing has happened.
@@ -14,7 +19,7 @@ func TestLateShardSheds(t *testing.T) {
 	r.b.late = true
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		a := r.want(503, "overloaded", method, "/keys/k", map[string]string{"PUT": "value"}[method])
-		if p := a.problem(t); p.Outcome != "not_applied" || !p.Retryable || p.RetryAfterMS != 100 || a.Header.Get("Retry-After") != "1" {
+		if p := a.problem(t); p.Outcome != "not_applied" || !p.Retryable || p.RetryAfterMS != 100 || a.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: %+v %v", method, p, a.Header)
 		}
 	}
@@ -31,32 +36,136 @@ func TestLateShardSheds(t *testing.T) {
 	r.want(204, "", "PUT", "/keys/k", "value")
 }
 
-// A client that sends its body slowly takes no place from others, and what it has
-// announced takes no memory before it comes.
-func TestSlowBodiesHoldNoPlace(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxInFlight, o.MaxBodyBytes = 1, 4*bodyPart })
-	addr := r.serve(t)
-	for range 3 { // announced: 3 MiB, above the budget
-		c, _ := dial(t, addr)
-		fmt.Fprintf(c, "PUT /keys/slow HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\nonly this", DefaultMaxValue)
-	}
-	a := r.h.(*api)
+// hurried is a clock that runs ten times as fast, for budgets whose slow users have to be
+// told from fast ones.
+func hurried() func() time.Time {
+	began := time.Now()
+	return func() time.Time { return began.Add(10 * time.Since(began)) }
+}
+
+// await waits until what holds, for a good while.
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
 	again, late := time.NewTicker(time.Millisecond), time.After(10*time.Second)
 	defer again.Stop()
-	for a.bodyBytes.Load() != 3*bodyPart {
+	for !holds() {
 		select {
 		case <-again.C:
 		case <-late:
-			t.Fatalf("%d bytes of bodies are held", a.bodyBytes.Load())
+			t.Fatalf("%s: it never came to that", what)
 		}
 	}
-	if n := a.inFlight.Load(); n != 0 {
-		t.Errorf("%d places are taken", n)
+}
+
+const putHead = "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n"
+
+// A client that sends its body slowly takes no place from others, and what it has
+// announced takes no memory before it comes: more heads than there is memory for their
+// bodies stop nobody.
+func TestSlowBodiesHoldNothing(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Requests = 1, intake.New(DefaultMaxValue, nil) })
+	a := r.h.(*api)
+	addr := r.serve(t)
+	for i := range 20 {
+		c, _ := dial(t, addr)
+		fmt.Fprintf(c, putHead+"%s", DefaultMaxValue, strings.Repeat("x", i))
 	}
+	await(t, "all are read", func() bool { return r.b.admitted() == 20 })
+	if n, held := a.inFlight.Load(), a.Requests.Stats().Used; n != 0 || held != 0 {
+		t.Errorf("%d places are taken, %d bytes are held", n, held)
+	}
+	value := strings.Repeat("v", DefaultMaxValue)
 	c, in := dial(t, addr)
-	_, _ = io.WriteString(c, "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nx")
+	fmt.Fprintf(c, putHead+"%s", len(value), value)
 	if got := readAnswer(t, in, "PUT"); got.StatusCode != 204 {
 		t.Errorf("%d %s", got.StatusCode, got.body)
+	}
+}
+
+// The memory for bodies is full of halves: one that stands still gives way, is told that
+// nothing was written, and another client's value comes through.
+func TestHalfSentBodyGivesWay(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.Requests = intake.New(3*DefaultMaxValue, hurried()) })
+	budget := r.h.(*api).Requests
+	addr := r.serve(t)
+	half := strings.Repeat("h", DefaultMaxValue/2)
+	var halves []*bufio.Reader
+	for range 3 {
+		c, in := dial(t, addr)
+		fmt.Fprintf(c, putHead+"%s", DefaultMaxValue, half)
+		halves = append(halves, in)
+	}
+	await(t, "the memory is full", func() bool { return budget.Stats().Used == 3*(DefaultMaxValue-smallBody) })
+	value := strings.Repeat("v", DefaultMaxValue)
+	await(t, "a whole value comes through", func() bool {
+		c, in := dial(t, addr)
+		defer c.Close()
+		fmt.Fprintf(c, putHead+"%s", len(value), value)
+		a, err := parseAnswer(in, "PUT")
+		return err == nil && a.StatusCode == 204
+	})
+	if got := budget.Stats().GaveWay; got == 0 || got > 3 {
+		t.Errorf("%d gave way", got)
+	}
+	told := make(chan *answer, len(halves))
+	for _, in := range halves {
+		go func() {
+			if a, err := parseAnswer(in, "PUT"); err == nil {
+				told <- a
+			}
+		}()
+	}
+	if a := <-told; a.StatusCode != 503 || a.problem(t).Outcome != "not_applied" {
+		t.Errorf("%d %s", a.StatusCode, a.body)
+	}
+	if n := len(r.b.requests()); n != 1 {
+		t.Errorf("%d writes reached the backend", n)
+	}
+}
+
+// deaf asks for a value and does not read the answer.
+func deaf(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
+	t.Helper()
+	c, in := dial(t, addr)
+	_ = c.SetReadBuffer(4 << 10)
+	_, _ = io.WriteString(c, "GET /keys/big HTTP/1.1\r\nHost: n\r\n\r\n")
+	return c, in
+}
+
+// Clients that do not take their answers hold no place, and lose their own connections
+// when others need the memory.
+func TestUntakenAnswersHoldNoPlace(t *testing.T) {
+	const size = 16 << 20 // more than any socket buffers
+	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Answers = 1, intake.New(4*size, hurried()) })
+	a := r.h.(*api)
+	big, small := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size)))), okReply(object(sibling(1, 1, 1, "", "small")))
+	r.b.mu.Lock()
+	r.b.reply = func(req *core.Request) *core.Reply {
+		if string(req.Key) == "big" {
+			return big
+		}
+		return small
+	}
+	r.b.mu.Unlock()
+	addr := r.serve(t)
+	for i := range 4 {
+		deaf(t, addr)
+		await(t, "the answer is on its way", func() bool { return a.Answers.Stats().Used == int64(i+1)*size && a.inFlight.Load() == 0 })
+	}
+	c, in := dial(t, addr)
+	_, _ = io.WriteString(c, "GET /keys/small HTTP/1.1\r\nHost: n\r\n\r\n")
+	if got := readAnswer(t, in, "GET"); got.StatusCode != 200 || string(got.body) != "small" {
+		t.Errorf("%d %s", got.StatusCode, got.body)
+	}
+	await(t, "a large answer comes through", func() bool {
+		c, in := dial(t, addr)
+		defer c.Close()
+		_, _ = io.WriteString(c, "GET /keys/big HTTP/1.1\r\nHost: n\r\n\r\n")
+		got, err := parseAnswer(in, "GET")
+		return err == nil && got.StatusCode == 200 && len(got.body) == size
+	})
+	if got := a.Answers.Stats().GaveWay; got == 0 || got > 4 {
+		t.Errorf("%d gave way", got)
 	}
 }
 

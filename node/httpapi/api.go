@@ -16,6 +16,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -25,19 +26,25 @@ const (
 	// DefaultMaxInFlight bounds requests served at a time: each may hold a value and
 	// a goroutine.
 	DefaultMaxInFlight = 4096
-	// DefaultMaxBodyBytes bounds the bodies being read at a time, all together.
-	DefaultMaxBodyBytes = 256 << 20
+	// DefaultMemory bounds the request bodies held at a time, all together, and as much
+	// again the answers.
+	DefaultMemory = 256 << 20
 )
 
 // Options of New. The zero value of each means its default.
 type Options struct {
-	MaxValue     int   // bytes of one value, at most core.MaxValue; DefaultMaxValue
-	MaxInFlight  int   // requests at a time; DefaultMaxInFlight
-	MaxBodyBytes int64 // bytes of request bodies at a time; DefaultMaxBodyBytes
-	Log          *slog.Logger
-	Now          func() time.Time      // time.Now
-	Registerer   prometheus.Registerer // nil: the metrics are kept but not registered
-	Profile      bool                  // serve /debug/pprof
+	MaxValue    int            // bytes of one value, at most core.MaxValue; DefaultMaxValue
+	MaxInFlight int            // requests worked on at a time; DefaultMaxInFlight
+	MaxConns    int            // connections at a time; h1.DefaultMaxConns
+	Requests    *intake.Budget // of request bodies; DefaultMemory
+	Answers     *intake.Budget // of answers that are being taken; DefaultMemory
+	Log         *slog.Logger
+	Now         func() time.Time      // time.Now
+	Registerer  prometheus.Registerer // nil: the metrics are kept but not registered
+	Profile     bool                  // serve /debug/pprof
+	// AllowedHosts are the names by which requests may reach the node, besides localhost
+	// and IP addresses. None, or a "*" among them: any name.
+	AllowedHosts []string
 }
 
 func (o *Options) fill() {
@@ -48,8 +55,11 @@ func (o *Options) fill() {
 	if o.MaxInFlight <= 0 {
 		o.MaxInFlight = DefaultMaxInFlight
 	}
-	if o.MaxBodyBytes <= 0 {
-		o.MaxBodyBytes = DefaultMaxBodyBytes
+	if o.Requests == nil {
+		o.Requests = intake.New(DefaultMemory, nil)
+	}
+	if o.Answers == nil {
+		o.Answers = intake.New(DefaultMemory, nil)
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -69,19 +79,23 @@ type api struct {
 	metrics *metrics
 	refresh *refresher
 	origin  *http.CrossOriginProtection
+	hosts   hosts
 
-	inFlight  atomic.Int64
-	bodyBytes atomic.Int64
+	inFlight atomic.Int64
 }
 
 // New builds the handler of a node's API. It starts nothing.
 func New(b Backend, o Options) http.Handler {
 	o.fill()
-	a := &api{Options: o, b: b, self: b.Self(), origin: http.NewCrossOriginProtection()}
+	a := &api{Options: o, b: b, self: b.Self(), origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
 	a.metrics = newMetrics(a.inFlight.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)
 	a.mux = a.routes()
 	return a
 }
 
-func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.mux.ServeHTTP(w, r) }
+func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if a.checkHost(w, r) {
+		a.mux.ServeHTTP(w, r)
+	}
+}

@@ -46,6 +46,9 @@ type Backend interface {
 	// StrongLogs asks every live node where its logs of strong partitions end; those
 	// that answered, bounded in time.
 	StrongLogs(ctx context.Context) []NodeLogs
+	// Refound says what the stores hold if the Raft group has lost its majority, else nil.
+	// apply founds it anew. Errors say why that was not done; ErrMaybeProposed: nobody knows.
+	Refound(ctx context.Context, apply bool) (*Refound, error)
 	// Ready lists what /readyz needs.
 	Ready() []Check
 	// Self names this node.
@@ -74,4 +77,5 @@ type Self struct {
 	Node    string // node name
 	Version string // semver of the binary
 	Cluster hashring.ClusterID
+	Manual  bool // this node is set to move replicas for an even load only after "ring apply"
 }

@@ -1,12 +1,9 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/base64"
 	"net/http"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -22,11 +19,10 @@ const (
 	MaxBatch = 1000
 	// maxBatchBody bounds the JSON of one batch: 24 MiB of values as base64.
 	maxBatchBody = 32 << 20
+	// maxKeysBody holds the JSON of the longest keys, every byte of them escaped.
+	maxKeysBody = 8 << 20
 	// batchAnswer bounds the values of one :get; keys beyond are told to ask again.
 	batchAnswer = 32 << 20
-	// batchWidth is how many operations of one request run at a time: enough to
-	// share syncs, few enough that one batch is no flood.
-	batchWidth = 32
 )
 
 type multiGetBody struct {
@@ -44,8 +40,8 @@ type batchOperation struct {
 	Key64       string  `json:"key64"`
 	Value       *string `json:"value"` // base64
 	ContentType string  `json:"content_type"`
-	TTLMS       int64   `json:"ttl_ms"`
-	Context     string  `json:"context"`
+	TTLMS       *int64  `json:"ttl_ms"` // 0: for ever; absent: the bucket's
+	Context     *string `json:"context"`
 	// Of a strong bucket: ETags in quotes, or *.
 	IfMatch     *string `json:"if_match"`
 	IfNoneMatch *string `json:"if_none_match"`
@@ -67,20 +63,12 @@ type batchResult struct {
 	ContentType string        `json:"content_type,omitempty"`
 	Value       []byte        `json:"value,omitzero"`
 	Count       int           `json:"siblings_count,omitempty"` // when above 1
-	Siblings    []siblingJSON `json:"siblings,omitempty"`       // with status 300
+	Siblings    []siblingJSON `json:"siblings,omitempty"`       // of a problem that has them, which then leaves them out
 	Problem     *problem      `json:"problem,omitempty"`        // with status 400 and above
 }
 
 type batchReply struct {
 	Results []batchResult `json:"results"`
-}
-
-// batchRun carries out the operations of one request.
-type batchRun struct {
-	c       *call
-	base    core.Request // all but key and value
-	results []batchResult
-	bytes   atomic.Int64 // of values in the answer
 }
 
 func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
@@ -117,7 +105,7 @@ func (c *call) multiGet() {
 	b, f := c.newBatch(core.OpGet)
 	var body multiGetBody
 	if f == nil {
-		f = c.decode(&body, maxBatchBody)
+		f = c.decode(&body, maxKeysBody)
 	}
 	n := len(body.Keys) + len(body.Keys64)
 	if f == nil {
@@ -127,7 +115,8 @@ func (c *call) multiGet() {
 		c.fail(f)
 		return
 	}
-	b.run(n, func(i int) (*core.Request, *fault) {
+	b.begin(n)
+	b.answer(func(i int) (*core.Request, *fault) {
 		var key *string
 		key64 := ""
 		if i < len(body.Keys) {
@@ -136,16 +125,12 @@ func (c *call) multiGet() {
 			key64 = body.Keys64[i-len(body.Keys)]
 		}
 		b.results[i].Key, b.results[i].Key64 = key, key64
-		if b.bytes.Load() > batchAnswer {
-			return nil, refuse(codeOverloaded, "the answer holds its "+strconv.Itoa(batchAnswer>>20)+" MiB; ask for this key again")
-		}
 		req, f := b.request(key, key64)
 		if f == nil {
 			req.ID = randomID()
 		}
 		return req, f
 	})
-	c.json(http.StatusOK, batchReply{b.results})
 }
 
 func (c *call) batch() {
@@ -161,51 +146,16 @@ func (c *call) batch() {
 		c.fail(f)
 		return
 	}
-	b.run(len(body.Operations), func(i int) (*core.Request, *fault) { return b.operation(i, &body.Operations[i]) })
+	b.begin(len(body.Operations))
+	b.largest = 1 // no values are answered
+	b.inTurn(body.Operations)
+	b.run(0, func(i int) (*core.Request, *fault) { return b.operation(i, &body.Operations[i]) })
 	c.json(http.StatusOK, batchReply{b.results})
 }
 
 func checkBatch(n int, what string) *fault {
 	if n == 0 || n > MaxBatch {
 		return refuse(codeInvalidArgument, "a batch has 1 to "+strconv.Itoa(MaxBatch)+" "+what+", this one "+strconv.Itoa(n))
-	}
-	return nil
-}
-
-// run makes and carries out n requests, batchWidth at a time, within the deadline
-// of the whole. It returns when all are done.
-func (b *batchRun) run(n int, make1 func(i int) (*core.Request, *fault)) {
-	b.results = make([]batchResult, n)
-	budget := b.base.Timeout
-	if budget == 0 {
-		budget = core.DefaultDeadline
-	}
-	deadline := b.c.start.Add(budget)
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(n, batchWidth) {
-		wg.Go(func() {
-			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
-				req, f := make1(int(i))
-				if f == nil {
-					f = b.limit(req, deadline)
-				}
-				if f == nil {
-					b.do(&b.results[i], req)
-				} else {
-					b.fail(&b.results[i], f)
-				}
-			}
-		})
-	}
-	wg.Wait()
-}
-
-// limit gives a request what is left of the time; nothing left means that it was
-// not begun.
-func (b *batchRun) limit(req *core.Request, deadline time.Time) *fault {
-	if req.Timeout = deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
-		return refuse(codeOverloaded, "the deadline of the batch passed before this one was begun")
 	}
 	return nil
 }
@@ -235,8 +185,8 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *fault) {
 	if o.IfMatch != nil || o.IfNoneMatch != nil {
 		return nil, asFault(rules.NeedsStrong())
 	}
-	if o.Context != "" {
-		if req.Context, f = contextJSON(o.Context); f != nil {
+	if o.Context != nil {
+		if req.Context, f = contextJSON(*o.Context); f != nil {
 			return nil, f
 		}
 		req.HasContext = true
@@ -267,7 +217,7 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
 	switch o.Op {
 	case "delete":
-		if o.Value != nil || o.ContentType != "" || o.TTLMS != 0 {
+		if o.Value != nil || o.ContentType != "" || o.expires() {
 			return refuse(codeInvalidArgument, "a delete has no value, content_type or ttl_ms")
 		}
 		req.Op = core.OpDelete
@@ -287,15 +237,23 @@ func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
 		return tooLarge(int64(len(value)), b.c.a.MaxValue)
 	case len(o.ContentType) > core.MaxContentType || !printable(o.ContentType):
 		return refuse(codeInvalidArgument, "content_type is at most 256 printable characters")
-	case o.TTLMS < 0 || o.TTLMS > MaxTTL.Milliseconds():
-		return refuse(codeInvalidArgument, "ttl_ms is from 1 to 100 years")
+	case o.TTLMS == nil:
+	case *o.TTLMS == 0:
+		req.TTL = core.Forever
+	case *o.TTLMS < 0 || *o.TTLMS > MaxTTL.Milliseconds():
+		return refuse(codeInvalidArgument, "ttl_ms is from 1 to 100 years, or 0 for ever")
+	default:
+		req.TTL = time.Duration(*o.TTLMS) * time.Millisecond
 	}
 	if req.ContentType = o.ContentType; req.ContentType == "" {
 		req.ContentType = typeOctets
 	}
-	req.Value, req.Sum, req.TTL = value, checksum(value), time.Duration(o.TTLMS)*time.Millisecond
+	req.Value, req.Sum = value, checksum(value)
 	return nil
 }
+
+// expires tells that the operation gives its value an end.
+func (o *batchOperation) expires() bool { return o.TTLMS != nil && *o.TTLMS != 0 }
 
 // printable tells that text can be a header's value.
 func printable(text string) bool {
@@ -313,64 +271,4 @@ func contextJSON(token string) (version.Context, *fault) {
 		return ctx, refuse(codeContextInvalid, err.Error())
 	}
 	return ctx, nil
-}
-
-func (b *batchRun) fail(res *batchResult, f *fault) {
-	res.Status, res.Problem = errorTable[f.code].status, b.c.problem(f)
-	if res.ETag = f.etag; f.reply != nil && len(f.reply.Context.Seen) > 0 {
-		res.Context = f.reply.Context.Token()
-	}
-}
-
-// do carries out one request and writes its result down.
-func (b *batchRun) do(res *batchResult, req *core.Request) {
-	ctx, cancel := context.WithTimeout(b.c.ctx, req.Timeout+time.Second) // the core ends it first
-	defer cancel()
-	rep := b.c.a.b.Do(ctx, req)
-	if rep.Code != core.OK {
-		b.fail(res, fromReply(rep))
-		return
-	}
-	res.Receipt = rep.Receipt.String()
-	if b.c.strong() {
-		b.showStrong(res, req, rep)
-		return
-	}
-	res.ETag = etag(rep.Object.Hash())
-	if len(rep.Context.Seen) > 0 || rep.NothingWritten {
-		res.Context = rep.Context.Token()
-	}
-	if req.Op != core.OpGet {
-		res.Status = http.StatusNoContent
-		return
-	}
-	b.show(res, rep)
-}
-
-func (b *batchRun) show(res *batchResult, rep *core.Reply) {
-	var room [1]*version.Sibling
-	seen := live(rep.Object, b.c.a.Now().UnixMilli(), &room)
-	if len(seen) == 0 {
-		*res = batchResult{Key: res.Key, Key64: res.Key64}
-		b.fail(res, &fault{code: codeKeyNotFound, detail: "the key has no value", reply: rep})
-		return
-	}
-	for _, s := range seen {
-		if b.bytes.Add(int64(len(s.Value))); checksum(s.Value) != s.Sum {
-			*res = batchResult{Key: res.Key, Key64: res.Key64}
-			b.fail(res, &fault{code: codeInternal, detail: "the value fails its checksum and is not shown", reply: rep})
-			return
-		}
-	}
-	if len(seen) > 1 {
-		res.Count = len(seen)
-		if !b.c.p.newest {
-			res.Status, res.Siblings = http.StatusMultipleChoices, siblingList(seen)
-			return
-		}
-	}
-	res.Status, res.ContentType, res.Value = http.StatusOK, seen[0].ContentType, seen[0].Value
-	if res.Value == nil {
-		res.Value = []byte{}
-	}
 }

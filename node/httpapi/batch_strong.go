@@ -9,8 +9,8 @@ import (
 
 // strong fills in what an operation on a strong bucket goes by.
 func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
-	a := rules.Ask{TTL: o.TTLMS != 0, IdempotencyKey: b.key(i, o)}
-	if o.Context != "" {
+	a := rules.Ask{IdempotencyKey: b.key(i, o)}
+	if o.Context != nil {
 		a.Token = "context"
 	}
 	for _, tag := range []struct {
@@ -52,7 +52,6 @@ func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Rep
 		b.fail(res, f)
 		return
 	}
-	b.bytes.Add(int64(len(v.Value.Data)))
 	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, rules.VersionETag(v.Version), rules.StrongKind(v.Value), v.Value.Data
 	if res.Value == nil {
 		res.Value = []byte{}

@@ -15,14 +15,15 @@ import (
 // checksum is the CRC-32C that travels with a value from here to its readers.
 func checksum(b []byte) uint32 { return rules.Checksum(b) }
 
-// bodyPart is the room a body gets before any of it is there; what has come is
-// doubled from there on, so that an announced length alone holds no memory.
-const bodyPart = 64 << 10
+// smallBody is the room that any connection may have for a body without being charged.
+// More is charged to the budget of bodies as it comes: an announced length alone holds
+// no memory.
+const smallBody = 4 << 10
 
 // body takes the request's whole body, at most limit bytes, or nothing: a body that
 // ends early or is too large is a fault, and no part of it is used. One whose
 // announced length is too large is refused before it is read. Only then does the
-// request take its place among those that are served: a slow body holds none.
+// request take its place among those that are worked on: a slow body holds none.
 func (c *call) body(limit int) ([]byte, *fault) {
 	n := c.length
 	if n > int64(limit) {
@@ -44,29 +45,47 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 	if n < 0 {
 		most = limit + 1 // one more shows that it is too large
 	}
-	var b []byte
+	c.mayRead(most)
+	b := make([]byte, 0, min(most, smallBody))
 	for len(b) < most {
 		if len(b) == cap(b) {
-			room := min(most, max(bodyPart, 2*cap(b)))
-			if f := c.hold(int64(room - cap(b))); f != nil {
-				return nil, f
+			var err error
+			if b, err = c.room(b, most); err != nil {
+				return nil, c.refuseBytes()
 			}
-			b = append(make([]byte, 0, room), b...)
 		}
 		got, err := c.src.Read(b[len(b):cap(b)])
 		b = b[:len(b)+got]
+		if c.held != nil {
+			c.held.Moved(got)
+		}
 		switch {
 		case err == nil || len(b) == most:
 		case n < 0 && errors.Is(err, io.EOF):
-			return bytes.Clone(b), nil // without spare room: the value may live long
+			b = bytes.Clone(b) // without spare room: the value may live long
+			most = len(b)
+		case c.held != nil && !c.held.Complete():
+			return nil, c.refuseBytes() // others needed the room: the read was broken off
 		default:
 			return nil, cutBody(n, err)
 		}
 	}
+	if c.held != nil && !c.held.Complete() {
+		return nil, c.refuseBytes()
+	}
+	c.hasRead()
 	if len(b) > limit {
 		return nil, tooLarge(-1, limit)
 	}
 	return b, nil
+}
+
+// room makes room for more of a body of which b has come.
+func (c *call) room(b []byte, most int) ([]byte, error) {
+	if c.held == nil {
+		c.held = c.a.Requests.Open(c.stopReading)
+	}
+	return c.held.Extend(b, most)
 }
 
 func tooLarge(announced int64, limit int) *fault { return asFault(rules.TooLarge(announced, limit)) }

@@ -263,13 +263,16 @@ func setIf[T any](to *T, from *T) {
 // election fits in.
 const controlTimeout = 10 * time.Second
 
+// propose carries out one step of a control request.
 func (c *call) propose(cmd hashring.Command) (*hashring.State, error) {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
 		return nil, f
 	}
 	defer cancel()
-	return c.a.b.Propose(ctx, cmd)
+	st, err := c.a.b.Propose(ctx, cmd)
+	c.changed = c.changed || err == nil
+	return st, err
 }
 
 // proposeFault maps why a ring command was not carried out, or may have been.
@@ -287,6 +290,8 @@ func proposeFault(err error) *fault {
 		return refuse(codeNotSupported, "the ring does not support this yet")
 	case errors.Is(err, hashring.ErrNoCluster):
 		return refuse(codeStarting, "the cluster has not been made yet")
+	case errors.Is(err, hashring.ErrTooMany) && errors.As(err, &refusal):
+		return refuse(codeLimitReached, refusal.Detail)
 	case errors.As(err, &refusal):
 		return refuse(codeInvalidArgument, refusal.Error())
 	case errors.Is(err, ErrNotProposed):

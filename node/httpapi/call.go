@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
 	rules "github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
@@ -59,12 +60,15 @@ type callState struct {
 	start time.Time
 
 	// For the metrics.
-	code     code
-	mode     hashring.Mode
-	in       int   // bytes of the value that came
-	out      int   // bytes of the values that left
-	held     int64 // of the budget of bodies
-	admitted bool  // counted among those in flight
+	code code
+	mode hashring.Mode
+	in   int // bytes of the value that came
+	out  int // bytes of the values that left
+
+	held     *intake.Account // of a large body
+	owed     *intake.Account // of a large answer
+	admitted bool            // counted among those in flight
+	changed  bool            // a command of this request has changed the ring
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
@@ -112,12 +116,13 @@ func (c *call) checkOrigin() *fault {
 }
 
 func (c *call) finish() {
-	if c.held != 0 {
-		c.a.bodyBytes.Add(-c.held)
+	if c.held != nil {
+		c.held.Close()
 	}
-	if c.admitted {
-		c.a.inFlight.Add(-1)
+	if c.owed != nil {
+		c.owed.Close()
 	}
+	c.leave()
 	c.a.metrics.observe(c, c.a.Now().Sub(c.start))
 	c.callState = callState{} // let go of the request and what it holds
 	calls.Put(c)

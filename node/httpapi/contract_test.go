@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +43,9 @@ var loadContract = sync.OnceValues(func() (*contract, error) {
 	}
 	for _, s := range doc.Components.Schemas {
 		strict(s, map[*openapi3.Schema]bool{})
+	}
+	for _, item := range doc.Paths.Map() {
+		allowAnyValue(item)
 	}
 	// OpenAPI cannot say that a path parameter holds slashes, and a bucket's name
 	// never holds a colon; the router's own syntax can.
@@ -119,6 +124,56 @@ func checkContract(req *http.Request, a *answer) error {
 	return openapi3filter.ValidateResponse(req.Context(), out)
 }
 
+const valueType = "application/octet-stream"
+
+// allowAnyValue says what the document cannot: a value may be empty and of any type.
+// Generators make no body of a media type range, and leave out one that is not required.
+func allowAnyValue(item *openapi3.PathItem) {
+	for _, op := range item.Operations() {
+		if op.RequestBody != nil && op.RequestBody.Value.Content[valueType] != nil {
+			op.RequestBody.Value.Required = false
+			op.RequestBody.Value.Content["*/*"] = openapi3.NewMediaType()
+		}
+		if ok := op.Responses.Status(200); ok != nil && ok.Value.Content[valueType] != nil {
+			ok.Value.Content["*/*"] = openapi3.NewMediaType()
+		}
+	}
+}
+
+// What made generators give clients without PUT, or none at all (TestE2EGeneratedClients
+// runs them).
+func TestDocumentSuitsGenerators(t *testing.T) {
+	text, err := openAPIDocument()
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc, err := openapi3.NewLoader().LoadFromData(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, item := range doc.Paths.Map() {
+		for method, op := range item.Operations() {
+			if op.RequestBody == nil {
+				continue
+			}
+			for name, m := range op.RequestBody.Value.Content {
+				if m.Schema == nil || strings.Contains(name, "*") {
+					t.Errorf("%s %s: a body of type %s without a schema or a name", method, path, name)
+				}
+			}
+		}
+	}
+	types := map[string]string{} // generators make one of each of these, whatever its kind
+	for _, names := range [][]string{slices.Collect(maps.Keys(doc.Components.Schemas)), slices.Collect(maps.Keys(doc.Components.Parameters)), slices.Collect(maps.Keys(doc.Components.Responses))} {
+		for _, name := range names {
+			if other := types[strings.ToLower(name)]; other != "" {
+				t.Errorf("two components would be one type: %s and %s", name, other)
+			}
+			types[strings.ToLower(name)] = name
+		}
+	}
+}
+
 func accepted(a *answer) bool { return a.StatusCode < 400 }
 
 // checkUnrouted: a path or method that the document lacks must be refused.
@@ -159,7 +214,7 @@ func TestDocumentAndRoutesAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, item := range c.doc.Paths.Map() {
-		target := strings.NewReplacer("{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "p").Replace(path)
+		target := strings.NewReplacer("operations/{id}", "operations/moves", "{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "p").Replace(path)
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "PATCH", "DELETE"} {
 			a := r.raw(method, target, "")
 			inDocument := item.GetOperation(method) != nil

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
@@ -110,7 +112,7 @@ func TestProposeFailures(t *testing.T) {
 		{context.DeadlineExceeded, 504, "write_quorum_timeout", "unknown"},
 		{fmt.Errorf("%w: leadership lost", ErrMaybeProposed), 504, "write_quorum_timeout", "unknown"},
 		{hashring.ErrNoCluster, 503, "starting", "not_applied"},
-		{hashring.ErrTooMany, 400, "invalid_argument", "not_applied"},
+		{hashring.ErrTooMany, 409, "limit_reached", "not_applied"},
 		{hashring.ErrNotSupported, 422, "not_supported", "not_applied"},
 		{hashring.ErrUnknownBucket, 404, "bucket_not_found", "not_applied"},
 		{errors.New("the disk is gone"), 500, "internal", "unknown"},
@@ -124,7 +126,11 @@ func TestProposeFailures(t *testing.T) {
 }
 
 func TestHealth(t *testing.T) {
-	ring := hashring.NewRing(&hashring.State{Partitions: []hashring.Partition{
+	var stores []hashring.Store
+	for i := range byte(4) {
+		stores = append(stores, hashring.Store{SID: testSID(i + 1), State: hashring.StoreUp})
+	}
+	ring := hashring.NewRing(&hashring.State{Stores: stores, Partitions: []hashring.Partition{
 		{Replicas: []hashring.SID{testSID(1), testSID(2), testSID(3)}},
 		{Replicas: []hashring.SID{testSID(2), testSID(3), testSID(4)}},
 		{Replicas: []hashring.SID{testSID(3), testSID(4)}},
@@ -153,16 +159,126 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+// What is no plain JSON object of the route's changes nothing: where a missing member means
+// everything, null must not count as missing.
+func TestOddJSONChangesNothing(t *testing.T) {
+	r := newRig(t)
+	r.b.ring = hashring.NewRing(strongState(t))
+	r.b.propose = errors.New("a body that must be refused was carried out")
+	for _, route := range []struct{ method, path, good string }{
+		{"POST", "/v1/repair", `"partition":1`}, {"POST", "/v1/cluster/recover", `"partitions":[1]`}, {"POST", "/v1/cluster/primaries", `"partition":1,"to":"n1"`},
+		{"POST", "/v1/buckets", `"name":"b"`}, {"PATCH", "/v1/buckets/default", `"r":1`}, {"POST", "/v1/counter/s/k", `"delta":1`},
+		{"POST", "/v1/kv/default:get", `"keys":["a"]`}, {"POST", "/v1/kv/default:batch", `"operations":[{"op":"delete","key":"a"}]`},
+	} {
+		name, _, _ := strings.Cut(route.good, ":")
+		for _, body := range []string{
+			"null", " null ", "[]", "[{" + route.good + "}]", "true", "7", `"text"`, "{", "{" + route.good, "{" + route.good + "} {}", "{" + route.good + "}]", "{" + route.good + "} null",
+			"{" + route.good + "," + route.good + "}", "{" + route.good + "," + strings.ToUpper(name) + ":null}", "{" + route.good + `,"\u00` + fmt.Sprintf("%02x", name[1]) + name[2:] + ":null}",
+			"{" + name + `:[null]}`, "{" + name + `:{}}`, `{"no_such_member":1}`,
+		} {
+			if got := r.want(400, "invalid_argument", route.method, route.path, body).problem(t); got.Detail == "" {
+				t.Errorf("%s %s %s: no detail", route.method, route.path, body)
+			}
+		}
+		if !strings.Contains(route.path, "/kv/") { // where null is as good as none
+			r.want(400, "invalid_argument", route.method, route.path, "{"+name+":null}")
+		}
+	}
+	if r.b.asked != nil {
+		t.Errorf("repairs were started: %v", r.b.asked)
+	}
+	// The decoder takes the long s for an s.
+	if why := checkMembers([]byte(`{"partitions":[1],"partition\u017f":[]}`), true); why == "" {
+		t.Error("a member that is there twice, in letters that the decoder takes for the same")
+	}
+	if why := checkMembers([]byte(`{"operations":[{"op":"delete","key":"a\\\"b\\","value":null , "context":null},{"op":"put"}]}`), true); why != "" {
+		t.Errorf("null in a batch, where it is the same as none: %s", why)
+	}
+}
+
+// The cluster's limits have an error of their own, which says what to do.
+func TestTooManyBuckets(t *testing.T) {
+	r := newRig(t)
+	s := *r.b.ring.State
+	s.Buckets = maps.Clone(s.Buckets)
+	for i := range hashring.MaxBuckets {
+		s.Buckets[fmt.Sprint("b", i)] = hashring.Bucket{}
+	}
+	_, r.b.propose = s.Apply(s.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "more"}})
+	if p := r.want(409, "limit_reached", "POST", "/v1/buckets", `{"name":"more"}`).problem(t); !strings.Contains(p.Detail, "1024") || !strings.Contains(p.Detail, "delete one") {
+		t.Errorf("%+v", p)
+	}
+}
+
+// An owner that is being filled, or whose store must not serve, counts for nothing.
+func TestHealthCountsFullOwners(t *testing.T) {
+	owners := []hashring.SID{testSID(1), testSID(2), testSID(3)}
+	ring := hashring.NewRing(&hashring.State{
+		Stores: []hashring.Store{{SID: testSID(1), State: hashring.StoreUp}, {SID: testSID(2), State: hashring.StoreUp}, {SID: testSID(3), State: hashring.StoreUp}, {SID: testSID(4), State: hashring.StoreSuspect}},
+		Partitions: []hashring.Partition{
+			{Replicas: owners, Building: owners[2:]},
+			{Replicas: owners, Building: owners[1:]},
+			{Replicas: []hashring.SID{testSID(1), testSID(2), testSID(4)}},
+			{Replicas: owners},
+		}})
+	for _, c := range []struct {
+		down byte
+		want PartitionHealth
+	}{
+		{0, PartitionHealth{Total: 4, OK: 1, Degraded: 3}},
+		{1, PartitionHealth{Total: 4, Degraded: 1, BelowQuorum: 2, Lost: 1}},
+		{3, PartitionHealth{Total: 4, Degraded: 4}},
+	} {
+		if got := Health(ring, func(s hashring.SID) bool { return s != testSID(c.down) }); got != c.want {
+			t.Errorf("%d down: %+v, want %+v", c.down, got, c.want)
+		}
+	}
+}
+
+// A node's state is what it serves.
+func TestNodeStates(t *testing.T) {
+	ring := hashring.NewRing(&hashring.State{})
+	since := time.Date(2026, 12, 20, 0, 47, 12, 5, time.UTC)
+	for _, c := range []struct {
+		registered hashring.StoreState
+		building   int
+		sight      Sight
+		want       NodeState
+	}{
+		{hashring.StoreUp, 0, Sight{Alive: true}, NodeUp},
+		{hashring.StoreUp, 3, Sight{Alive: true}, NodeBuilding},
+		{hashring.StoreUp, 3, Sight{}, NodeDown},
+		{hashring.StoreUp, 0, Sight{Since: since}, NodeDown},
+		{hashring.StoreUp, 0, Sight{Since: since, Stopped: true}, NodeStopped},
+		{hashring.StoreUp, 0, Sight{Alive: true, Silent: "refused"}, NodeDown},
+		{hashring.StoreUp, 0, Sight{Alive: true, Refused: "rolled back"}, NodeRefused},
+		{hashring.StoreUp, 0, Sight{Stopped: true, Refused: "retired"}, NodeRefused},
+		{hashring.StoreUp, 0, Sight{Alive: true, Starting: "not yet"}, NodeStarting},
+		{hashring.StoreUp, 0, Sight{Unfit: "damaged"}, NodeSuspect},
+		{hashring.StoreSuspect, 0, Sight{Alive: true}, NodeSuspect},
+		{hashring.StoreDraining, 0, Sight{Alive: true}, NodeDraining},
+		{hashring.StoreRetired, 0, Sight{Alive: true}, NodeRetired},
+	} {
+		got, note := c.sight.state(ring, &hashring.Store{SID: testSID(1), State: c.registered}, c.building)
+		if got != c.want {
+			t.Errorf("%s, %+v: %s, want %s", c.registered, c.sight, got, c.want)
+		}
+		if got == NodeRefused && !strings.Contains(note, c.sight.Refused) || got.Serves() && note != "" {
+			t.Errorf("%s: %q", got, note)
+		}
+	}
+}
+
 func TestCluster(t *testing.T) {
 	r := newRig(t)
 	r.b.dead[testSID(2)] = true
-	r.b.status = ClusterStatus{Cluster: testSID(99).String(), RaftLeader: "n1", Voters: 3, Hints: HintStatus{5, 600}}
+	r.b.status = ClusterStatus{Cluster: testSID(99).String(), RaftLeader: "n1", Voters: 3, Hints: HintStatus{5, 600, 2}}
 	got := decodeInto[ClusterStatus](t, r.want(200, "", "GET", "/v1/cluster", ""))
 	if got.RingVersion != r.b.ring.Version || got.RaftLeader != "n1" || got.Partitions != (PartitionHealth{Total: 8, Degraded: 8}) || got.Hints.Pending != 5 {
 		t.Errorf("%+v", got)
 	}
 	if len(got.Nodes) != 4 || got.Nodes[1].Alive || !got.Nodes[0].Alive || got.Nodes[0].Partitions != 8 || got.Nodes[0].Note != "" ||
-		got.Nodes[3].Partitions != 0 || got.Nodes[3].Note != NoteOwnsNothing || got.Nodes[3].State != hashring.StoreUp {
+		got.Nodes[3].Partitions != 0 || got.Nodes[3].Note != NoteOwnsNothing || got.Nodes[3].State != NodeUp || got.Nodes[1].State != NodeDown {
 		t.Errorf("%+v", got.Nodes)
 	}
 }
@@ -209,7 +325,7 @@ func TestLocate(t *testing.T) {
 func TestInspect(t *testing.T) {
 	r := newRig(t)
 	o := object(sibling(1, 1, 1000, "", "v"))
-	r.b.answer(&core.Reply{RingVersion: 60, Epoch: 2, Partition: 5, Inspect: []core.InspectRow{
+	r.b.answer(&core.Reply{RingVersion: 60, Epoch: 2, Partition: 5, AtMS: 3500, Inspect: []core.InspectRow{
 		{Store: testSID(1), State: core.Present, Hash: o.Hash(), Dots: []version.Dot{{Actor: 1, Counter: 1}}, Size: 40, HLC: version.HLCFromMS(1000), InSync: true},
 		{Store: testSID(2), State: core.Absent},
 		{Store: testSID(3), State: core.Unreachable},
@@ -219,7 +335,7 @@ func TestInspect(t *testing.T) {
 	if got.Key != "a/b" || got.Partition != 5 || got.Epoch != 2 || len(got.Replicas) != 4 {
 		t.Fatalf("%+v", got)
 	}
-	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != etag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS <= 0 || x.Dots[0] != "0000000000000001-1" {
+	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != etag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS != 2500 || x.Dots[0] != "0000000000000001-1" {
 		t.Errorf("%+v", x)
 	}
 	if x := got.Replicas[2]; x.State != "unreachable" || x.InSync || x.ETag != "" {
@@ -259,9 +375,7 @@ func TestProbes(t *testing.T) {
 
 func TestReservedRoutes(t *testing.T) {
 	r := newRig(t)
-	for _, c := range []string{"GET /v1/watch/default?prefix=x", "GET /v1/cluster/safe-to-stop?nodes=n1,n2",
-		"POST /v1/cluster/plans", "POST /v1/cluster/plans/7:apply", "GET /v1/operations", "GET /v1/operations/7", "POST /v1/operations/7:pause",
-		"POST /v1/nodes/n1:drain", "POST /v1/nodes/n1:decommission", "GET /v1/hotkeys", "GET /v1/snapshots",
+	for _, c := range []string{"GET /v1/watch/default?prefix=x", "GET /v1/hotkeys", "GET /v1/snapshots",
 		"GET /console", "GET /console/", "GET /console/app.js"} {
 		method, target, _ := strings.Cut(c, " ")
 		a := r.want(422, "not_supported", method, target, "")

@@ -3,6 +3,7 @@ package httpapi
 import (
 	rules "github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // code is one row of the contract's error table, which node/api has.
@@ -21,8 +22,10 @@ const (
 	codeNotFound               = rules.NotFound
 	codeMethodNotAllowed       = rules.MethodNotAllowed
 	codeUnsupportedMedia       = rules.UnsupportedMedia
+	codeSiblings               = rules.Siblings
 	codeConflict               = rules.Conflict
 	codeSiblingLimit           = rules.SiblingLimit
+	codeLimitReached           = rules.LimitReached
 	codeIdempotencyInFlight    = rules.IdempotencyInFlight
 	codeIdempotencyExpired     = rules.IdempotencyExpired
 	codePreconditionFailed     = rules.PreconditionFailed
@@ -77,7 +80,9 @@ type fault struct {
 	reply  *core.Reply // when the core refused: receipt, failures, owners
 	allow  string      // method_not_allowed: the methods there are
 	etag   string      // the current version, quotes included
-	checks []Check     // starting: what is missing
+	// siblings are the values of a read that found several, newest first.
+	siblings []*version.Sibling
+	checks   []Check // starting: what is missing
 }
 
 func (f *fault) Error() string { return errorTable[f.code].name + ": " + f.detail }
@@ -92,7 +97,7 @@ func asFault(f *rules.Fault) *fault {
 	if f == nil {
 		return nil
 	}
-	return &fault{code: f.Code, detail: f.Detail, reply: f.Reply, etag: f.ETag}
+	return &fault{code: f.Code, detail: f.Detail, reply: f.Reply, etag: f.ETag, siblings: f.Siblings}
 }
 
 // rule is f as those rules know it.

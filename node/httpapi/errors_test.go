@@ -39,6 +39,7 @@ var wantRows = map[string]struct {
 	"not_found":                {404, core.NotApplied, false},
 	"method_not_allowed":       {405, core.NotApplied, false},
 	"unsupported_media":        {415, core.NotApplied, false},
+	"siblings":                 {409, core.OutcomeNone, false},
 	"conflict":                 {409, core.NotApplied, false},
 	"sibling_limit":            {409, core.NotApplied, false},
 	"idempotency_in_flight":    {409, core.NotApplied, false},
@@ -65,6 +66,7 @@ var wantRows = map[string]struct {
 	"primary_changed":          {503, core.Unknown, true},
 	"insufficient_storage":     {507, core.NotApplied, false},
 	"internal":                 {500, core.Unknown, false},
+	"limit_reached":            {409, core.NotApplied, false},
 	"clock_skew":               {503, core.NotApplied, true},
 }
 
@@ -147,8 +149,9 @@ func checkProblem(t *testing.T, c code, a *answer) {
 		t.Errorf("%s: headers %v", row.name, a.Header)
 	}
 	if row.status == 503 || row.status == 429 {
-		after, err := strconv.Atoi(a.Header.Get("Retry-After"))
-		if err != nil || after < 1 || p.RetryAfterMS < 1 {
+		// The header only where a whole second or more is meant: clients sleep for it.
+		after, _ := strconv.ParseInt(a.Header.Get("Retry-After"), 10, 64)
+		if p.RetryAfterMS < 1 || p.RetryAfterMS >= 1000 && after != (p.RetryAfterMS+999)/1000 || p.RetryAfterMS < 1000 && a.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: Retry-After %q, %d ms", row.name, a.Header.Get("Retry-After"), p.RetryAfterMS)
 		}
 	}
@@ -167,6 +170,14 @@ var producers = map[string]func(*rig) *answer{
 	"unsupported_media":        func(r *rig) *answer { return r.do("PUT", "/keys/k", "x", "Content-Encoding: gzip") },
 	"key_too_long":             func(r *rig) *answer { return r.do("GET", "/keys/"+strings.Repeat("k", 1025), "") },
 	"conditional_needs_strong": func(r *rig) *answer { return r.do("PUT", "/keys/k", "x", "If-None-Match: *") },
+	"siblings": func(r *rig) *answer {
+		r.b.answer(okReply(object(sibling(1, 1, 1, "", "a"), sibling(2, 1, 2, "", "b"))))
+		return r.do("GET", "/keys/k", "")
+	},
+	"limit_reached": func(r *rig) *answer {
+		r.b.propose = &hashring.Refusal{Code: "too_many", Detail: "1024 buckets is the most"}
+		return r.do("POST", "/v1/buckets", `{"name":"b"}`)
+	},
 	"conflict": func(r *rig) *answer {
 		r.do("POST", "/v1/buckets", `{"name":"b","n":2}`)
 		return r.do("POST", "/v1/buckets", `{"name":"b","n":3}`)

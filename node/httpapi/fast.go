@@ -18,10 +18,11 @@ type fastRoad struct {
 	ops map[string]*operation // by method; HEAD is a GET
 }
 
-// takes leaves to net/http what is rare: keys in key64 without a slash, bodies
-// where none belongs, and writes from a browser, whose origin is to be checked.
+// takes leaves to net/http what is rare: keys in key64 without a slash, bodies where
+// none belongs, writes from a browser, whose origin is to be checked, and hosts that
+// are not allowed.
 func (f *fastRoad) takes(x *h1.Exchange) bool {
-	if _, _, _, ok := splitPath(x.Path()); !ok {
+	if _, _, _, ok := splitPath(x.Path()); !ok || !f.a.hosts.allow(x.Host()) {
 		return false
 	}
 	if !isWrite(x.Method()) {

@@ -61,9 +61,6 @@ const (
 
 // Values that never change, shared by all replies; net/http only reads them.
 var (
-	valJSON    = []string{typeJSON}
-	valNDJSON  = []string{typeNDJSON}
-	valNosniff = []string{nosniff}
 	valNoStore = []string{"no-store"}
 )
 

@@ -25,13 +25,24 @@ type TargetHints struct {
 	// DirtyPartitions counts those of which something was not kept: the target makes up
 	// for it by exchanges.
 	DirtyPartitions int `json:"dirty_partitions"`
+	// Dirty are their numbers, between nodes only: several nodes may have marked the same.
+	Dirty []uint32 `json:"dirty,omitempty"`
 }
 
 func (t *TargetHints) add(o *TargetHints) {
 	t.Hints += o.Hints
 	t.Bytes += o.Bytes
 	t.OldestAgeMS = max(t.OldestAgeMS, o.OldestAgeMS)
-	t.DirtyPartitions += o.DirtyPartitions
+	before := len(t.Dirty)
+	t.Dirty = Union(t.Dirty, o.Dirty)
+	t.DirtyPartitions += len(t.Dirty) - before + o.DirtyPartitions - len(o.Dirty) // older nodes give no numbers
+}
+
+// Union adds what is in b to a, which is in order.
+func Union(a, b []uint32) []uint32 {
+	a = append(a, b...)
+	slices.Sort(a)
+	return slices.Compact(a)
 }
 
 // hintTarget is a row of /v1/hints.
@@ -65,6 +76,10 @@ func sumHints(ring *hashring.Ring, nodes []NodeHints) hintsJSON {
 			out.take(ring, n.Node, &n.Targets[j])
 		}
 	}
+	for i := range out.Targets {
+		out.DirtyPartitions += out.Targets[i].DirtyPartitions
+		out.Targets[i].Dirty = nil
+	}
 	slices.SortFunc(out.Targets, func(a, b hintTarget) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.SID, b.SID)) })
 	slices.Sort(out.Silent)
 	return out
@@ -74,7 +89,6 @@ func (h *hintsJSON) take(ring *hashring.Ring, holder string, t *TargetHints) {
 	h.Pending += t.Hints
 	h.Bytes += t.Bytes
 	h.OldestAgeMS = max(h.OldestAgeMS, t.OldestAgeMS)
-	h.DirtyPartitions += t.DirtyPartitions
 	i := slices.IndexFunc(h.Targets, func(x hintTarget) bool { return x.SID == t.SID })
 	if i < 0 {
 		h.Targets = append(h.Targets, hintTarget{Node: nodeOf(ring, t.SID), TargetHints: TargetHints{SID: t.SID}})

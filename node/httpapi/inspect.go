@@ -55,12 +55,12 @@ func (c *call) inspect() {
 		out.Key64 = key64
 	}
 	for i := range rep.Inspect {
-		out.Replicas = append(out.Replicas, c.replica(ring, &rep.Inspect[i]))
+		out.Replicas = append(out.Replicas, c.replica(ring, &rep.Inspect[i], rep.AtMS))
 	}
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) replica(ring *hashring.Ring, row *core.InspectRow) inspectReplica {
+func (c *call) replica(ring *hashring.Ring, row *core.InspectRow, nowMS int64) inspectReplica {
 	r := inspectReplica{Node: c.a.nodeName(ring, row.Store), SID: row.Store.String(), Role: "owner", State: row.State.String(),
 		Dots: []string{}, Size: row.Size, InSync: row.InSync}
 	if row.Fallback {
@@ -77,7 +77,7 @@ func (c *call) replica(ring *hashring.Ring, row *core.InspectRow) inspectReplica
 	}
 	if row.HLC != 0 {
 		r.HLC = hlcText(row.HLC)
-		age := max(0, c.start.UnixMilli()-row.HLC.MS())
+		age := max(0, nowMS-row.HLC.MS())
 		r.AgeMS = &age
 	}
 	return r

@@ -13,8 +13,8 @@ import (
 
 func base64Text(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// decode reads a JSON body into v: one value, no members that v does not have, at
-// most limit bytes.
+// decode reads a JSON body into v: one object, no members that v does not have, none twice,
+// at most limit bytes.
 func (c *call) decode(v any, limit int) *fault {
 	return c.decodeBody(v, limit, false)
 }
@@ -46,6 +46,11 @@ func (c *call) decodeBody(v any, limit int, maybe bool) *fault {
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return refuse(codeInvalidArgument, "the body has something after its JSON value")
+	}
+	// Libraries write the members that a batch's operation lacks as null. Where a missing
+	// member means everything, as in a repair, null must not be taken for one.
+	if why := checkMembers(body, limit > maxControlBody); why != "" {
+		return refuse(codeInvalidArgument, "the body is not the JSON of this route: "+why)
 	}
 	return nil
 }

@@ -46,8 +46,13 @@ func TestGetOneValue(t *testing.T) {
 func TestGetAbsentAndDeleted(t *testing.T) {
 	r := newRig(t)
 	a := r.want(404, "key_not_found", "GET", "/v1/kv/default/k", "")
-	if a.Header.Get("Quorate-Context") != "" {
-		t.Error("a context where nothing was ever written")
+	nothing := a.Header.Get("Quorate-Context")
+	if c, err := version.ParseContext(nothing); err != nil || c.IsZero() || len(c.Seen) != 0 || a.problem(t).Context != nothing {
+		t.Errorf("where nothing was ever written, the context is %+v (%v)", c, err)
+	}
+	r.do("PUT", "/v1/kv/default/k", "v", "Quorate-Context: "+nothing)
+	if got := r.b.last(t); !got.HasContext || len(got.Context.Seen) != 0 || got.Context.Token() != nothing {
+		t.Errorf("passed back, it is %+v", got.Context)
 	}
 	grave := sibling(1, 4, 1000, "", "")
 	grave.Tombstone = true
@@ -64,10 +69,12 @@ func TestGetAbsentAndDeleted(t *testing.T) {
 }
 
 func TestExpiredSiblingIsNotShown(t *testing.T) {
-	r := newRig(t, fixedNow(5000))
+	r := newRig(t)
 	old, fresh := sibling(1, 4, 1000, "", "old"), sibling(2, 1, 900, "", "fresh")
 	old.ExpiryMS = 5000
-	r.b.answer(okReply(object(old, fresh)))
+	rep := okReply(object(old, fresh))
+	rep.AtMS = 5000 // by the cluster's time, whatever this machine's clock shows
+	r.b.answer(rep)
 	a := r.want(200, "", "GET", "/keys/k", "")
 	if string(a.body) != "fresh" {
 		t.Errorf("body %q", a.body)
@@ -76,19 +83,49 @@ func TestExpiredSiblingIsNotShown(t *testing.T) {
 	r.want(200, "", "GET", "/keys/k", "", "If-None-Match: "+a.Header.Get("ETag"))
 }
 
+// Whether a value has expired is judged by the cluster's time (E8), in each kind of read; this
+// machine's clock shows decades more.
+func TestExpiryByTheClustersTime(t *testing.T) {
+	r := newRig(t)
+	value := sibling(1, 4, 1000, "", "value")
+	value.ExpiryMS = 5000
+	for _, at := range []struct {
+		ms         int64
+		status, in int
+	}{{4999, 200, 1}, {5000, 404, 0}} {
+		rep := okReply(object(value))
+		rep.AtMS, rep.List = at.ms, &core.ListPage{Rows: []core.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
+		r.b.answer(rep)
+		r.want(at.status, "", "GET", "/keys/k", "")
+		if got := decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
+			t.Errorf("at %d :get shows %+v", at.ms, got)
+		}
+		if got := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default", "")).Keys; len(got) != at.in {
+			t.Errorf("at %d the list has %+v", at.ms, got)
+		}
+	}
+}
+
 func TestSiblings(t *testing.T) {
 	r := newRig(t)
 	rep := okReply(object(sibling(1, 4, 1000, "text/plain", "one"), sibling(2, 1, 3000, "image/png", "two\x00")))
 	r.b.answer(rep)
-	a := r.want(300, "", "GET", "/v1/kv/default/k", "")
-	got := decodeInto[siblingsJSON](t, a)
+	a := r.want(409, "siblings", "GET", "/v1/kv/default/k", "")
+	got := a.problem(t)
 	if len(got.Siblings) != 2 || string(got.Siblings[0].Value) != "two\x00" || got.Siblings[0].ContentType != "image/png" ||
 		got.Siblings[0].HLC != "196608000" || got.Siblings[1].ETag != `"0000000000000001-4"` {
 		t.Errorf("siblings %+v", got)
 	}
-	if got.Context != rep.Context.Token() || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Quorate-Siblings") != "2" {
-		t.Errorf("context %v, headers %v", got.Context, a.Header)
+	tag := a.Header.Get("ETag")
+	if got.Context != rep.Context.Token() || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Quorate-Siblings") != "2" ||
+		tag != etag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" || got.Outcome != "" || got.Retryable {
+		t.Errorf("%+v, headers %v", got, a.Header)
 	}
+	// RFC 9110, 13.2.1: a condition is for what would be a 200. The newest value, read before,
+	// has this ETag too.
+	r.want(409, "siblings", "GET", "/v1/kv/default/k", "", "If-None-Match: "+tag)
+	r.want(409, "siblings", "GET", "/v1/kv/default/k", "", "If-None-Match: *")
+	r.want(304, "", "GET", "/v1/kv/default/k?resolve=newest", "", "If-None-Match: "+tag)
 	a = r.want(200, "", "GET", "/v1/kv/default/k?resolve=newest", "")
 	if string(a.body) != "two\x00" || a.Header.Get("Quorate-Siblings") != "2" || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Content-Type") != "image/png" {
 		t.Errorf("newest: %q %v", a.body, a.Header)
@@ -115,6 +152,9 @@ func TestDamagedValueIsNotShown(t *testing.T) {
 		a := r.want(500, "internal", "GET", "/v1/kv/default/k", "")
 		if bytes.Contains(a.body, []byte("value\"")) || bytes.Contains(a.body, []byte("dmFsdWU")) {
 			t.Errorf("bad bytes were shown: %s", a.body)
+		}
+		if a.Header.Get("Quorate-Context") != "" || a.problem(t).Context != "" {
+			t.Error("a context to replace what was not shown")
 		}
 	}
 	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)
@@ -176,6 +216,23 @@ func TestPut(t *testing.T) {
 	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != core.No || !got.HasContext || got.Context.Token() != token ||
 		got.Timeout != 250*time.Millisecond || !got.OwnerOnly || got.ContentType != "application/octet-stream" || got.Value == nil {
 		t.Errorf("request %+v", got)
+	}
+}
+
+func TestTTLOfZeroIsForEver(t *testing.T) {
+	r := newRig(t)
+	r.b.answer(okReply(object(sibling(1, 4, 1000, "text/plain", ""))))
+	for text, want := range map[string]time.Duration{"": 0, "?ttl=0": core.Forever, "?ttl=0s": core.Forever, "?ttl=5s": 5 * time.Second} {
+		r.want(204, "", "PUT", "/v1/kv/default/k"+text, "v")
+		if got := r.b.last(t).TTL; got != want {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
+	for text, want := range map[string]time.Duration{"": 0, `,"ttl_ms":0`: core.Forever, `,"ttl_ms":5000`: 5 * time.Second} {
+		r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"k","value":"AA=="`+text+`}]}`)
+		if got := r.b.last(t).TTL; got != want {
+			t.Errorf("%q: %v", text, got)
+		}
 	}
 }
 

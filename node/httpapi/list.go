@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/gorilla/mux"
@@ -35,6 +34,8 @@ type listRow struct {
 	ContentType string        `json:"content_type,omitempty"`
 	Value       []byte        `json:"value,omitzero"`   // of the only sibling
 	Values      []siblingJSON `json:"values,omitempty"` // when there are several
+	// Context goes with what is shown of an eventual bucket: a write with it replaces just that.
+	Context string `json:"context,omitempty"`
 }
 
 // listPage is the JSON form of a page.
@@ -128,6 +129,7 @@ func (c *call) newLister() (l *lister, stream bool, f *fault) {
 	if f = oneReplicaOnly(c.h, l.bucket.Mode); f != nil {
 		return nil, false, f
 	}
+	c.holdAnswer()
 	return l, stream, l.parse(stream)
 }
 
@@ -195,16 +197,19 @@ func (l *lister) page() ([]listRow, *fault) {
 	l.complete = l.complete && rep.List.Complete
 	l.next = rep.List.Next
 	l.req.List.After = l.next
-	rows := make([]listRow, 0, len(rep.List.Rows))
-	nowMS := l.c.a.Now().UnixMilli()
+	rows, held := make([]listRow, 0, len(rep.List.Rows)), 0
 	for i := range rep.List.Rows {
-		row, live, f := l.row(&rep.List.Rows[i], nowMS)
+		row, live, f := l.row(&rep.List.Rows[i], rep.AtMS)
 		if f != nil {
 			return nil, f
 		}
 		if live {
 			rows = append(rows, row)
+			held += row.size()
 		}
+	}
+	if f := l.c.owe(held); f != nil {
+		return nil, f
 	}
 	if l.left >= 0 {
 		l.left = max(0, l.left-len(rows))
@@ -235,6 +240,7 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 			return row, false, refuse(codeInternal, "a value of the page fails its checksum and is not shown")
 		}
 	}
+	row.Context = l.context(from)
 	if len(seen) == 1 {
 		row.Value = seen[0].Value
 		if row.Value == nil {
@@ -244,6 +250,11 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 		row.Values = siblingList(seen)
 	}
 	return row, true, nil
+}
+
+func (l *lister) context(row *core.ListRow) string {
+	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: hashring.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context}
+	return seen.Token()
 }
 
 // strongRow shows one key of a strong bucket, as a replica has applied it.
@@ -294,32 +305,17 @@ func (l *lister) stream() {
 		return
 	}
 	l.label()
-	hdr := c.w.Header()
-	hdr[hdrContentType] = valNDJSON
-	hdr[hdrNosniff] = valNosniff
-	h := c.headers()
-	c.localHeaders(h)
-	h.flush(hdr)
-	c.w.WriteHeader(http.StatusOK)
-	out := http.NewResponseController(c.w)
-	enc := json.NewEncoder(c.w)
-	for {
-		// A listing may take longer than one answer may: the clock starts again with
-		// each page. Writers without deadlines (tests) have no such limit.
-		_ = out.SetWriteDeadline(time.Now().Add(writeTimeout))
-		for i := range rows {
-			if enc.Encode(&rows[i]) != nil {
-				return // the client is gone
-			}
+	c.openJSON(typeNDJSON)
+	enc := json.NewEncoder(c)
+	for f == nil {
+		if !l.deliver(enc, rows) {
+			return // the client is gone
 		}
 		if l.next == nil || l.left == 0 {
 			break
 		}
-		if out.Flush() != nil {
-			return
-		}
-		if rows, f = l.page(); f != nil {
-			break
+		if f = c.resume(); f == nil {
+			rows, f = l.page()
 		}
 	}
 	end := listEnd{End: true, Complete: l.complete && f == nil}
@@ -328,7 +324,25 @@ func (l *lister) stream() {
 	} else if l.next != nil {
 		end.Cursor = cursorText(l.bucket.ID, l.next)
 	}
-	_ = enc.Encode(end)
+	c.deliver(0, func() { _ = enc.Encode(end) })
+}
+
+// deliver writes a page of a stream; false when the client is gone.
+func (l *lister) deliver(enc *json.Encoder, rows []listRow) (ok bool) {
+	held := 0
+	for i := range rows {
+		held += rows[i].size()
+	}
+	l.c.deliver(held, func() {
+		for i := range rows {
+			if enc.Encode(&rows[i]) != nil {
+				return
+			}
+			rows[i] = listRow{} // lets go of the value
+		}
+		ok = http.NewResponseController(l.c.w).Flush() == nil
+	})
+	return ok
 }
 
 // accepts tells whether the client asked for a media type by name.

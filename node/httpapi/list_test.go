@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -104,6 +106,14 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	b, c := page.Keys[0], page.Keys[1]
 	if b.Key != nil || b.Key64 != "Yv8" || b.Siblings != 2 || len(b.Values) != 2 || b.Values[0].ContentType != "t/2" {
 		t.Errorf("%+v", b)
+	}
+	for row, want := range map[*listRow]struct {
+		key  string
+		seen int
+	}{&b: {"b\xff", 2}, &c: {"c", 1}} { // what is shown can be replaced, without another read
+		if got, err := version.ParseContext(row.Context); err != nil || got.KeyHash != hashring.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
+			t.Errorf("%q: context %+v (%v)", want.key, got, err)
+		}
 	}
 	if *c.Key != "c" || c.Value == nil || len(c.Value) != 0 {
 		t.Errorf("an empty value is a value: %+v", c)
@@ -221,11 +231,14 @@ func TestMultiGet(t *testing.T) {
 	for _, x := range got {
 		status = append(status, x.Status)
 	}
-	if fmt.Sprint(status) != "[200 404 300 504 400 200]" {
+	if fmt.Sprint(status) != "[200 404 409 504 400 200]" {
 		t.Fatalf("%v", status)
 	}
 	if *got[0].Key != "one" || string(got[0].Value) != "v-one" || got[0].ContentType != "text/plain" || got[0].ETag == "" || got[0].Context == "" || got[0].Receipt == "" {
 		t.Errorf("%+v", got[0])
+	}
+	if got[1].Context == "" || got[2].Problem.Code != "siblings" || got[2].Count != 2 || got[2].ETag == "" || got[2].Receipt == "" {
+		t.Errorf("%+v", got)
 	}
 	if got[1].Problem.Code != "key_not_found" || len(got[2].Siblings) != 2 || got[2].Context == "" || got[3].Problem.Quorum == nil || got[5].Key64 != "_w" || string(got[5].Value) != "v-\xff" {
 		t.Errorf("%+v", got)
@@ -262,11 +275,12 @@ func TestBatch(t *testing.T) {
 		{"op":"put","value":""},
 		{"op":"put","key":"\ud800","value":""},
 		{"op":"put","key":"c","value":"","ttl_ms":-1},
-		{"op":"put","key":"c","value":"","content_type":"a\nb"}
+		{"op":"put","key":"c","value":"","content_type":"a\nb"},
+		{"op":"put","key":"c","value":"","context":""}
 	]}`
 	a := r.raw("POST", "/v1/kv/default:batch?w=2&pw=1", body, "Idempotency-Key: 1760000000000-b")
 	got := decodeInto[batchReply](t, a).Results
-	want := []int{204, 204, 504, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400}
+	want := []int{204, 204, 504, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400}
 	for i, x := range got {
 		if x.Status != want[i] || (x.Status >= 400) != (x.Problem != nil) {
 			t.Errorf("operation %d: %+v", i, x)
@@ -295,6 +309,29 @@ func TestBatch(t *testing.T) {
 		if string(req.Key) == "a" && req.ID != first {
 			t.Error("a retried operation has another id")
 		}
+	}
+}
+
+// What a batch writes to one key is done in the order in which it stands; the last is what
+// is read afterwards.
+func TestBatchWritesAKeyInOrder(t *testing.T) {
+	r := newRig(t)
+	r.b.reply = func(*core.Request) *core.Reply { return okReply(object(sibling(1, 1, 1, "", ""))) }
+	var ops []string
+	for i := range 300 {
+		key := []string{`"key":"k"`, `"key64":"aw"`, `"key":"l"`}[i%3] // "aw" is k, too
+		ops = append(ops, fmt.Sprintf(`{"op":"put",%s,"value":%q}`, key, base64.StdEncoding.EncodeToString(fmt.Append(nil, 1000+i))))
+	}
+	r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[`+strings.Join(ops, ",")+`]}`)
+	last, n := map[string]string{}, 0
+	for _, req := range r.b.requests() {
+		if key, value := string(req.Key), string(req.Value); value > last[key] {
+			last[key] = value
+			n++
+		}
+	}
+	if n != 300 {
+		t.Errorf("only %d of 300 writes came behind those that stand before them", n)
 	}
 }
 
@@ -351,7 +388,11 @@ func TestBatchBounds(t *testing.T) {
 	go func() {
 		done <- r.raw("POST", "/v1/kv/default:get", r.json(multiGetBody{Keys: keys, Keys64: []string{}}), "Quorate-Timeout: 60s")
 	}()
-	for range batchWidth {
+	for range batchPart / batchGuess { // before it is known how large the values are
+		<-in
+	}
+	gate <- struct{}{}
+	for range batchWidth + 1 - batchPart/batchGuess {
 		<-in
 	}
 	select {

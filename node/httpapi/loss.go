@@ -79,6 +79,10 @@ func (c *call) forceFull(named []int, apply bool) {
 		c.fail(f)
 		return
 	}
+	if lost, err := c.a.b.Refound(c.ctx, false); err == nil && lost != nil && lost.Refused == "" {
+		c.fail(refuse(codeConflict, "the Raft group has lost its majority: `quorate ring recover` comes first"))
+		return
+	}
 	answers := c.a.b.Alive
 	plan := hashring.PlanForce(r.State, answers)
 	out := forceJSON{RingVersion: r.Version, Partitions: []forcedJSON{}, Refused: []refusedJSON{}}
@@ -117,7 +121,7 @@ func (c *call) forceFull(named []int, apply bool) {
 // force commits the places, a command at a time.
 func (c *call) force(places []hashring.ForcePlace) error {
 	for some := range slices.Chunk(places, hashring.MaxForced) {
-		if _, err := c.a.b.Propose(c.ctx, hashring.Command{Kind: hashring.KindForce, Force: &hashring.Force{Places: some}}); err != nil {
+		if _, err := c.propose(hashring.Command{Kind: hashring.KindForce, Force: &hashring.Force{Places: some}}); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -86,6 +87,46 @@ func TestRecoverPlans(t *testing.T) {
 	}
 	if err := json.Unmarshal([]byte(r.want(200, "", "GET", "/v1/cluster", "").body), &doc); err != nil || !slices.Equal(doc.PossibleLoss.Strong, []int{2}) {
 		t.Errorf("%+v %v", doc, err)
+	}
+}
+
+// Where some partitions cannot be recovered, the others are, unless it was about just those.
+func TestRecoverWhatCanBe(t *testing.T) {
+	r := newRig(t)
+	r.b.ring = lossRing(t, func(s *hashring.State) {
+		s.Partitions = slices.Clone(s.Partitions)
+		s.Partitions[1] = s.Partitions[2]
+	})
+	r.b.dead[testSID(1)], r.b.dead[testSID(2)] = true, true
+	r.b.logs = []NodeLogs{logsOf(3, 2, StrongLog{Epoch: 5, Index: 9, Full: true})}
+	const path = "/v1/cluster/recover"
+	r.want(409, "conflict", "POST", path, `{"partitions":[1,2],"apply":true}`)
+	d := decodeInto[recoverJSON](t, r.want(200, "", "POST", path, `{"apply":true}`))
+	if !d.Applied || len(d.Partitions) != 1 || len(d.Refused) != 1 || d.Refused[0].Partition != 1 {
+		t.Errorf("%+v", d)
+	}
+	r.want(409, "conflict", "POST", path, `{"apply":true}`)
+}
+
+// Without a Raft group everything else waits for it to be founded anew.
+func TestRecoverTheRaftGroupFirst(t *testing.T) {
+	r := newRig(t)
+	r.b.ring = lossRing(t, nil)
+	r.b.refound = &Refound{Stores: []RefoundStore{{Node: "n1", State: RefoundRolledBack}}, PossibleLoss: []int{1}, PossibleLossStrong: []int{}, Partitions: 4}
+	d := decodeInto[recoverJSON](t, r.want(200, "", "POST", "/v1/cluster/recover", `{"apply":true}`))
+	if !d.Applied || d.Cluster == nil || len(d.Cluster.Stores) != 1 || len(r.b.proposed) != 0 {
+		t.Errorf("%+v", d)
+	}
+	if p := r.want(409, "conflict", "POST", "/v1/repair", `{"force_full":true}`); !strings.Contains(string(p.body), "ring recover") {
+		t.Error(string(p.body))
+	}
+	r.b.refoundErr = errors.New("node n2 hangs")
+	if p := r.want(409, "conflict", "POST", "/v1/cluster/recover", `{"apply":true}`); !strings.Contains(string(p.body), "n2 hangs") {
+		t.Error(string(p.body))
+	}
+	r.b.refoundErr = fmt.Errorf("%w: cut", ErrMaybeProposed)
+	if p := r.want(504, "", "POST", "/v1/cluster/recover", `{"apply":true}`); !strings.Contains(string(p.body), "unknown") {
+		t.Error(string(p.body))
 	}
 }
 

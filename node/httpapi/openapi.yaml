@@ -20,6 +20,10 @@ info:
     are taken as JSON too. Members that a route does not have are refused. Writes that a browser sends from a page of
     another origin are 403.
 
+    **Hosts.** A node on loopback, and any node with `--allowed-hosts`, refuses (403) requests whose Host is neither an IP
+    address nor localhost nor a name that was allowed; `/livez` and `/readyz` answer all. No web page reaches it by a name
+    that is made to point at it.
+
     **Receipts.** `Quorate-Receipt` says what really happened: `n` owners the key has, `need` asked for, `acks`
     distinct stores that counted, of which `owners` and `fallbacks` (stand-ins that hold a hint), and `synced`, stores
     that had fsynced before they acknowledged. In a strong bucket `n` are the members of the partition and `need` is a
@@ -37,6 +41,10 @@ info:
     refused (`context_invalid`); `resolve=newest` changes nothing. While a partition has no active primary, requests
     wait for one until their deadline (503 primary_unavailable: not applied).
 
+    **Contexts.** In an eventual bucket every answer that shows what a key holds has a `Quorate-Context`, a 404 too: it covers
+    exactly what was seen, nothing at all included. A write that carries it replaces just that; what others wrote
+    meanwhile stays beside it as a sibling. A write without one replaces what its coordinating owner holds.
+
     **Errors** are `application/problem+json`. `outcome` tells the fate of a write: `not_applied`, `applied` or
     `unknown`. An `unknown` may be retried with the same `Idempotency-Key` or the same `Quorate-Context`.
 
@@ -47,7 +55,8 @@ info:
     | permission_denied | 403 | not_applied | no |
     | key_not_found, bucket_not_found, not_found (no such route) | 404 | - | no |
     | method_not_allowed | 405 | not_applied | no |
-    | conflict, sibling_limit, idempotency_in_flight | 409 | not_applied | after a change |
+    | siblings (reads) | 409 | - | after writing one value, or with resolve=newest |
+    | conflict, sibling_limit, limit_reached, idempotency_in_flight | 409 | not_applied | after a change |
     | idempotency_expired | 409 | unknown | no |
     | precondition_failed | 412 | not_applied | after reading again |
     | value_too_large | 413 | not_applied | no |
@@ -78,7 +87,7 @@ tags:
 paths:
   /v1/kv/{bucket}/{key}:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key'
       - &timeout {$ref: '#/components/parameters/timeout'}
       - &clientRing {$ref: '#/components/parameters/clientRing'}
@@ -89,12 +98,12 @@ paths:
       operationId: getKey
       summary: Read a value
       description: |
-        Asks r owners, joins what they hold, and answers with the one live value, or with 300 and all siblings.
-        A key without a live value is 404, with a Quorate-Context where a deletion stands. Never 404 for lack of replies.
+        Asks r owners, joins what they hold, and answers with the one live value, or with 409 `siblings` and all of them,
+        whatever If-None-Match says. A key without a live value is 404. Never 404 for lack of replies.
         In a strong bucket there is one value or none. `If-Match` that does not hold is 412 there.
       parameters: &readParameters
         - {$ref: '#/components/parameters/r'}
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/resolve'}
         - {$ref: '#/components/parameters/sloppy'}
         - {$ref: '#/components/parameters/readAfter'}
@@ -116,19 +125,23 @@ paths:
             Quorate-Siblings: {$ref: '#/components/headers/Siblings'}
             Quorate-Consistency: {$ref: '#/components/headers/Consistency'}
             Quorate-Stale: {$ref: '#/components/headers/Stale'}
-          content: {'*/*': {}}
-        '300':
-          description: Concurrent values. Write back with the context to replace all of them.
-          headers: *readHeaders
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Siblings'}
+          content: &value {application/octet-stream: {schema: {type: string, format: binary}}}
         '304':
           description: The version is one of those in If-None-Match.
           headers: *replyHeaders
         '400': &e400 {$ref: '#/components/responses/BadRequest'}
+        '403': &e403 {$ref: '#/components/responses/Forbidden'}
         '404': &e404 {$ref: '#/components/responses/NotFound'}
         '405': &e405 {$ref: '#/components/responses/MethodNotAllowed'}
+        '409':
+          description: 'siblings: concurrent values. Write one value with the context to replace all of them.'
+          headers: *readHeaders
+          content:
+            application/problem+json:
+              schema:
+                allOf:
+                  - {$ref: '#/components/schemas/Problem'}
+                  - {required: [siblings, context]}
         '412': &e412 {$ref: '#/components/responses/PreconditionFailed'}
         '414': &e414 {$ref: '#/components/responses/KeyTooLong'}
         '421': &e421 {$ref: '#/components/responses/NotOwner'}
@@ -136,7 +149,7 @@ paths:
         '429': &e429 {$ref: '#/components/responses/TooMany'}
         '500': &e500 {$ref: '#/components/responses/Internal'}
         '503': &e503 {$ref: '#/components/responses/Unavailable'}
-        '504': &e504 {$ref: '#/components/responses/Timeout'}
+        '504': &e504 {$ref: '#/components/responses/TimedOut'}
     head: {<<: *read, operationId: headKey, summary: 'Read the headers of a value, as GET would send them'}
     put: &write
       tags: [data]
@@ -152,21 +165,22 @@ paths:
         - {$ref: '#/components/parameters/pw'}
         - {$ref: '#/components/parameters/ttl'}
         - {$ref: '#/components/parameters/sloppy'}
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/context'}
         - {$ref: '#/components/parameters/idempotencyKey'}
         - {$ref: '#/components/parameters/contentDigest'}
         - {$ref: '#/components/parameters/ifMatch'}
         - {$ref: '#/components/parameters/ifNoneMatch'}
       requestBody:
+        required: true
         description: The value, up to 1 MiB unless the node is configured otherwise (hard cap 4 MiB). Its Content-Type, up to 256 bytes, is kept; the default is application/octet-stream.
-        content: {'*/*': {}}
+        content: *value
       responses: &writeResponses
         '201': {description: 'Created under If-None-Match: *, in a strong bucket.', headers: *replyHeaders}
         '204': {description: Written and synced as the receipt says., headers: *replyHeaders}
         '400': *e400
         '401': &e401 {$ref: '#/components/responses/Unauthorized'}
-        '403': &e403 {$ref: '#/components/responses/Forbidden'}
+        '403': *e403
         '404': *e404
         '405': *e405
         '409': &e409 {$ref: '#/components/responses/Conflict'}
@@ -193,7 +207,7 @@ paths:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
         - {$ref: '#/components/parameters/sloppy'}
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/context'}
         - {$ref: '#/components/parameters/idempotencyKey'}
         - {$ref: '#/components/parameters/ifMatch'}
@@ -202,7 +216,7 @@ paths:
   /v1/kv/{bucket}/:
     description: The same for a key that stands in key64.
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
       - *timeout
       - *clientRing
@@ -239,7 +253,7 @@ paths:
 
   /v1/kv/{bucket}:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - *timeout
       - *clientRing
     get: &list
@@ -272,6 +286,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/ListPage'}}
             application/x-ndjson: {schema: {type: array, items: {oneOf: [{$ref: '#/components/schemas/ListRow'}, {$ref: '#/components/schemas/ListEnd'}]}}}
         '400': *e400
+        '403': *e403
         '404': *e404
         '405': *e405
         '414': *e414
@@ -283,7 +298,7 @@ paths:
     head: {<<: *list, operationId: headList}
   /v1/kv/{bucket}:get:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - *timeout
       - *clientRing
       - *consistencyHeader
@@ -291,10 +306,13 @@ paths:
       tags: [data]
       operationId: multiGet
       summary: Read up to 1,000 keys
-      description: Each key is read on its own; the results stand in the order of `keys`, then `keys64`. The deadline holds for the whole.
+      description: |
+        Each key is read on its own; the results stand in the order of `keys`, then `keys64`. The deadline holds for the node's
+        work on the whole. Large answers are sent while the node still reads. Keys behind the first 32 MiB of values, and those
+        for whose values the node has no memory at the moment, have status 503 `overloaded`: ask for them again.
       parameters:
         - {$ref: '#/components/parameters/r'}
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/resolve'}
         - {$ref: '#/components/parameters/sloppy'}
       requestBody:
@@ -320,7 +338,7 @@ paths:
         '503': *e503
   /v1/kv/{bucket}:batch:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - *timeout
       - *clientRing
       - *consistencyHeader
@@ -329,14 +347,14 @@ paths:
       operationId: batch
       summary: Up to 1,000 writes
       description: |
-        Not atomic, in no order: each operation has the fate its result tells, as if it had been sent alone. The deadline
-        holds for the whole. An Idempotency-Key covers every operation, each by its place; `idempotency_key` is one
+        Not atomic: each operation has the fate its result tells, as if it had been sent alone. Those on one key are done in
+        the order in which they stand, others in none. The deadline holds for the whole. An Idempotency-Key covers every operation, each by its place; `idempotency_key` is one
         operation's own. In a strong bucket operations have conditions: `if_match`, `if_none_match`.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
         - {$ref: '#/components/parameters/sloppy'}
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/idempotencyKey'}
       requestBody:
         required: true
@@ -346,7 +364,7 @@ paths:
 
   /v1/counter/{bucket}/{key}:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key'
       - *timeout
       - *clientRing
@@ -358,7 +376,7 @@ paths:
       summary: Read a counter of a strong bucket
       description: A key that holds something else than a counter is 409 conflict. In an eventual bucket 422 not_supported.
       parameters:
-        - {$ref: '#/components/parameters/consistency'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/ifNoneMatch'}
         - {$ref: '#/components/parameters/ifMatch'}
       responses:
@@ -369,6 +387,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Counter'}}
         '304': {description: The version is one of those in If-None-Match., headers: *replyHeaders}
         '400': *e400
+        '403': *e403
         '404': *e404
         '405': *e405
         '409': *e409
@@ -405,7 +424,7 @@ paths:
   /v1/counter/{bucket}/:
     description: The same for a key that stands in key64.
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
       - *timeout
       - *clientRing
@@ -416,7 +435,7 @@ paths:
     post: {<<: *increment, operationId: addToCounter64}
   /v1/inspect/{bucket}/{key}:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key'
       - *timeout
       - *clientRing
@@ -432,6 +451,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Inspect'}}
         '400': *e400
+        '403': *e403
         '404': *e404
         '405': *e405
         '414': *e414
@@ -443,7 +463,7 @@ paths:
   /v1/inspect/{bucket}/:
     description: The same for a key that stands in key64.
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
       - *timeout
       - *clientRing
@@ -467,6 +487,7 @@ paths:
                 properties:
                   buckets: {type: array, items: {$ref: '#/components/schemas/Bucket'}}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *buckets, operationId: headBuckets}
@@ -499,7 +520,7 @@ paths:
         '504': *e504
   /v1/buckets/{bucket}:
     parameters:
-      - $ref: '#/components/parameters/bucket'
+      - $ref: '#/components/parameters/bucketPath'
     get: &bucket
       tags: [buckets]
       operationId: getBucket
@@ -507,6 +528,7 @@ paths:
       responses:
         '200': {description: The bucket., headers: *localHeaders, content: *bucketContent}
         '400': *e400
+        '403': *e403
         '404': *e404
         '405': *e405
         '422': *e422
@@ -566,6 +588,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Cluster'}}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *cluster, operationId: headCluster}
@@ -585,6 +608,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Ring'}}
         '304': {description: The client has this ring version., headers: *localHeaders}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *ring, operationId: headRing}
@@ -604,6 +628,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Locate'}}
         '400': *e400
+        '403': *e403
         '404': *e404
         '405': *e405
         '414': *e414
@@ -625,6 +650,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Hints'}}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *hints, operationId: headHints}
@@ -680,6 +706,9 @@ paths:
         The last resort of an operator: the log of one or two members that answer becomes all there is, under a new
         incarnation. What was acknowledged may be gone, which is shown for ever; ETags from before are never given again.
         Without apply it is a plan and changes nothing. It is refused while a majority of the members can be reached.
+
+        Where the Raft group has lost the majority of its voters, it is about the whole cluster: `cluster` says what each store
+        holds, and apply founds the group anew with the newest copies.
       requestBody:
         description: Without a body a plan for every partition that needs it.
         content:
@@ -734,6 +763,33 @@ paths:
                         primary: {type: string}
                         gives_up: {type: array, items: {type: string}, description: Members whose word counts no more; they come back with an empty directory only.}
                         empty: {type: boolean, description: 'Nobody has a log: it begins without keys.'}
+                  cluster:
+                    type: object
+                    description: Only where the Raft group has lost the majority of its voters; `partitions` and `refused` are empty then.
+                    required: [stores, possible_loss, possible_loss_strong, partitions]
+                    properties:
+                      refused: {type: string, description: Why it cannot be done now.}
+                      stores:
+                        type: array
+                        items:
+                          type: object
+                          required: [node, store, state, ring_version, keys, bytes, log]
+                          properties:
+                            node: {type: string}
+                            store: {type: string}
+                            state: {type: string, enum: [in service, rolled back, damaged, no answer]}
+                            ring_version: {type: integer, description: 'The newest that its directory has: the higher, the newer it is.'}
+                            keys: {type: integer, description: Of eventual buckets.}
+                            bytes: {type: integer}
+                            log:
+                              type: object
+                              nullable: true
+                              description: The newest position in its logs of strong partitions.
+                              required: [epoch, index, commit, full]
+                              properties: {epoch: {type: integer}, index: {type: integer}, commit: {type: integer}, full: {type: boolean}}
+                      possible_loss: {type: array, items: {type: integer}, description: Partitions whose eventual buckets may lack something.}
+                      possible_loss_strong: {type: array, items: {type: integer}, description: The same of strong buckets.}
+                      partitions: {type: integer, description: In all.}
                   refused: &lossRefused
                     type: array
                     description: Partitions that were named and do not need it, or for which it cannot be done like that.
@@ -752,6 +808,276 @@ paths:
         '503': *e503
         '504': *e504
 
+  /v1/cluster/safe-to-stop:
+    get: &safeToStop
+      tags: [cluster]
+      operationId: safeToStop
+      summary: Whether everything is served while some nodes are stopped
+      parameters:
+        - {name: nodes, in: query, required: true, description: 'Node names, with commas between them.', schema: {type: string, minLength: 1}}
+      responses:
+        '200':
+          description: Yes, or no with the partitions that would suffer.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [safe, ring_version, nodes, suffer, partitions, why, until]
+                properties:
+                  safe: {type: boolean}
+                  ring_version: {type: integer}
+                  nodes: {type: array, items: {type: string}}
+                  suffer: {type: integer, description: Partitions that could not be read or written.}
+                  partitions:
+                    type: array
+                    description: The first hundred of them.
+                    items:
+                      type: object
+                      required: [partition, why]
+                      properties: {partition: {type: integer}, why: {type: string}}
+                  why: {type: array, items: {type: string}, description: What else speaks against it.}
+                  until: {type: array, items: {type: string}, description: 'Nodes that have to serve in full first. None, and not safe: there are too few nodes.'}
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '503': *e503
+    head: {<<: *safeToStop, operationId: headSafeToStop}
+  /v1/cluster/replicas:
+    post:
+      tags: [cluster]
+      operationId: setReplicas
+      summary: Change how many replicas a partition has
+      description: |
+        Lists grow, or get shorter, one store at a time while clients read and write. Buckets that have all replicas go on having all;
+        the others keep their n. Refused (409) where there are fewer nodes, or a bucket needs more.
+      parameters: [*timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [replicas]
+              properties:
+                replicas: {type: integer, minimum: 1, maximum: 15}
+      responses:
+        '200':
+          description: It has begun, or is so already.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [replicas]
+                properties:
+                  replicas: {type: integer}
+                  becomes: {type: integer, description: 'What it is to be, while lists are still longer.'}
+        '400': *e400
+        '403': *e403
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '500': *e500
+        '503': *e503
+        '504': *e504
+  /v1/cluster/plans:
+    post:
+      tags: [cluster]
+      operationId: makePlan
+      summary: What would move, and what it would cost
+      description: Nothing is changed. POST /v1/cluster/plans/{id}:apply with `If-Match` and the plan's `ring_version` carries it out.
+      requestBody:
+        description: Without a body the plan for the nodes as they are.
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                drain: {type: array, items: {type: string}, description: Nodes that are to be emptied.}
+                fewer_zones: {type: boolean, description: Partitions may end in fewer zones than now.}
+      responses:
+        '200':
+          description: The plan.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [id, ring_version, moves, bytes, rate_bytes, nodes, fewer_zones, exposed, refused]
+                properties:
+                  id: {type: string}
+                  ring_version: {type: integer}
+                  moves:
+                    type: array
+                    items:
+                      type: object
+                      required: [partition, to]
+                      properties:
+                        partition: {type: integer}
+                        from: {type: string, description: 'Absent: the list grows, or the replica is built by the others.'}
+                        to: {type: string}
+                  bytes: {type: integer, description: 'About, by the average partition of each node.'}
+                  rate_bytes: {type: integer, description: 'A second, that a node may use for it now; 0: not known.'}
+                  takes_ms: {type: integer, description: At that rate.}
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, zone, places, places_then, receives_bytes, sends_bytes, room_worst_bytes]
+                      properties:
+                        name: {type: string}
+                        zone: {type: string}
+                        places: {type: integer, description: Replicas that it has now.}
+                        places_then: {type: integer}
+                        receives_bytes: {type: integer}
+                        sends_bytes: {type: integer}
+                        room_worst_bytes: {type: integer, nullable: true, description: 'The least disk space beyond the reserve that it has on the way; null: it did not say.'}
+                  fewer_zones: {type: integer, description: Partitions that end in fewer zones.}
+                  exposed: {type: integer, description: Partitions that end without a quorum if one more node is lost. There are no others on the way.}
+                  refused: {type: string, nullable: true, description: Why it cannot be carried out.}
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '503': *e503
+  /v1/cluster/plans/{id}:
+    description: With the action in the id, as in `plans/ID:apply`.
+    parameters: [&id {name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [cluster]
+      operationId: applyPlan
+      summary: Carry a plan out
+      description: It is refused where the ring has changed so that another plan would be made for it.
+      parameters:
+        - *timeout
+        - {name: If-Match, in: header, required: true, description: The plan's ring_version., schema: {type: string}}
+      responses:
+        '202':
+          description: It has begun.
+          headers: *localHeaders
+          content: &operationsContent
+            application/json: {schema: {$ref: '#/components/schemas/Operations'}}
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '409': *e409
+        '412': *e412
+        '422': *e422
+        '500': *e500
+        '503': *e503
+        '504': *e504
+  /v1/operations:
+    get: &operations
+      tags: [cluster]
+      operationId: listOperations
+      summary: What moves between nodes, and how far it is
+      responses:
+        '200':
+          description: '`moves` stands for all moves together, `drain-NODE` for a node that is emptied.'
+          headers: *localHeaders
+          content: *operationsContent
+        '400': *e400
+        '403': *e403
+        '405': *e405
+        '503': *e503
+    head: {<<: *operations, operationId: headOperations}
+  /v1/operations/{id}:
+    description: With the action in the id, as in `operations/moves:pause`.
+    parameters: [*id]
+    get: &operation
+      tags: [cluster]
+      operationId: getOperation
+      summary: One of them
+      responses:
+        '200':
+          description: As it is.
+          headers: *localHeaders
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Operation'}}
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '503': *e503
+    head: {<<: *operation, operationId: headOperation}
+    post:
+      tags: [cluster]
+      operationId: changeOperation
+      summary: Pause, resume or cancel
+      description: |
+        `moves:pause`: no further move begins, those on their way end. `moves:resume`: they begin again. `moves:cancel`: those on
+        their way are given up too, and the replicas stay where they are. `drain-NODE:cancel` is the same as `nodes/NODE:undrain`.
+      parameters: [*timeout]
+      responses:
+        '200':
+          description: Done.
+          headers: *localHeaders
+          content: *operationsContent
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '409': *e409
+        '422': *e422
+        '500': *e500
+        '503': *e503
+        '504': *e504
+  /v1/nodes/{id}:
+    description: A node's name with the action, as in `nodes/n1:drain`.
+    parameters: [*id]
+    post:
+      tags: [cluster]
+      operationId: changeNode
+      summary: Drain a node, take that back, or remove it
+      description: |
+        `drain`: its replicas move to other nodes while it serves; refused where these cannot take them. `undrain`: it keeps what
+        it has and takes its share again. `decommission`: a drained node leaves the cluster for good, and its process ends; so does a lost
+        one, with accept_loss.
+      parameters: [*timeout]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                fewer_zones: {type: boolean, description: 'With drain: partitions may end in fewer zones than now.'}
+                accept_loss: {type: boolean, description: 'With decommission of a lost node: what only it has may be lost.'}
+      responses:
+        '200': &nodeChanged
+          description: Done.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [node, sid, state, places]
+                properties:
+                  node: {type: string}
+                  sid: {type: string}
+                  state: {type: string, enum: [up, suspect, down, draining, retired]}
+                  places: {type: integer, description: Replicas that it still has.}
+                  operation: {type: string, description: The operation that shows how it goes.}
+        '202': {<<: *nodeChanged, description: It has begun.}
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '500': *e500
+        '503': *e503
+        '504': *e504
+
   /v1/repair:
     get: &repair
       tags: [cluster]
@@ -764,6 +1090,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Repair'}}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *repair, operationId: headRepair}
@@ -870,7 +1197,9 @@ paths:
       tags: [node]
       operationId: readyz
       summary: The node may be given requests
-      parameters: [*verbose]
+      parameters:
+        - *verbose
+        - {name: sync, in: query, description: 'Ready only once the node also holds everything that it owns: then the next one may be restarted.', allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
       responses:
         '200':
           description: It may.
@@ -896,10 +1225,11 @@ paths:
         '200':
           description: Text exposition format, or what Accept asks for.
           headers: *localHeaders
-          content: {'*/*': {}}
+          content: {text/plain: {schema: {type: string}}}
         '400': *e400
+        '403': *e403
         '405': *e405
-        '500': {description: A collector failed., content: {'*/*': {}}}
+        '500': {description: A collector failed., content: {text/plain: {schema: {type: string}}}}
     head: {<<: *metrics, operationId: headMetrics}
   /openapi.json:
     get: &openapi
@@ -913,12 +1243,13 @@ paths:
           content:
             application/json: {schema: {type: object}}
         '400': *e400
+        '403': *e403
         '405': *e405
         '503': *e503
     head: {<<: *openapi, operationId: headOpenapi}
 
   /v1/watch/{bucket}:
-    parameters: [{$ref: '#/components/parameters/bucket'}]
+    parameters: [{$ref: '#/components/parameters/bucketPath'}]
     get: &reserved
       tags: [reserved]
       operationId: watch
@@ -930,28 +1261,6 @@ paths:
         '422': *e422
         '503': *e503
     head: {<<: *reserved, operationId: headWatch}
-  /v1/cluster/safe-to-stop:
-    get: {<<: *reserved, operationId: safeToStop}
-    head: {<<: *reserved, operationId: headSafeToStop}
-  /v1/cluster/plans:
-    post: {<<: *reserved, operationId: makePlan}
-  /v1/cluster/plans/{id}:
-    description: With the action in the id, as in plans/7:apply.
-    parameters: [&id {name: id, in: path, required: true, schema: {type: string}}]
-    post: {<<: *reserved, operationId: applyPlan}
-  /v1/operations:
-    get: {<<: *reserved, operationId: listOperations}
-    head: {<<: *reserved, operationId: headOperations}
-  /v1/operations/{id}:
-    description: With the action in the id, as in operations/7:pause.
-    parameters: [*id]
-    get: {<<: *reserved, operationId: getOperation}
-    head: {<<: *reserved, operationId: headOperation}
-    post: {<<: *reserved, operationId: changeOperation}
-  /v1/nodes/{id}:
-    description: With the action in the id, as in nodes/n1:drain.
-    parameters: [*id]
-    post: {<<: *reserved, operationId: changeNode}
   /v1/hotkeys:
     get: {<<: *reserved, operationId: hotkeys}
     head: {<<: *reserved, operationId: headHotkeys}
@@ -968,17 +1277,17 @@ paths:
 
 components:
   parameters:
-    bucket: {name: bucket, in: path, required: true, schema: {$ref: '#/components/schemas/BucketName'}}
+    bucketPath: {name: bucket, in: path, required: true, schema: {$ref: '#/components/schemas/BucketName'}}
     key: {name: key, in: path, required: true, description: '1 to 1,024 bytes, percent-encoded once; slashes may stand as they are.', schema: {type: string, minLength: 1}}
     key64: {name: key64, in: query, required: true, description: The key as base64url., schema: {type: string, minLength: 2, pattern: '^[A-Za-z0-9_-]+=*$'}}
     r: {name: r, in: query, description: Owners that must answer. Beyond n is 422 quorum_impossible., schema: {type: integer, minimum: 1}}
     w: {name: w, in: query, description: Stores that must have synced. Beyond n is 422 quorum_impossible., schema: {type: integer, minimum: 1}}
     pw: {name: pw, in: query, description: 'How many of the w must be owners, not fallbacks; default 0.', schema: {type: integer, minimum: 0}}
-    ttl: {name: ttl, in: query, description: 'Time to live, a duration with its unit such as 90s or 24h; default the bucket''s.', schema: {type: string, pattern: '^[0-9.]+(ms|s|m|h)'}}
+    ttl: {name: ttl, in: query, description: 'Time to live, a duration with its unit such as 90s or 24h, measured by the median of the members'' clocks. 0 or 100 years: for ever; default the bucket''s.', schema: {type: string, pattern: '^([0-9.]+(ms|s|m|h)|0$)'}}
     sloppy: {name: sloppy, in: query, description: Fallbacks may count; default the bucket's., schema: {type: string, enum: ['true', 'false']}}
-    consistency: {name: consistency, in: query, description: 'Eventual buckets: one, quorum, all or a number sets r on a read and w on a write to one, a majority, all owners there are, or that many. Reads of strong buckets: leader, lease, quorum, replica or stale.', schema: {$ref: '#/components/schemas/Consistency'}}
+    consistencyQuery: {name: consistency, in: query, description: 'Eventual buckets: one, quorum, all or a number sets r on a read and w on a write to one, a majority, all owners there are, or that many. Reads of strong buckets: leader, lease, quorum, replica or stale.', schema: {$ref: '#/components/schemas/Consistency'}}
     consistencyHeader: {name: Quorate-Consistency, in: header, description: As the query parameter., schema: {$ref: '#/components/schemas/Consistency'}}
-    resolve: {name: resolve, in: query, description: 200 with the newest value instead of 300., schema: {type: string, enum: [newest]}}
+    resolve: {name: resolve, in: query, description: 200 with the newest value instead of 409., schema: {type: string, enum: [newest]}}
     prefix: {name: prefix, in: query, description: Keys that begin with these bytes., schema: {type: string}}
     start: {name: start, in: query, description: The first key wanted., schema: {type: string}}
     limit: {name: limit, in: query, description: 'Keys at most: 1 to 1,000 for a page (default 100), any number for a stream (default all).', schema: {type: integer, minimum: 1}}
@@ -990,7 +1299,7 @@ components:
     route: {name: Quorate-Route, in: header, description: '`owner`: answer 421 rather than forward.', schema: {type: string, enum: [owner]}}
     context: {name: Quorate-Context, in: header, description: What the client saw of this key; from an earlier answer., schema: {$ref: '#/components/schemas/Token'}}
     readAfter: {name: Quorate-Read-After, in: header, description: 'The answer must include this context, else 503 stale_replica.', schema: {$ref: '#/components/schemas/Token'}}
-    idempotencyKey: {name: Idempotency-Key, in: header, description: '`<unix_ms>-<random>`. A retry with the same key and bytes shows as one value; in strong buckets it acts once, within ten minutes of its stamp.', schema: {type: string, maxLength: 256, pattern: '^[0-9]{1,15}-.+$'}}
+    idempotencyKey: {name: Idempotency-Key, in: header, description: 'A UUID of version 7, or `<unix_ms>-<random>`. A retry with the same key and bytes shows as one value; in strong buckets it acts once, within ten minutes of the time in the key.', schema: {type: string, maxLength: 256, pattern: '^([0-9]{1,15}-.+|[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-7[0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12})$'}}
     contentDigest: {name: Content-Digest, in: header, description: 'RFC 9530, sha-256 or sha-512; a body that does not match is 400 digest_mismatch.', schema: {type: string}}
     ifMatch: {name: If-Match, in: header, description: 'ETags, or * for any value. Strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, description: '304 on a read; on a write *, the key must hold nothing, in strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
@@ -998,7 +1307,7 @@ components:
   headers:
     ETag: {description: 'The version, strong.', required: true, schema: {type: string, pattern: '^"([0-9a-f]+|\d+\.\d+\.\d+)"$'}}
     Receipt: {description: What really happened., required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+$'}}
-    Context: {description: Token to pass back with the next write or as Quorate-Read-After; absent where there is nothing to carry., schema: {$ref: '#/components/schemas/Token'}}
+    Context: {description: Token to pass back with the next write or as Quorate-Read-After. Eventual buckets only., schema: {$ref: '#/components/schemas/Token'}}
     Consistency: {description: 'How the read of a strong bucket was done: leader too, if lease was asked for and there was none.', schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
     Stale: {description: 'With consistency stale: the log index of the state that the answer shows.', schema: {type: string, pattern: '^applied=\d+$'}}
     Siblings: {description: 'Concurrent values, when above 1.', schema: {type: integer, minimum: 2}}
@@ -1007,7 +1316,7 @@ components:
     Partition: {description: The key's partition., required: true, schema: {type: integer, minimum: 0}}
     ServedBy: {description: Name of the node that coordinated., required: true, schema: {type: string, minLength: 1}}
     RequestId: {description: 32 hex digits. Follows from the Idempotency-Key and the bytes where there is one., required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
-    RetryAfter: {description: Seconds., required: true, schema: {type: integer, minimum: 1}}
+    RetryAfter: {description: Seconds. Only where a whole second or more is meant; retry_after_ms always says how long., schema: {type: integer, minimum: 1}}
     Allow: {description: The methods of the route., required: true, schema: {type: string}}
 
   responses:
@@ -1021,10 +1330,10 @@ components:
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Unauthorized: {<<: *problemResponse, description: 'unauthenticated (reserved)'}
-    Forbidden: {<<: *problemResponse, description: 'permission_denied: a browser sent a write from a foreign origin'}
-    NotFound: {<<: *problemResponse, description: 'key_not_found (with Quorate-Context where a deletion stands), bucket_not_found, not_found'}
+    Forbidden: {<<: *problemResponse, description: 'permission_denied: a browser sent a write from a foreign origin, or the request names a host that is not allowed'}
+    NotFound: {<<: *problemResponse, description: 'key_not_found (with a Quorate-Context in an eventual bucket), bucket_not_found, not_found'}
     MethodNotAllowed: {<<: *problemResponse, description: method_not_allowed, headers: {<<: *problemHeaders, Allow: {$ref: '#/components/headers/Allow'}}}
-    Conflict: {<<: *problemResponse, description: 'conflict, sibling_limit, idempotency_in_flight, idempotency_expired'}
+    Conflict: {<<: *problemResponse, description: 'conflict, sibling_limit, limit_reached, idempotency_in_flight, idempotency_expired'}
     PreconditionFailed: {<<: *problemResponse, description: 'precondition_failed, with the current ETag if the key holds something (strong buckets)', headers: {<<: *problemHeaders, ETag: {schema: {type: string, pattern: '^"\d+\.\d+\.\d+"$'}}}}
     TooLarge: {<<: *problemResponse, description: value_too_large}
     KeyTooLong: {<<: *problemResponse, description: key_too_long}
@@ -1034,7 +1343,7 @@ components:
     TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes of the key wait (strong buckets); rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
     Internal: {<<: *problemResponse, description: internal}
     Unavailable: {<<: *problemResponse, description: 'overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, replica_failure, primary_changed, clock_skew', headers: *retryHeaders}
-    Timeout: {<<: *problemResponse, description: 'read_quorum_timeout, write_quorum_timeout'}
+    TimedOut: {<<: *problemResponse, description: 'read_quorum_timeout, write_quorum_timeout'}
     NoSpace: {<<: *problemResponse, description: insufficient_storage}
 
   schemas:
@@ -1042,14 +1351,14 @@ components:
     Consistency: {type: string, pattern: '^(one|quorum|all|[1-9][0-9]{0,8}|leader|lease|replica|stale)$'}
     Token: {type: string, pattern: '^[A-Za-z0-9_-]+$'}
     Mode: {type: string, enum: [eventual, strong]}
-    Conflict: {type: string, enum: [siblings, lww]}
+    ConflictRule: {type: string, enum: [siblings, lww]}
     Bucket:
       type: object
       required: [name, mode, conflict, n, r, w, sloppy, ttl_ms]
       properties: &bucketProperties
         name: {$ref: '#/components/schemas/BucketName'}
         mode: {$ref: '#/components/schemas/Mode'}
-        conflict: {$ref: '#/components/schemas/Conflict'}
+        conflict: {$ref: '#/components/schemas/ConflictRule'}
         n: {type: integer, minimum: 1, description: Owners per key; at most the cluster's --replicas.}
         r: &defaultCount {type: integer, minimum: 0, description: 'Default of reads or writes; 0: a majority of the owners there are.'}
         w: *defaultCount
@@ -1078,12 +1387,6 @@ components:
         content_type: {type: string}
         value: &base64 {type: string, format: byte, description: base64}
         hlc: &hlc {type: string, pattern: '^\d+$', description: 'Hybrid logical clock, 48 bits of unix milliseconds and 16 of counter, as a decimal number.'}
-    Siblings:
-      type: object
-      required: [siblings, context]
-      properties:
-        siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}, description: Newest first.}
-        context: {$ref: '#/components/schemas/Token'}
     ListRow:
       type: object
       required: [etag]
@@ -1096,6 +1399,7 @@ components:
         content_type: {type: string}
         value: *base64
         values: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: All siblings where there are several.}
+        context: {$ref: '#/components/schemas/Token'}
     ListPage:
       type: object
       required: [keys, complete, r]
@@ -1134,7 +1438,7 @@ components:
               key64: {type: string}
               value: *base64
               content_type: {type: string, maxLength: 256}
-              ttl_ms: {type: integer, minimum: 0}
+              ttl_ms: {type: integer, minimum: 0, description: '0: for ever; absent: as the bucket has it.'}
               context: {$ref: '#/components/schemas/Token'}
               if_match: {type: string, description: 'Strong buckets: ETags, or *.'}
               if_none_match: {type: string, description: 'Strong buckets: *.'}
@@ -1165,7 +1469,7 @@ components:
               content_type: {type: string}
               value: *base64
               siblings_count: {type: integer, minimum: 2}
-              siblings: {type: array, items: {$ref: '#/components/schemas/Sibling'}}
+              siblings: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: 'Newest first, with status 409; the problem has them not again.'}
               problem: {$ref: '#/components/schemas/Problem'}
     Inspect:
       type: object
@@ -1230,10 +1534,10 @@ components:
               name: {type: string}
               sid: {type: string}
               zone: {type: string}
-              state: &storeState {type: string, enum: [up, suspect, down, draining, retired]}
+              state: {type: string, enum: [up, suspect, down, draining, retired], description: 'What the Raft group has decided of the store. Whether its node runs and serves is in `/v1/cluster`.'}
               api: {type: string}
               peer: {type: string}
-              frames: {type: string, description: 'Where clients may come in by frames; absent: nowhere.'}
+              frames: {type: string, description: 'Address of the binary client protocol; absent: the node has none.'}
     Locate:
       type: object
       required: [partition, epoch, primary, replicas, fallbacks]
@@ -1335,6 +1639,38 @@ components:
                     count: {type: integer}
                     for_ms: {type: integer}
               omitted_purges: {type: integer}
+    Operation:
+      type: object
+      required: [id, kind, state, left, moving, bytes_left, rate_bytes]
+      properties:
+        id: {type: string}
+        kind: {type: string, enum: [moves, drain]}
+        state: {type: string, enum: [running, paused, done]}
+        node: {type: string}
+        left: {type: integer, description: Replicas that still have to move.}
+        moving: {type: integer, description: Of them on their way.}
+        bytes_left: {type: integer, description: 'About, by the average partition of each node.'}
+        rate_bytes: {type: integer, description: 'A second, that a node may use for it now; 0: not known.'}
+        eta_ms: {type: integer, description: At that rate.}
+        note: {type: string}
+    Operations:
+      type: object
+      required: [ring_version, paused, operations, moves]
+      properties:
+        ring_version: {type: integer}
+        paused: {type: boolean, description: An operator wants no further move to begin.}
+        operations: {type: array, items: {$ref: '#/components/schemas/Operation'}}
+        moves:
+          type: array
+          description: On their way now.
+          items:
+            type: object
+            required: [partition, to, stage]
+            properties:
+              partition: {type: integer}
+              from: {type: string, description: 'Absent: the other replicas build it.'}
+              to: {type: string}
+              stage: {type: string, enum: [copy, joint, build]}
     Cluster:
       type: object
       required: [cluster, ring_version, raft_leader, voters, nodes, partitions, hints, repair]
@@ -1351,8 +1687,16 @@ components:
             properties:
               name: {type: string}
               sid: {type: string}
-              state: *storeState
-              alive: {type: boolean, description: As gossip has it.}
+              state:
+                type: string
+                enum: [up, building, starting, refused, suspect, draining, down, stopped, retired]
+                description: >-
+                  What the node serves now. `up`: all that it owns. `building`: the same, but some of its partitions are still being filled
+                  and count for nothing there. `starting`: it runs and does not answer as an owner yet. `refused`: it runs with a store that the
+                  other nodes do not take, and serves nothing; the note says why. `suspect`: its store is damaged or was rolled back, and
+                  serves nothing. `down`: it does not answer. `stopped`: it said that it stops, and did. New words may come.
+              alive: {type: boolean, description: 'As gossip has it: a process runs there. That does not make it serve.'}
+              down_since: {type: string, format: date-time, description: 'With `down` and `stopped`: when the last node that saw it lost sight of it. Absent where nobody knows.'}
               zone: {type: string}
               version: {type: string, description: Empty where the node did not answer.}
               boot: {type: integer, description: Registered boot count of the store.}
@@ -1364,6 +1708,9 @@ components:
               hints: {type: integer, description: Held for others.}
               hint_bytes: {type: integer}
               debt_keys: {type: integer, description: 'About how many keys differ from its peers'' and are not repaired yet.'}
+              room_bytes: {type: integer, description: Free disk space beyond the reserve; absent where it did not say.}
+              disk_bytes: {type: integer, description: What its store takes on the disk.}
+              repair_rate_bytes: {type: integer, description: 'Bytes a second that moves and repair may use there now.'}
               note: {type: string}
               testing: {type: array, items: {type: string}, description: 'What is on at this node that only tests switch on; never in production.'}
         testing: {type: array, items: {type: string}, description: 'The same for all nodes, each entry after its name: `n1 peer-via`.'}
@@ -1372,10 +1719,10 @@ components:
           required: [total, ok, degraded, below_quorum, lost]
           properties:
             total: {type: integer}
-            ok: {type: integer, description: Every owner is alive.}
-            degraded: {type: integer, description: 'Some are down, a majority is alive.'}
-            below_quorum: {type: integer, description: 'At least one is alive, no majority.'}
-            lost: {type: integer, description: No owner is alive.}
+            ok: {type: integer, description: Every owner serves it and holds it in full.}
+            degraded: {type: integer, description: 'Some do not, the others are a quorum.'}
+            below_quorum: {type: integer, description: 'At least one does, too few for a quorum.'}
+            lost: {type: integer, description: No owner that holds it in full serves.}
         strong:
           type: object
           description: Absent until there has been a strong bucket.
@@ -1395,10 +1742,25 @@ components:
                   primary: {type: string, nullable: true}
                   why: {type: string}
         possible_loss: *possibleLoss
+        foreign_clusters:
+          type: array
+          description: Other clusters whose nodes were met, and refused, in the last two minutes. Absent when there are none.
+          items:
+            type: object
+            required: [cluster, node, address]
+            properties:
+              cluster: {type: string, description: Its id.}
+              node: {type: string, description: The last of its nodes that was met.}
+              address: {type: string}
+              seen_by: {type: array, items: {type: string}, description: Nodes of this cluster.}
         hints:
           type: object
-          required: [pending, bytes]
-          properties: {pending: {type: integer}, bytes: {type: integer}}
+          required: [pending, bytes, dirty_partitions]
+          properties:
+            pending: {type: integer}
+            bytes: {type: integer}
+            dirty_partitions: {type: integer, description: 'Partitions of which some store has missed writes that nobody could keep as hints: they are compared in full once it is back.'}
+        waiting: {type: string, description: Why there is no ring yet.}
         repair:
           type: object
           required: [debt_keys]
@@ -1422,7 +1784,7 @@ components:
         code:
           type: string
           enum: [invalid_argument, unknown_parameter, context_invalid, digest_mismatch, unauthenticated, permission_denied, key_not_found, bucket_not_found,
-            not_found, method_not_allowed, unsupported_media, conflict, sibling_limit, idempotency_in_flight, idempotency_expired, precondition_failed,
+            not_found, method_not_allowed, unsupported_media, siblings, conflict, sibling_limit, limit_reached, idempotency_in_flight, idempotency_expired, precondition_failed,
             value_too_large, key_too_long, not_owner, conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported, rate_limited,
             hot_key_throttled, overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, read_quorum_timeout,
             write_quorum_timeout, replica_failure, primary_changed, insufficient_storage, internal, clock_skew]
@@ -1450,5 +1812,7 @@ components:
         epoch: {type: integer}
         partition: {type: integer}
         owners: *nodeNames
-        etag: {type: string, description: 'The current version, with precondition_failed.'}
+        etag: {type: string, description: 'The current version, with precondition_failed and siblings.'}
+        context: {$ref: '#/components/schemas/Token'}
+        siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}, description: 'Of a read that found several, newest first.'}
         checks: {type: array, items: {$ref: '#/components/schemas/Check'}, description: 'What is missing, with starting on /readyz.'}

@@ -243,16 +243,23 @@ func parseOptions(q *query, req *core.Request, out *parsed) (f *fault) {
 		}
 		out.newest = true
 	}
-	if v, given := q.get(paramTTL); given {
-		d, err := time.ParseDuration(v)
-		if err != nil {
-			d = 0 // no duration is as wrong as one that is out of bounds
-		}
-		if req.TTL, f = d, asFault(rules.CheckTTL(d)); f != nil {
-			return f
-		}
+	return parseTTL(q, req)
+}
+
+func parseTTL(q *query, req *core.Request) *fault {
+	v, given := q.get(paramTTL)
+	if !given {
+		return nil
 	}
-	return nil
+	d, err := time.ParseDuration(v)
+	switch {
+	case err != nil:
+		d = 0 // no duration is as wrong as one that is out of bounds
+	case d == 0:
+		d = core.Forever
+	}
+	req.TTL = d
+	return asFault(rules.CheckTTL(d))
 }
 
 // requestID draws an id, or makes it from the client's Idempotency-Key.

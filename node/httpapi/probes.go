@@ -30,7 +30,16 @@ func (c *call) readyz() {
 		c.fail(f)
 		return
 	}
+	sync, f := c.q.boolean(paramSync)
+	if f != nil {
+		c.fail(f)
+		return
+	}
 	checks := c.a.b.Ready()
+	if r := c.a.b.Ring(); sync && r != nil {
+		building, owned := r.Owned(c.a.self.SID)
+		checks = append(checks, Check{Name: "sync", OK: building == 0, Detail: fmt.Sprintf("%d of its %d partitions are not full yet", building, owned)})
+	}
 	c.w.Header()[hdrCacheControl] = valNoStore
 	for _, check := range checks {
 		if !check.OK {
@@ -66,7 +75,8 @@ var openAPIDocument = sync.OnceValues(func() ([]byte, error) {
 	if err := yaml.Unmarshal(openAPISource, &doc); err != nil {
 		return nil, fmt.Errorf("openapi.yaml: %w", err)
 	}
-	return json.Marshal(doc)
+	text, err := json.Marshal(doc)
+	return append(text, '\n'), err
 })
 
 func (c *call) openAPI() {
@@ -76,5 +86,5 @@ func (c *call) openAPI() {
 		c.fail(refuse(codeInternal, "the API document cannot be read"))
 		return
 	}
-	c.json(http.StatusOK, json.RawMessage(doc))
+	c.jsonText(http.StatusOK, doc)
 }

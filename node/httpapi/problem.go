@@ -2,9 +2,10 @@ package httpapi
 
 import (
 	"encoding/json"
-	"strconv"
+	"net/http"
 
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
 // problem is an error body, RFC 9457 with the members of the contract.
@@ -24,6 +25,8 @@ type problem struct {
 	Partition    *uint32        `json:"partition,omitempty"`
 	Owners       []string       `json:"owners,omitempty"`
 	ETag         string         `json:"etag,omitempty"`
+	Context      string         `json:"context,omitempty"`  // as the header Quorate-Context
+	Siblings     []siblingJSON  `json:"siblings,omitempty"` // newest first
 	Checks       []Check        `json:"checks,omitempty"`
 }
 
@@ -54,10 +57,14 @@ func (c *call) problem(f *fault) *problem {
 		Outcome:   c.outcome(f).String(),
 		Retryable: row.retryable,
 		ETag:      f.etag,
+		Siblings:  siblingList(f.siblings),
 		Checks:    f.checks,
 	}
 	if f.status != 0 {
 		p.Status = f.status
+	}
+	if c.changed {
+		p.Detail += "; a part of it was carried out: look, and repeat what is left"
 	}
 	p.RetryAfterMS = f.rule().RetryAfter().Milliseconds()
 	ring := c.a.b.Ring()
@@ -67,6 +74,9 @@ func (c *call) problem(f *fault) *problem {
 	rep := f.reply
 	if rep == nil {
 		return p
+	}
+	if !rep.Context.IsZero() {
+		p.Context = rep.Context.Token()
 	}
 	if rep.RingVersion != 0 {
 		p.RingVersion, p.Epoch, p.Partition = rep.RingVersion, rep.Epoch, &rep.Partition
@@ -86,7 +96,13 @@ func (c *call) problem(f *fault) *problem {
 
 // outcome is the fate of the write. A read has none, but a refusal before any work
 // is labelled the same for both.
-func (c *call) outcome(f *fault) core.Outcome { return f.rule().Outcome(c.write) }
+func (c *call) outcome(f *fault) core.Outcome {
+	o := f.rule().Outcome(c.write)
+	if c.changed && o == core.NotApplied { // an earlier step was
+		return core.Unknown
+	}
+	return o
+}
 
 // fail answers with a problem.
 func (c *call) fail(f *fault) {
@@ -103,7 +119,7 @@ func (c *call) fail(f *fault) {
 	h.text(hdrContentType, typeProblem)
 	h.text(hdrNosniff, nosniff)
 	h.number(hdrContentLength, uint64(len(body)))
-	if p.RetryAfterMS != 0 {
+	if p.RetryAfterMS >= 1000 { // the header has whole seconds, and HTTP libraries sleep for them by themselves
 		h.number(hdrRetryAfter, uint64((p.RetryAfterMS+999)/1000))
 	}
 	if f.allow != "" {
@@ -111,6 +127,9 @@ func (c *call) fail(f *fault) {
 	}
 	if f.etag != "" {
 		h.text(hdrETag, f.etag)
+	}
+	if len(f.siblings) > 0 {
+		h.number(hdrSiblings, uint64(len(f.siblings)))
 	}
 	if f.reply != nil {
 		c.replyHeaders(h, f.reply)
@@ -120,22 +139,38 @@ func (c *call) fail(f *fault) {
 	c.send(p.Status, h, body)
 }
 
-// send answers with a body that is complete.
+// send answers with a body that is complete. From here on the request has no place any
+// more, and a body that is not small is charged until the client has taken it.
 func (c *call) send(status int, h *headerList, body []byte) {
+	c.leave()
+	c.mayWrite(len(body))
+	var taken func(int)
+	if len(body) > h1.CopyMost && c.method != http.MethodHead {
+		if c.owed == nil {
+			c.holdAnswer()
+		}
+		if f := c.owe(len(body)); f != nil {
+			if c.write { // it may have been carried out: overloaded would say that it was not
+				f = refuse(codeInternal, "there is no room for the answer: "+f.detail)
+			}
+			c.fail(f)
+			return
+		}
+		c.owed.Await()
+		taken = c.owed.Moved
+	}
 	if c.x != nil {
-		c.x.End(h.render(c.x.Begin(status)), body)
+		c.x.End(h.render(c.x.Begin(status)), body, taken)
 		return
 	}
 	h.flush(c.w.Header())
 	c.w.WriteHeader(status)
-	if len(body) > 0 {
-		_, _ = c.w.Write(body) // a client that went away is nobody's error
-	}
+	_, _ = c.Write(body) // a client that went away is nobody's error
 }
 
 // replyHeaders appends what every reply of the core carries.
 func (c *call) replyHeaders(h *headerList, rep *core.Reply) {
-	if len(rep.Context.Seen) > 0 || rep.NothingWritten {
+	if !rep.Context.IsZero() {
 		h.buf = rep.Context.AppendToken(h.buf)
 		h.done(hdrContext)
 	}
@@ -174,14 +209,26 @@ func (c *call) json(status int, v any) {
 		c.fail(refuse(codeInternal, "the reply could not be encoded"))
 		return
 	}
-	hdr := c.w.Header()
-	hdr[hdrContentType] = valJSON
-	hdr[hdrNosniff] = valNosniff
-	hdr[hdrContentLength] = []string{strconv.Itoa(len(body) + 1)}
+	c.jsonText(status, append(body, '\n'))
+}
+
+// jsonText is json for what has been encoded already.
+func (c *call) jsonText(status int, body []byte) {
 	h := c.headers()
+	h.text(hdrContentType, typeJSON)
+	h.text(hdrNosniff, nosniff)
+	h.number(hdrContentLength, uint64(len(body)))
 	c.localHeaders(h)
-	h.flush(hdr)
 	c.out = len(body)
-	c.w.WriteHeader(status)
-	_, _ = c.w.Write(append(body, '\n'))
+	c.send(status, h, body)
+}
+
+// openJSON begins an answer whose length is not known yet.
+func (c *call) openJSON(kind string) {
+	h := c.headers()
+	h.text(hdrContentType, kind)
+	h.text(hdrNosniff, nosniff)
+	c.localHeaders(h)
+	h.flush(c.w.Header())
+	c.w.WriteHeader(http.StatusOK)
 }

@@ -16,6 +16,7 @@ const (
 	paramKey
 	paramKey64
 	paramLimit
+	paramNodes
 	paramPartition
 	paramPrefix
 	paramPW
@@ -23,6 +24,7 @@ const (
 	paramResolve
 	paramSloppy
 	paramStart
+	paramSync
 	paramTTL
 	paramValues
 	paramVerbose
@@ -30,8 +32,8 @@ const (
 	paramCount
 )
 
-var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "key", "key64", "limit", "partition", "prefix", "pw", "r",
-	"resolve", "sloppy", "start", "ttl", "values", "verbose", "w"}
+var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "key", "key64", "limit", "nodes", "partition", "prefix", "pw", "r",
+	"resolve", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
 
 // params is a set of parameters.
 type params uint32

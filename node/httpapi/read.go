@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -23,37 +21,38 @@ func (c *call) showRead(rep *core.Reply) {
 		return
 	}
 	var room rules.Room
-	v, f := rules.Look(rep, c.start.UnixMilli(), c.p.noneMatch, c.p.newest, &room)
+	v, f := rules.Look(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &room)
 	if f != nil {
-		if f.Damaged {
-			c.a.Log.Error("value fails its checksum at the way out", "request", c.id, "partition", rep.Partition)
-		}
+		c.damage(f, rep)
 		c.fail(asFault(f))
 		return
 	}
-	switch v.Status {
-	case http.StatusNotModified:
-		c.send(v.Status, c.readHeaders(rep, v.Hash, v.Siblings, "", -1), nil)
-	case http.StatusMultipleChoices:
-		c.showSiblings(rep, v.Hash, v.Values)
-	default:
-		s := v.Values[0]
+	if s := v.Value; s != nil {
 		c.out = len(s.Value)
-		c.send(v.Status, c.readHeaders(rep, v.Hash, v.Siblings, rules.KindOf(s), len(s.Value)), s.Value)
+		c.send(v.Status, c.readHeaders(rep, &v, rules.KindOf(s), len(s.Value)), s.Value)
+		return
+	}
+	c.send(v.Status, c.readHeaders(rep, &v, "", -1), nil)
+}
+
+// damage logs that a value was not shown because it is not what was written.
+func (c *call) damage(f *rules.Fault, rep *core.Reply) {
+	if f.Damaged {
+		c.a.Log.Error("value fails its checksum at the way out", "request", c.id, "partition", rep.Partition)
 	}
 }
 
-// readHeaders makes the headers of a 200, 300 or 304. An empty kind leaves the
+// readHeaders makes the headers of a 200 or 304. An empty kind leaves the
 // Content-Type out; so does a length below zero with Content-Length.
-func (c *call) readHeaders(rep *core.Reply, hash uint64, siblings int, kind string, length int) *headerList {
+func (c *call) readHeaders(rep *core.Reply, v *rules.View, kind string, length int) *headerList {
 	h := c.headers()
-	h.buf = appendETag(h.buf, hash)
+	h.buf = appendETag(h.buf, v.Hash)
 	h.done(hdrETag)
 	if length >= 0 {
 		h.number(hdrContentLength, uint64(length))
 	}
-	if siblings > 1 {
-		h.number(hdrSiblings, uint64(siblings))
+	if v.Siblings > 1 {
+		h.number(hdrSiblings, uint64(v.Siblings))
 	}
 	if kind != "" {
 		h.text(hdrContentType, kind)
@@ -79,12 +78,10 @@ type siblingJSON struct {
 	HLC         string `json:"hlc"`   // decimal; as a number it would not fit a double
 }
 
-type siblingsJSON struct {
-	Siblings []siblingJSON `json:"siblings"`
-	Context  string        `json:"context"` // covers all of them
-}
-
 func siblingList(seen []*version.Sibling) []siblingJSON {
+	if len(seen) == 0 {
+		return nil
+	}
 	out := make([]siblingJSON, len(seen))
 	for i, s := range seen {
 		out[i] = siblingJSON{siblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC)}
@@ -93,15 +90,5 @@ func siblingList(seen []*version.Sibling) []siblingJSON {
 }
 
 func hlcText(h version.HLC) string { return strconv.FormatUint(uint64(h), 10) }
-
-func (c *call) showSiblings(rep *core.Reply, hash uint64, seen []*version.Sibling) {
-	body, err := json.Marshal(siblingsJSON{siblingList(seen), rep.Context.Token()})
-	if err != nil {
-		c.fail(refuse(codeInternal, "the siblings could not be encoded"))
-		return
-	}
-	c.out = len(body)
-	c.send(http.StatusMultipleChoices, c.readHeaders(rep, hash, len(seen), typeJSON, len(body)), body)
-}
 
 func matchesETag(list, tag string) bool { return rules.MatchesETag(list, tag) }

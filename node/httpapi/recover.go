@@ -40,6 +40,9 @@ type recoverJSON struct {
 	RingVersion uint64          `json:"ring_version"`
 	Partitions  []recoveredJSON `json:"partitions"`
 	Refused     []refusedJSON   `json:"refused"`
+	// Cluster is set when the Raft group has lost its majority: that comes first, for the
+	// whole cluster, and takes the partitions with it.
+	Cluster *Refound `json:"cluster,omitempty"`
 }
 
 // recoveredJSON is a partition that has lost a majority, and what would go on.
@@ -81,6 +84,9 @@ func (c *call) recoverStrong() {
 		c.fail(f)
 		return
 	}
+	if c.refound(body.Apply) {
+		return
+	}
 	x := recovery{a: c.a, r: c.a.b.Ring(), heard: map[hashring.SID]*NodeLogs{}}
 	if x.from, f = recoverFrom(x.r, body.From); f != nil {
 		c.fail(f)
@@ -95,7 +101,7 @@ func (c *call) recoverStrong() {
 		c.json(http.StatusOK, out)
 		return
 	}
-	if len(out.Refused) > 0 {
+	if len(out.Refused) > 0 && (len(body.Partitions) > 0 || len(out.Partitions) == 0) { // else the rest is recovered, and the answer names them
 		c.fail(refuse(codeConflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
@@ -117,7 +123,7 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 		for i := range some {
 			changes = append(changes, some[i].change)
 		}
-		st, err := c.a.b.Propose(c.ctx, hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
+		st, err := c.propose(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
 		if err != nil {
 			return err
 		}

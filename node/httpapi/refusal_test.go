@@ -31,11 +31,13 @@ func TestRefusalsAreProblems(t *testing.T) {
 		{"GET /keys/a b" + host, 400, "malformed"},
 		{"GET /keys/a HTTP/1.1\r\n\r\n", 400, "missing required Host header"},
 		{"GET /keys/a HTTP/1.1\r\nHost: n m\r\n\r\n", 400, "malformed Host header"},
-		{"GET /keys/a HTTP/1.1\r\nHost: n\r\nX : y\r\n\r\n", 400, "invalid header name"},
+		{"GET /keys/a HTTP/1.1\r\nHost: n\r\nX : y\r\n\r\n", 400, "header field"},
 		{"GET /keys/a HTTP/2.0\r\nHost: n\r\n\r\n", 505, "unsupported protocol version"},
 		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 501, "Transfer-Encoding other than chunked"},
 		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 200-ok\r\n\r\nabc", 417, "Expect other than 100-continue"},
 		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "Content-Length and Transfer-Encoding together"},
+		{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "Content-Length and Transfer-Encoding together"},
+		{"PUT /keys/a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 400, "HTTP/1.0"},
 		{"GET /keys/a HTTP/1.1\r\nHost: n\r\nX: " + strings.Repeat("x", 2*MaxHeaderBytes) + "\r\n\r\n", 431, "too large"},
 		{"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\n", 400, "malformed"},
 	} {
@@ -63,7 +65,7 @@ func TestAnswersAreNoRefusals(t *testing.T) {
 		return
 	}
 	tw := newTwins(t)
-	in := "GET /nowhere HTTP/1.1\r\nHost: n\r\n\r\nOPTIONS * HTTP/1.1\r\nHost: n\r\n\r\nGET /livez HTTP/1.1\r\nHost: n\r\n\r\n" // lent for good from the star on
+	in := "GET /nowhere HTTP/1.1\r\nHost: n\r\n\r\nOPTIONS * HTTP/1.1\r\nHost: n\r\n\r\nGET /livez HTTP/1.1\r\nHost: n\r\n\r\n"
 	var got []string
 	for _, a := range talk(t, tw.loop, []byte(in)) {
 		var p problem

@@ -12,13 +12,15 @@ func TestHintsAreShownByTarget(t *testing.T) {
 	two, gone := testSID(2).String(), testSID(77).String()
 	r.b.hints = []NodeHints{
 		{Node: "n3", Answered: true, Targets: []TargetHints{{SID: two, Hints: 2, Bytes: 20, OldestAgeMS: 500}, {SID: gone, DirtyPartitions: 1}}},
+		{Node: "n4", Answered: true, Targets: []TargetHints{{SID: two, DirtyPartitions: 2, Dirty: []uint32{5, 6}}}}, // both have marked partition 5
+		{Node: "n5", Answered: true, Targets: []TargetHints{{SID: two, DirtyPartitions: 2, Dirty: []uint32{4, 5}}}},
 		{Node: "n2"},
 		{Node: "n1", Answered: true, Targets: []TargetHints{{SID: two, Hints: 1, Bytes: 5, OldestAgeMS: 900, DirtyPartitions: 3}}},
 	}
 	got := decodeInto[hintsJSON](t, r.want(200, "", "GET", "/v1/hints", ""))
-	want := hintsJSON{Pending: 3, Bytes: 25, OldestAgeMS: 900, DirtyPartitions: 4, Silent: []string{"n2"}, Targets: []hintTarget{
+	want := hintsJSON{Pending: 3, Bytes: 25, OldestAgeMS: 900, DirtyPartitions: 7, Silent: []string{"n2"}, Targets: []hintTarget{
 		{TargetHints: TargetHints{SID: gone, DirtyPartitions: 1}, Holders: []string{"n3"}},
-		{Node: "n2", TargetHints: TargetHints{SID: two, Hints: 3, Bytes: 25, OldestAgeMS: 900, DirtyPartitions: 3}, Holders: []string{"n3", "n1"}},
+		{Node: "n2", TargetHints: TargetHints{SID: two, Hints: 3, Bytes: 25, OldestAgeMS: 900, DirtyPartitions: 6}, Holders: []string{"n3", "n4", "n5", "n1"}},
 	}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)

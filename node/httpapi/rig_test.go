@@ -27,24 +27,29 @@ import (
 type fakeBackend struct {
 	reg *prometheus.Registry
 
-	mu        sync.Mutex
-	ring      *hashring.Ring
-	newer     *hashring.Ring // what RefreshRing finds
-	dead      map[hashring.SID]bool
-	reply     func(*core.Request) *core.Reply
-	got       []core.Request
-	refreshed int
-	propose   error // when set, Propose fails with it
-	checks    []Check
-	late      bool // Admit refuses
-	status    ClusterStatus
-	hints     []NodeHints
-	repair    []NodeRepair
-	asked     []int     // partitions of Hints and StartRepair
-	moved     []string  // what MovePrimary was asked
-	moveBy    time.Time // its deadline
-	logs      []NodeLogs
-	proposed  []hashring.Command // that were applied
+	mu         sync.Mutex
+	manual     bool
+	ring       *hashring.Ring
+	newer      *hashring.Ring // what RefreshRing finds
+	dead       map[hashring.SID]bool
+	reply      func(*core.Request) *core.Reply
+	got        []core.Request
+	refreshed  int
+	propose    error // when set, Propose fails with it
+	taken      int   // proposals that are carried out before propose is the answer
+	checks     []Check
+	late       bool // Admit refuses
+	judged     int  // calls of Admit
+	status     ClusterStatus
+	hints      []NodeHints
+	repair     []NodeRepair
+	asked      []int     // partitions of Hints and StartRepair
+	moved      []string  // what MovePrimary was asked
+	moveBy     time.Time // its deadline
+	logs       []NodeLogs
+	refound    *Refound
+	refoundErr error
+	proposed   []hashring.Command // that were applied
 }
 
 func testSID(n byte) (s hashring.SID) {
@@ -96,7 +101,15 @@ func (b *fakeBackend) Do(_ context.Context, req *core.Request) *core.Reply {
 func (b *fakeBackend) Admit(*core.Request) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.judged++
 	return !b.late
+}
+
+// admitted is how many requests came as far as Admit.
+func (b *fakeBackend) admitted() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.judged
 }
 
 func (b *fakeBackend) Ring() *hashring.Ring {
@@ -123,7 +136,7 @@ func (b *fakeBackend) Alive(sid hashring.SID) bool {
 func (b *fakeBackend) Propose(_ context.Context, cmd hashring.Command) (*hashring.State, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.propose != nil {
+	if b.propose != nil && len(b.proposed) >= b.taken {
 		return nil, b.propose
 	}
 	next, err := b.ring.State.Apply(b.ring.Version+1, cmd)
@@ -144,6 +157,11 @@ func (b *fakeBackend) StartRepair(_ context.Context, partition int) []NodeAsked 
 	b.asked = append(b.asked, partition)
 	return []NodeAsked{{Node: "n1", Answered: true, Comparisons: 16}, {Node: "n2"}}
 }
+
+func (b *fakeBackend) Refound(context.Context, bool) (*Refound, error) {
+	return b.refound, b.refoundErr
+}
+
 func (b *fakeBackend) StrongLogs(context.Context) []NodeLogs { return b.logs }
 
 func (b *fakeBackend) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
@@ -155,7 +173,7 @@ func (b *fakeBackend) Cluster(context.Context) ClusterStatus { return b.status }
 func (b *fakeBackend) Ready() []Check                        { return b.checks }
 func (b *fakeBackend) Gatherer() prometheus.Gatherer         { return b.reg }
 func (b *fakeBackend) Self() Self {
-	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99)}
+	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99), Manual: b.manual}
 }
 
 func (b *fakeBackend) requests() []core.Request {
@@ -192,9 +210,9 @@ func object(siblings ...version.Sibling) *version.Object {
 // okReply is what the core says of a request that met its quorum.
 func okReply(o *version.Object) *core.Reply {
 	r := &core.Reply{Code: core.OK, Object: o, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
-		RingVersion: 60, Epoch: 1, Partition: 5, ServedBy: testSID(2)}
+		RingVersion: 60, Epoch: 1, Partition: 5, ServedBy: testSID(2), Context: version.Context{Bucket: 10, KeyHash: 7}}
 	if o != nil {
-		r.Context = version.Context{Bucket: 10, KeyHash: 7, HLC: o.MaxHLC(), Seen: o.Context}
+		r.Context.HLC, r.Context.Seen = o.MaxHLC(), o.Context
 	}
 	return r
 }
@@ -308,9 +326,4 @@ func decodeInto[T any](t testing.TB, a *answer) (v T) {
 		t.Fatalf("%v: %s", err, a.body)
 	}
 	return v
-}
-
-// fixedNow is a clock that stands still.
-func fixedNow(ms int64) func(*Options) {
-	return func(o *Options) { o.Now = func() time.Time { return time.UnixMilli(ms) } }
 }

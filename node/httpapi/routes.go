@@ -102,6 +102,16 @@ func (a *api) routes() *mux.Router {
 	m.Handle("/v1/cluster/primaries", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).movePrimary, hasBody: true}}))
 	m.Handle("/v1/cluster/recover", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).recoverStrong, hasBody: true}}))
 	m.Handle("/v1/cluster/locate", a.endpoint(endpoint{get: &operation{name: opLocate, params: paramSet(paramBucket, paramKey, paramKey64), run: (*call).locate}}))
+	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), run: (*call).safeToStop}}))
+	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).setReplicas, hasBody: true}}))
+	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).makePlan, hasBody: true}}))
+	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).applyPlan}}))
+	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).operations}}))
+	m.Handle("/v1/operations/{id:[^/]+}", a.endpoint(endpoint{
+		get:  &operation{name: opCluster, run: (*call).operation},
+		post: &operation{name: opCluster, run: (*call).changeOperation},
+	}))
+	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).changeNode, hasBody: true}}))
 	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), run: (*call).hints}}))
 	m.Handle("/v1/repair", a.endpoint(endpoint{
 		get:  &operation{name: opRepair, run: (*call).repair},
@@ -109,7 +119,7 @@ func (a *api) routes() *mux.Router {
 	}))
 
 	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), run: (*call).livez, exempt: true}}))
-	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), run: (*call).readyz, exempt: true}}))
+	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), run: (*call).readyz, exempt: true}}))
 	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, run: a.metricsPage(), exempt: true}}))
 	m.Handle("/openapi.json", a.endpoint(endpoint{get: &operation{name: opOther, run: (*call).openAPI}}))
 	a.reserve(m)
@@ -167,12 +177,6 @@ func (a *api) notFound(w http.ResponseWriter, r *http.Request) {
 // answered with something weaker.
 var reserved = []struct{ path, methods, what string }{
 	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
-	{"/v1/cluster/safe-to-stop", "GET", "the check whether nodes may be stopped"},
-	{"/v1/cluster/plans", "POST", "topology plans"},
-	{"/v1/cluster/plans/{id:[^/]+}", "POST", "topology plans"},
-	{"/v1/operations", "GET", "long-running operations"},
-	{"/v1/operations/{id:[^/]+}", "GET POST", "long-running operations"},
-	{"/v1/nodes/{id:[^/]+}", "POST", "draining and decommissioning of nodes"},
 	{"/v1/hotkeys", "GET", "hot-key detection"},
 	{"/v1/snapshots", "GET", "snapshots"},
 	{"/console", "GET", "the console"},

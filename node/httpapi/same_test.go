@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -20,7 +21,11 @@ import (
 
 // twins are two servers of one handler each, which answer alike: net/http's and the
 // loop in front of it.
-type twins struct{ net, loop string }
+type twins struct {
+	net, loop string
+	// manyFaults: a request may be wrong in several ways, and refused for any of them.
+	manyFaults bool
+}
 
 func newTwins(t testing.TB, change ...func(*rig)) twins {
 	was := road
@@ -104,19 +109,19 @@ func looks(a *answer) string {
 		}
 	}
 	slices.Sort(lines)
-	return fmt.Sprintf("%d\n%s\nlength %d\n%s", a.StatusCode, strings.Join(lines, "\n"), a.ContentLength, randomPart.ReplaceAll(a.body, nil))
+	return fmt.Sprintf("%s %d\n%s\nlength %d\n%s", a.Proto, a.StatusCode, strings.Join(lines, "\n"), a.ContentLength, randomPart.ReplaceAll(a.body, nil))
 }
 
-// compare sends the same bytes to both. The loop may end a connection earlier, and
-// says so, where it leaves the end of a request to net/http; it refuses what has both
-// a length and a coding; and what net/http refuses by itself it refuses as a problem.
+// compare sends the same bytes to both. The loop may end a connection earlier, and says
+// so, behind lines that others may see elsewhere; it refuses what leaves the end of a
+// request in doubt; and what net/http refuses by itself it refuses as a problem.
 func (tw twins) compare(t interface {
 	testing.TB
 }, in []byte) (n int) {
 	want, got := talk(t, tw.net, in), talk(t, tw.loop, in)
 	for i := range min(len(want), len(got)) {
 		if w, g := looks(want[i]), looks(got[i]); w != g {
-			if i == len(got)-1 && (refusesBoth(in, got[i]) || refusesAlike(want[i], got[i])) {
+			if i == len(got)-1 && (refusesFraming(in, got[i]) || tw.refuseAlike(want[i], got[i])) {
 				return i + 1
 			}
 			t.Fatalf("%q\nanswer %d by net/http:\n%s\n\nby the loop:\n%s", in, i, w, g)
@@ -128,15 +133,30 @@ func (tw twins) compare(t interface {
 	return len(got)
 }
 
-func refusesBoth(in []byte, a *answer) bool {
-	text := strings.ToLower(string(in))
-	return strings.Contains(text, "content-length") && strings.Contains(text, "transfer-encoding") && a.StatusCode == http.StatusBadRequest && a.Close
+// inDoubt are the refusals that net/http does not have, with what a request must contain
+// to get one.
+var inDoubt = map[string]*regexp.Regexp{
+	"Content-Length and Transfer-Encoding together":                       regexp.MustCompile(`(?is)content-length.*transfer-encoding|transfer-encoding.*content-length`),
+	"Transfer-Encoding in HTTP/1.0":                                       regexp.MustCompile(`(?is)HTTP/1\.0.*transfer-encoding`),
+	"a PUT in HTTP/1.0 needs a Content-Length":                            regexp.MustCompile(`PUT .* HTTP/1\.0`),
+	"the body could not be read to its end; nothing was written":          regexp.MustCompile(`(?is)chunked.*[^\r]\n`), // chunks and trailers whose lines end in LF alone
+	"a body behind header lines that are folded or end in different ways": regexp.MustCompile(`(?is)([^\r]\n|\n[ \t]).*(content-length|transfer-encoding)|(content-length|transfer-encoding).*([^\r]\n|\n[ \t])`),
 }
 
-// refusesAlike: net/http refused by itself, in plain text or without any.
-func refusesAlike(want, got *answer) bool {
+func refusesFraming(in []byte, a *answer) bool {
+	var p problem
+	if a.StatusCode != http.StatusBadRequest || !a.Close || json.Unmarshal(a.body, &p) != nil {
+		return false
+	}
+	text := inDoubt[p.Detail]
+	return text != nil && text.Match(in)
+}
+
+// refuseAlike: net/http refused by itself, in plain text or without any, and the loop does too.
+func (tw twins) refuseAlike(want, got *answer) bool {
 	kind := want.Header.Get("Content-Type")
-	return want.StatusCode == got.StatusCode && want.Close && got.Close && got.Header.Get("Content-Type") == typeProblem &&
+	same := want.StatusCode == got.StatusCode || tw.manyFaults && got.StatusCode >= http.StatusBadRequest
+	return same && want.Close && got.Close && got.Header.Get("Content-Type") == typeProblem &&
 		(kind == "text/plain; charset=utf-8" || want.StatusCode == http.StatusExpectationFailed && kind == "")
 }
 
@@ -161,6 +181,8 @@ var streams = []struct {
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\nhello\r\n0\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nbad trailer\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 1},
+	{"GET /keys/ HTTP/1.0\r\nConnection:\r\nConnection: Keep-Alive\r\n\r\nGET /keys/ HTTP/1.0\r\n\r\n", 1},
+	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\n\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 0},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: xchunked\r\nContent-Length: 3\r\n\r\nabc", 0},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 4\r\n\r\nabcd", 1},
@@ -177,10 +199,14 @@ var streams = []struct {
 	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabcGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"GET /livez HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\nGET /v1/cluster/ring HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/c HTTP/1.1\r\nHost: n\r\n\r\n", 4},
 	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nContent-Length: 14\r\n\r\n{\"keys\":[\"a\"]}\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
-	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\ne\r\n{\"keys\":[\"a\"]}\r\n0\r\n\r\n", 1},
+	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\ne\r\n{\"keys\":[\"a\"]}\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.0\r\n\r\n", 1},
-	{"GET /keys/a HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", 1},
+	{"GET /keys/a HTTP/1.0\r\nConnection: keep-alive\r\n\r\nGET /livez HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\nGET /keys/b HTTP/1.0\r\n\r\nGET /keys/a HTTP/1.0\r\n\r\n", 3},
+	{"PUT /keys/a HTTP/1.0\r\nConnection: keep-alive\r\nContent-Length: 3\r\n\r\nabcGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"PUT /keys/a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 1},
+	{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 1},
+	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"GET /keys/a HTTP/1.1\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nHost: m\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.1\r\nHost: n m\r\n\r\n", 1},
@@ -202,7 +228,7 @@ var streams = []struct {
 	{"GET /keys/a?x=%zz HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"GET /keys/a#b HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"GET /keys/a?consistency=all;r=1 HTTP/1.1\r\nHost: n\r\n\r\n", 1},
-	{"GET http://n/keys/a HTTP/1.1\r\nHost: m\r\n\r\n", 1},
+	{"GET http://n/keys/a HTTP/1.1\r\nHost: m\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"GET //keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"GET * HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"OPTIONS * HTTP/1.1\r\nHost: n\r\n\r\n", 1},
@@ -259,12 +285,12 @@ func TestSameAsNetHTTPForRandomRequests(t *testing.T) {
 				"/v1/kv/default?key64=YQ", "/v1/kv/default/?key64=YQ", "/livez", "/nowhere", "/keys/a%20b%2Fc", "/keys/%", "/keys/\"{}|", "/keys/\xe4", "/keys/a\tb", "keys/a")
 			query := pick(r, "query", 9, "", "?r=2", "?w=1", "?r=x", "?nonsense", "?", "?resolve=newest&r=1", "?r=1&r=1")
 			end := pick(r, "end", 40, "\r\n", "\n", "\r", "\r\r\n")
-			fmt.Fprintf(&in, "%s %s%s %s%s", method, target, query, pick(r, "version", 20, "HTTP/1.1", "HTTP/1.0", "HTTP/1.2", "HTTP/11", "http/1.1"), end)
+			fmt.Fprintf(&in, "%s %s%s %s%s", method, target, query, pick(r, "version", 20, "HTTP/1.1", "HTTP/1.0", "HTTP/1.0", "HTTP/1.0", "HTTP/1.2", "HTTP/11", "http/1.1"), end)
 			in.WriteString(pick(r, "host", 20, "Host: n\r\n", "", "Host: a\r\nHost: b\r\n", "Host: [::1]:80\r\n", "Host: a/b\r\n"))
 			for range rapid.IntRange(0, 3).Draw(r, "fields") {
 				in.WriteString(pick(r, "field", 3, "Accept: */*\r\n", "content-type: text/plain\r\n", "Quorate-Timeout: 1s\r\n", "quorate-timeout:\t2s \r\n", "Quorate-Timeout: x\r\n",
 					"Quorate-Consistency: one\r\n", "Quorate-Context: AA\r\n", "If-None-Match: *\r\n", "If-Match: *\r\n", "Idempotency-Key: 1-a\r\n", "Connection: close\r\n",
-					"Connection: foo\r\n", "Expect: 100-continue\r\n", "X\r\n", "X:\r\n", " X: y\r\n", "X: y\n", "X: \x01\r\n", "Trailer: X\r\n", "Upgrade: h2c\r\n",
+					"Connection: foo\r\n", "Connection: keep-alive\r\n", "Connection: foo, Keep-Alive\r\n", "Expect: 100-continue\r\n", "X\r\n", "X:\r\n", " X: y\r\n", "X: y\n", "X: \x01\r\n", "Trailer: X\r\n", "Upgrade: h2c\r\n",
 					"Content-Encoding: gzip\r\n", "Content-Range: bytes 0-1/2\r\n", "Content-Digest: sha-256=:AA==:\r\n", "Origin: http://n\r\n", "Origin: http://x\r\n"))
 			}
 			body := pick(r, "body", 3, "", "hello", "\r\n", "GET /keys/z HTTP/1.1\r\nHost: n\r\n\r\n")
@@ -308,10 +334,15 @@ func FuzzSameAsNetHTTP(f *testing.F) {
 	for _, s := range streams {
 		f.Add([]byte(s.in))
 	}
+	f.Add([]byte("PUT /%zz HTTP/0.0\r\nTransfer-Encoding: 0\r\nHost : \r\n\r\n"))
 	tw := newTwins(f)
+	tw.manyFaults = true
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if len(in) > 4<<10 || bytes.Contains(in, []byte("HEAD ")) {
 			return
+		}
+		if bytes.Contains(in, []byte("OPTIONS *")) {
+			return // net/http answers it without a handler, which would say that the connection ends
 		}
 		tw.compare(t, in)
 	})

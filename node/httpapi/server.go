@@ -35,7 +35,7 @@ func NewServer(h http.Handler) *h1.Server {
 		HeaderTimeout: headerTimeout, BodyTimeout: readTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout}
 	if a, ok := h.(*api); ok {
 		cfg.Names, cfg.Takes, cfg.Serve, cfg.Log = fastHeaders, a.fast.takes, a.fast.serve, a.Log
-		cfg.Refusal = a.refusal
+		cfg.Refusal, cfg.MaxConns, cfg.Heads = a.refusal, a.MaxConns, a.Requests
 	} else {
 		cfg.Takes = func(*h1.Exchange) bool { return false }
 	}

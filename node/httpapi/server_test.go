@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -173,7 +174,7 @@ func TestAdmission(t *testing.T) {
 		<-in
 	}
 	a := r.want(503, "overloaded", "PUT", "/keys/k", "never read")
-	if p := a.problem(t); a.Header.Get("Retry-After") != "1" || p.RetryAfterMS != 100 || p.Outcome != "not_applied" || !p.Retryable {
+	if p := a.problem(t); a.Header.Get("Retry-After") != "" || p.RetryAfterMS != 100 || p.Outcome != "not_applied" || !p.Retryable {
 		t.Errorf("%+v %v", p, a.Header)
 	}
 	for _, target := range []string{"/livez", "/readyz", "/metrics"} {
@@ -191,9 +192,9 @@ func TestAdmission(t *testing.T) {
 }
 
 func TestBodyBudget(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxBodyBytes = 10 })
-	r.want(503, "overloaded", "PUT", "/keys/k", "0123456789a")
-	r.want(204, "", "PUT", "/keys/k", "0123456789") // the refused one gave its share back
+	r := newRig(t, func(o *Options) { o.Requests = intake.New(10<<10, nil) })
+	r.want(503, "overloaded", "PUT", "/keys/k", strings.Repeat("x", 20<<10))
+	r.want(204, "", "PUT", "/keys/k", strings.Repeat("x", 10<<10)) // the refused one gave its share back
 	if n := len(r.b.requests()); n != 1 {
 		t.Errorf("%d requests", n)
 	}

@@ -14,7 +14,7 @@ var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 // parseStrong fills req and out from headers and query for a key of a strong bucket,
 // beside what parseCommon reads. Query beats header.
 func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault) {
-	a := rules.Ask{TTL: q.given.has(paramTTL)}
+	var a rules.Ask
 	if q.given != 0 {
 		for _, p := range countParams {
 			if q.given.has(p) {
@@ -23,6 +23,9 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 		}
 		if v, given := q.get(paramResolve); given && v != "newest" {
 			return refuse(codeInvalidArgument, "resolve has one value, newest")
+		}
+		if f = parseTTL(q, req); f != nil {
+			return f
 		}
 	}
 	if a.Consistency, f = parseLevel(h, q); f != nil {
@@ -92,8 +95,8 @@ func tagList(h headers, name string) (string, *fault) {
 // lookStrong is what the client sees of a reply to a read.
 func (c *call) lookStrong(rep *core.Reply) (rules.StrongLook, *fault) {
 	v, f := rules.LookStrong(rep, c.p.match, c.p.noneMatch)
-	if f != nil && f.Damaged {
-		c.a.Log.Error("value fails its checksum at the way out", "request", c.id, "partition", rep.Partition)
+	if f != nil {
+		c.damage(f, rep)
 	}
 	return v, asFault(f)
 }

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// maxPending bounds the connections that have not finished their hello. One
-	// more ends the oldest: a peer needs milliseconds, so the oldest are strangers
-	// who sit on the port.
+	// maxPending bounds the connections that have not finished their hello, or the
+	// request of a control call. One more ends the oldest: a peer needs milliseconds, so
+	// the oldest are strangers who sit on the port.
 	maxPending = 256
 	// acceptPause is after an accept that failed (no file descriptors, mostly).
 	acceptPause = 50 * time.Millisecond
 )
 
-// pendingSet holds the connections before their hello, oldest first.
+// pendingSet holds the connections that have not said what they want, oldest first.
 type pendingSet struct {
 	mu       sync.Mutex
 	conns    []net.Conn
@@ -69,7 +69,7 @@ func (t *Transport) acceptLoop() {
 			if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.log.warn("accept", "peer port does not accept", "error", err)
+			t.log.Warn("accept", "peer port does not accept", "error", err)
 			select {
 			case <-time.After(acceptPause):
 				continue
@@ -89,20 +89,30 @@ func (t *Transport) acceptLoop() {
 // welcome reads the hello of a connection and serves it.
 func (t *Transport) welcome(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
+	defer t.pending.remove(raw)
 	c, p, err := t.readHello(raw)
-	if !t.pending.remove(raw) { // evicted, or closed by Close
+	isCall := err == nil && kind(p.code) == kindControl // until its request is there
+	if !isCall && !t.pending.remove(raw) {              // evicted, or closed by Close
 		_ = c.Close()
 		return
 	}
 	if err != nil {
 		t.count.garbage.Add(1)
-		t.log.info("garbage", "stray connection on the peer port", "from", raw.RemoteAddr().String(), "error", err)
+		t.log.Info("garbage", "stray connection on the peer port", "from", raw.RemoteAddr().String(), "error", err)
 		_ = c.Close()
 		return
 	}
 	k, mine := kind(p.code), t.cfg.Self()
-	no := t.judge(k, mine, p.hello)
-	if no == nil && !p.target.IsZero() && p.target != mine.SID {
+	no, here := t.judge(k, mine, p.hello), mine.SID
+	if k == kindControl && no != nil && no.Code == RefusedCheck {
+		no = nil // who is refused may ask why, and Control judges what else it calls for
+	}
+	if k == kindRaft {
+		here = t.cfg.Voter()
+	}
+	// A new store that looks for the one before it finds itself: that is no copy.
+	_, self := t.dialling.Load(raw.RemoteAddr().String())
+	if (no == nil || self) && !p.target.IsZero() && p.target != here {
 		no = &RefusedError{Code: RefusedTarget, Remote: p.hello, Reason: "store " + p.target.String() + " was expected, " + mine.Node + " has " + mine.SID.String()}
 	}
 	if no != nil {
@@ -111,7 +121,7 @@ func (t *Transport) welcome(raw net.Conn) {
 	}
 	switch k {
 	case kindControl:
-		t.serveCall(c, mine, p.hello)
+		t.serveCall(raw, c, mine, p.hello)
 	case kindRaft:
 		t.serveRaft(c, mine, p.hello)
 	default:
@@ -135,7 +145,8 @@ func (t *Transport) readHello(raw net.Conn) (net.Conn, preface, error) {
 // refuse says no to the far side, which also logs it, and closes.
 func (t *Transport) refuse(c net.Conn, mine Hello, no *RefusedError) {
 	t.count.refused.Add(1)
-	t.log.warn("refused "+no.Remote.SID.String(), "peer refused", "store", no.Remote.SID.Short(), "other", no.Remote.Node,
+	t.meet(no, c.RemoteAddr().String())
+	t.log.Warn("refused "+no.Remote.SID.String(), "peer refused", "store", no.Remote.SID.Short(), "other", no.Remote.Node,
 		"from", c.RemoteAddr().String(), "reason", no.Reason)
 	answer := preface{code: byte(no.Code), hello: mine, reason: no.Reason}
 	_, _ = c.Write(answer.append(nil))

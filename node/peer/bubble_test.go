@@ -71,8 +71,8 @@ func (l *memoryListener) Addr() net.Addr { return l }
 func (*memoryListener) Network() string  { return "memory" }
 func (l *memoryListener) String() string { return l.addr }
 
-func (m *memory) start(t testing.TB, n byte) *station {
-	return startOn(t, m.listen("node"+string('0'+rune(n))), n, func(c *Config) { c.Dial = m.dial })
+func (m *memory) start(t testing.TB, n byte, change ...func(*Config)) *station {
+	return startOn(t, m.listen("node"+string('0'+rune(n))), n, append(change, func(c *Config) { c.Dial = m.dial })...)
 }
 
 // stranger accepts one connection, says hello as store n, and hands it over.
@@ -188,7 +188,7 @@ func TestSlowPeerIsGivenUp(t *testing.T) {
 				if _, err := c.Read(buf); err != nil {
 					return
 				}
-				_, _ = c.Write(pingFrame)
+				_, _ = c.Write(pingFrame(0))
 			}
 		}()
 		for i := uint64(0); len(a.downs) == 0; i++ {
@@ -268,7 +268,7 @@ func TestHandshakeDeadline(t *testing.T) {
 			}
 		}()
 		began = time.Now()
-		if _, err := a.Raft().Dial("mute", time.Second); err == nil || time.Since(began) != time.Second {
+		if _, err := a.Raft().Dial("mute", hashring.SID{}, time.Second); err == nil || time.Since(began) != time.Second {
 			t.Errorf("%v after %s", err, time.Since(began))
 		}
 	})

@@ -2,12 +2,15 @@ package peer
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -37,6 +40,7 @@ type conn struct {
 	writes  atomic.Uint64 // grows before and after every write: odd while one runs
 	pingDue atomic.Bool
 	watch   watch
+	pace    intake.Pace // of a large message that comes in
 }
 
 func newConn(c net.Conn, l *link, h Hello, isDialled bool) *conn {
@@ -49,7 +53,7 @@ func (c *conn) fail(err error) {
 		_ = c.Close()
 		c.link.p.lost(c)
 		if t := c.link.p.t; t.ctx.Err() == nil {
-			t.log.info("lost "+c.hello.SID.String(), "peer connection ended", "store", c.hello.SID.Short(), "other", c.hello.Node, "kind", c.link.kind.String(), "error", err)
+			t.log.Info("lost "+c.hello.SID.String(), "peer connection ended", "store", c.hello.SID.Short(), "other", c.hello.Node, "kind", c.link.kind.String(), "error", err)
 		}
 	})
 }
@@ -80,11 +84,24 @@ func (c *conn) wrote(n int64, err error) bool {
 	return err == nil
 }
 
+var (
+	errLate    = errors.New("a large message does not go on")
+	errGaveWay = errors.New("its large message gave way to those that come in faster")
+	longAgo    = time.Unix(1, 0)
+)
+
+// begin opens the account of a large message.
+func (c *conn) begin() *intake.Account {
+	c.pace.Begin(time.Since(c.born))
+	return c.link.p.t.cfg.Unfinished.Open(func() { _ = c.Conn.SetReadDeadline(longAgo) })
+}
+
 // read is the reader goroutine. It ends when the connection does.
 func (c *conn) read() {
 	count := &c.link.p.t.count
 	buf := make([]byte, readBuffer)
-	var chunks assembly
+	chunks := assembly{open: c.begin}
+	defer chunks.close()
 	have := 0
 	for {
 		n, err := c.Conn.Read(buf[have:])
@@ -94,9 +111,14 @@ func (c *conn) read() {
 		have += n
 		used, need, bad := c.frames(buf[:have], &chunks)
 		if bad != nil {
-			count.malformed.Add(1)
+			if errors.Is(bad, errFrame) {
+				count.malformed.Add(1)
+			}
 			c.fail(bad)
 			return
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			err = errGaveWay
 		}
 		if err != nil {
 			c.fail(fmt.Errorf("read: %w", err))
@@ -122,6 +144,8 @@ func (c *conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 			return used, size, err
 		}
 		switch kind {
+		case framePing:
+			c.pinged(payload)
 		case frameMessage:
 			n := len(payload)
 			if n > cap(slab)-len(slab) {
@@ -135,7 +159,9 @@ func (c *conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 			if err != nil {
 				return used, 0, err
 			}
+			c.pace.Moved(len(payload))
 			if whole != nil {
+				c.pace.End()
 				c.deliver(whole)
 				received++
 			}
@@ -153,7 +179,7 @@ func (c *conn) deliver(b []byte) {
 	var err error
 	if *m, err = wire.DecodeMessage(b); err != nil {
 		t.count.malformed.Add(1)
-		t.log.warn("codec "+c.hello.SID.String(), "peer message dropped", "store", c.hello.SID.Short(), "other", c.hello.Node, "error", err)
+		t.log.Warn("codec "+c.hello.SID.String(), "peer message dropped", "store", c.hello.SID.Short(), "other", c.hello.Node, "error", err)
 		return
 	}
 	m.From, m.To = c.hello.SID, t.self

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -10,6 +9,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 const (
@@ -18,7 +19,9 @@ const (
 	maxCall   = 16 << 20
 	maxMethod = 255
 	maxText   = 4096
-	// maxCalls served at once; one more is refused with RefusedBusy.
+	// maxCalls served at once; one more is refused with RefusedBusy. A call takes its
+	// place when its request is there: until then it is one of the connections that
+	// give way to newer ones (maxPending).
 	maxCalls = 64
 	// callTimeout is for callers whose context has no deadline; longer deadlines
 	// are cut to callMax.
@@ -32,6 +35,7 @@ const (
 // Codes of errors that the transport itself answers with.
 const (
 	CodeFailed   = "failed" // the handler's error had no code
+	CodeBusy     = "busy"   // nothing was done: too many calls, or bytes of them, at a time
 	CodeTooLarge = "too_large"
 	CodeDeadline = "deadline" // the handler ran into the caller's deadline
 )
@@ -79,8 +83,8 @@ func (b *block) append(dst []byte) []byte {
 }
 
 // readBlock reads one block; memory grows with what arrives, not with what the
-// length promises.
-func readBlock(r io.Reader) (b block, err error) {
+// length promises. It is charged to a, where there is one.
+func readBlock(r io.Reader, a *intake.Account) (b block, err error) {
 	var head [8]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {
 		return b, err
@@ -89,11 +93,28 @@ func readBlock(r io.Reader) (b block, err error) {
 	if n < blockHead || n > maxCall+blockHead+maxMethod {
 		return b, fmt.Errorf("%w: %d bytes", errCall, n)
 	}
-	var body bytes.Buffer
-	if _, err = io.CopyN(&body, r, int64(n)); err != nil {
-		return b, err
+	var body []byte
+	for len(body) < int(n) {
+		if len(body) == cap(body) {
+			if body, err = a.Extend(body, int(n)); err != nil {
+				return b, err
+			}
+		}
+		got, err := r.Read(body[len(body):cap(body)])
+		if body = body[:len(body)+got]; err != nil && len(body) < int(n) {
+			return b, noEOF(err)
+		}
+		a.Moved(got)
 	}
-	return parseBlock(body.Bytes(), binary.BigEndian.Uint32(head[4:]))
+	return parseBlock(body, binary.BigEndian.Uint32(head[4:]))
+}
+
+// noEOF tells an end in the middle from one between two blocks.
+func noEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
 }
 
 func parseBlock(body []byte, sum uint32) (b block, err error) {
@@ -129,8 +150,12 @@ func (t *Transport) Call(ctx context.Context, addr, method string, payload []byt
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)() // Close ends calls too
 	answer, err := t.call(ctx, addr, block{id: t.callID.Add(1), name: method, payload: payload})
-	if err != nil && ctx.Err() != nil {
-		err = ctx.Err()
+	var unreached *UnreachedError
+	switch late := ctx.Err(); {
+	case late != nil && errors.As(err, &unreached): // an address that swallows what it is sent
+		err = &UnreachedError{late}
+	case late != nil && err != nil:
+		err = late
 	}
 	if err != nil {
 		return nil, fmt.Errorf("call %s at %s: %w", method, addr, err)
@@ -155,20 +180,20 @@ func (t *Transport) call(ctx context.Context, addr string, ask block) (answer bl
 	if _, err = c.Write(ask.append(nil)); err != nil {
 		return answer, err
 	}
-	if answer, err = readBlock(c); err == nil && answer.id != ask.id {
+	mine := t.cfg.Unfinished.Open(func() { _ = c.SetReadDeadline(longAgo) })
+	defer mine.Close()
+	if answer, err = readBlock(c, mine); err == nil && answer.id != ask.id {
 		err = fmt.Errorf("%w: answer %d to call %d", errCall, answer.id, ask.id)
 	}
 	return answer, err
 }
 
-// serveCall answers the one call of an accepted connection, on its goroutine.
-func (t *Transport) serveCall(c net.Conn, mine, from Hello) {
+// serveCall answers the one call of an accepted connection, on its goroutine. Its
+// request is still one of the pending connections: raw is what they know it by.
+func (t *Transport) serveCall(raw, c net.Conn, mine, from Hello) {
 	defer c.Close()
 	defer context.AfterFunc(t.ctx, func() { _ = c.Close() })()
-	select {
-	case t.control <- struct{}{}:
-		defer func() { <-t.control }()
-	default:
+	if len(t.control) == maxCalls {
 		t.refuse(c, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: fmt.Sprintf("%s serves %d calls already", mine.Node, maxCalls)})
 		return
 	}
@@ -176,18 +201,39 @@ func (t *Transport) serveCall(c net.Conn, mine, from Hello) {
 		return
 	}
 	_ = c.SetDeadline(time.Now().Add(callRead))
-	ask, err := readBlock(c)
-	if err != nil {
-		t.log.info("call "+from.SID.String(), "control call cut short", "other", from.Node, "error", err)
+	giveWay := func() { _ = c.SetDeadline(longAgo) }
+	request := t.cfg.Unfinished.Open(giveWay)
+	defer request.Close()
+	ask, err := readBlock(c, request)
+	if err != nil || !t.pending.remove(raw) || !request.Complete() {
+		t.log.Info("call "+from.SID.String(), "control call cut short", "other", from.Node, "error", err)
 		return
+	}
+	answer := t.serve(c, from, ask)
+	request.Close()
+	b := answer.append(nil)
+	_ = c.SetDeadline(time.Now().Add(callRead))
+	reply := t.cfg.Unfinished.Open(giveWay)
+	defer reply.Close()
+	if reply.Grow(len(b)) != nil {
+		return // full of answers that are being taken faster
+	}
+	_, _ = c.Write(b)
+	t.count.served.Add(1)
+}
+
+// serve runs the handler in one of the places for calls.
+func (t *Transport) serve(c net.Conn, from Hello, ask block) block {
+	select {
+	case t.control <- struct{}{}:
+		defer func() { <-t.control }()
+	default:
+		return toBlock(ask.id, nil, &RemoteError{CodeBusy, fmt.Sprintf("%d calls are being served already", maxCalls)})
 	}
 	_ = c.SetDeadline(time.Time{})
 	ctx, cancel := context.WithTimeout(t.ctx, min(ask.timeout, callMax))
 	defer cancel()
-	answer := t.answer(ctx, cancel, c, from, ask)
-	_ = c.SetDeadline(time.Now().Add(callRead))
-	_, _ = c.Write(answer.append(nil))
-	t.count.served.Add(1)
+	return t.answer(ctx, cancel, c, from, ask)
 }
 
 // answer runs the handler; a caller that hangs up ends its ctx.

@@ -163,12 +163,27 @@ func TestCloseEndsCalls(t *testing.T) {
 	_ = b.Close()
 }
 
+// A Raft stream reaches the voter that it names, and no other one: a store that was wiped must
+// not vote under its old id.
+func TestRaftStreamsNameTheVoter(t *testing.T) {
+	a, b := start(t, 1), start(t, 2, func(c *Config) { c.Voter = func() hashring.SID { return sid(7) } })
+	c, err := a.Raft().Dial(b.Addr().String(), sid(7), time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = c.Close()
+	var no *RefusedError
+	if _, err := a.Raft().Dial(b.Addr().String(), b.sid, time.Second); !errors.As(err, &no) || no.Code != RefusedTarget {
+		t.Errorf("the store that is no voter: %v", err)
+	}
+}
+
 func TestRaftStreams(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	if a.Raft().Addr().String() != a.Addr().String() {
 		t.Error("another address")
 	}
-	out, err := a.Raft().Dial(b.Addr().String(), time.Second)
+	out, err := a.Raft().Dial(b.Addr().String(), hashring.SID{}, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +200,7 @@ func TestRaftStreams(t *testing.T) {
 	if _, err := io.ReadFull(in, got[:]); err != nil || string(got[:]) != "raw bytes" {
 		t.Errorf("%q, %v", got, err)
 	}
-	waiting, err := a.Raft().Dial(b.Addr().String(), time.Second)
+	waiting, err := a.Raft().Dial(b.Addr().String(), hashring.SID{}, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}

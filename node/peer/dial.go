@@ -25,13 +25,18 @@ func (t *Transport) dialPeer(ctx context.Context, l *link) (*conn, error) {
 	return newConn(nc, l, theirs, true), nil
 }
 
+// UnreachedError is a connection that could not be made: nobody was there to refuse it.
+type UnreachedError struct{ error }
+
+func (e *UnreachedError) Unwrap() error { return e.error }
+
 // dial connects to addr and exchanges hellos. ctx bounds it all and must have a
 // deadline. Errors: *RefusedError, or those of the network.
 func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashring.SID) (net.Conn, Hello, error) {
 	t.count.dials.Add(1)
 	raw, err := t.cfg.Dial(ctx, addr)
 	if err != nil {
-		return nil, Hello{}, err
+		return nil, Hello{}, &UnreachedError{err}
 	}
 	unwatch := context.AfterFunc(ctx, func() { _ = raw.Close() }) // a cancel ends the handshake
 	c, theirs, err := t.greet(ctx, raw, k, target)
@@ -46,7 +51,8 @@ func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashri
 		var no *RefusedError
 		if errors.As(err, &no) {
 			t.count.refused.Add(1)
-			t.log.warn("refused by "+addr, "peer refused", "addr", addr, "store", no.Remote.SID.Short(), "other", no.Remote.Node, "reason", no.Reason)
+			t.meet(no, addr)
+			t.log.Warn("refused by "+addr, "peer refused", "addr", addr, "store", no.Remote.SID.Short(), "other", no.Remote.Node, "reason", no.Reason)
 		}
 		return nil, Hello{}, err
 	}
@@ -67,6 +73,9 @@ func (t *Transport) greet(ctx context.Context, raw net.Conn, k kind, target hash
 		}
 		c = secure
 	}
+	here := raw.LocalAddr().String()
+	t.dialling.Store(here, nil)
+	defer t.dialling.Delete(here)
 	mine := t.cfg.Self()
 	mine.Node = mine.Node[:min(len(mine.Node), maxNode)]
 	opening := preface{code: byte(k), hello: mine, target: target}
@@ -83,7 +92,7 @@ func (t *Transport) greet(ctx context.Context, raw net.Conn, k kind, target hash
 	if no := t.judge(k, mine, answer.hello); no != nil {
 		return nil, Hello{}, no
 	}
-	if !target.IsZero() && answer.hello.SID != target {
+	if !target.IsZero() && answer.hello.SID != target && k != kindRaft { // see Config.Voter: the other side has compared them
 		return nil, Hello{}, &RefusedError{Code: RefusedTarget, Remote: answer.hello,
 			Reason: "store " + target.String() + " was expected, " + answer.hello.Node + " has " + answer.hello.SID.String()}
 	}

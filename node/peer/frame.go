@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -18,7 +19,7 @@ const (
 )
 
 const (
-	framePing    byte = 1 // nothing: "I live"
+	framePing    byte = 1 // the sender's wall clock, see pingFrame
 	frameMessage byte = 2 // one whole message
 	frameFirst   byte = 3 // total length and first bytes of a large message
 	frameNext    byte = 4 // its next bytes
@@ -48,12 +49,6 @@ func appendFrame(dst []byte, m *core.Message) ([]byte, bool) {
 	return dst, true
 }
 
-var pingFrame = func() []byte {
-	b := make([]byte, frameHead)
-	sealFrame(b, 0, framePing)
-	return b
-}()
-
 // parseFrame looks at the front of b. size is what the frame takes, or what is
 // needed to know more; the frame is whole when size <= len(b).
 func parseFrame(b []byte) (kind byte, payload []byte, size int, err error) {
@@ -75,10 +70,20 @@ func parseFrame(b []byte) (kind byte, payload []byte, size int, err error) {
 }
 
 // assembly puts the chunks of one large message together. The chunks of a message
-// follow each other on their connection.
+// follow each other on their connection. Its buffer grows with what comes.
 type assembly struct {
-	buf   []byte
-	total int
+	buf     []byte
+	total   int                    // 0: none has begun
+	open    func() *intake.Account // begins the account of a message
+	account *intake.Account
+}
+
+// close gives back what a message that never became whole holds.
+func (a *assembly) close() {
+	if a.account != nil {
+		a.account.Close()
+	}
+	a.account, a.buf, a.total = nil, nil, 0
 }
 
 // add takes a chunk; it returns the message's bytes once they are complete.
@@ -92,16 +97,28 @@ func (a *assembly) add(kind byte, p []byte) ([]byte, error) {
 			return nil, fmt.Errorf("%w: a message of %d bytes", errFrame, total)
 		}
 		p = p[chunkHead:]
-		a.total, a.buf = int(total), make([]byte, 0, total)
+		a.total, a.account = int(total), a.open()
 	}
 	if a.total == 0 || len(p) == 0 || len(a.buf)+len(p) > a.total {
 		return nil, fmt.Errorf("%w: chunk of %d bytes, %d of %d are there", errFrame, len(p), len(a.buf), a.total)
 	}
-	if a.buf = append(a.buf, p...); len(a.buf) < a.total {
+	a.account.Moved(len(p))
+	for len(p) > 0 {
+		if len(a.buf) == cap(a.buf) {
+			buf, err := a.account.Extend(a.buf, a.total)
+			if err != nil {
+				return nil, err
+			}
+			a.buf = buf
+		}
+		n := min(len(p), cap(a.buf)-len(a.buf))
+		a.buf, p = append(a.buf, p[:n]...), p[n:]
+	}
+	if len(a.buf) < a.total {
 		return nil, nil
 	}
 	whole := a.buf
-	a.buf, a.total = nil, 0
+	a.close()
 	return whole, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -48,10 +49,10 @@ func FuzzFrames(f *testing.F) {
 	f.Add(frame)
 	first := append(chunkHeader(frameFirst, []byte{0, 0, 0, 3}, []byte("ab")), "ab"...)
 	f.Add(append(append(first, chunkHeader(frameNext, nil, []byte("c"))...), 'c'))
-	f.Add(pingFrame)
+	f.Add(pingFrame(1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
-		var chunks assembly
+		chunks := assembly{open: unbounded}
 		for at := 0; at < len(b); {
 			if n := len(b) - at; n >= frameHead {
 				size := frameHead + int(binary.BigEndian.Uint32(b[at+4:])&0xffffff)
@@ -90,7 +91,7 @@ func FuzzBlock(f *testing.F) {
 			binary.BigEndian.PutUint32(b, uint32(len(b)-8))
 			binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 		}
-		if got, err := readBlock(bytes.NewReader(b)); err == nil && !bytes.Equal(got.append(nil), b) {
+		if got, err := readBlock(bytes.NewReader(b), intake.New(1<<30, nil).Open(nil)); err == nil && !bytes.Equal(got.append(nil), b) {
 			t.Fatalf("%x is read as %+v", b, got)
 		}
 	})
@@ -106,7 +107,7 @@ func TestBoundsOfChunks(t *testing.T) {
 		"more":          {first(1, "xy")},
 		"twice a begin": {first(5, "x"), first(5, "x")},
 	} {
-		var a assembly
+		a := assembly{open: unbounded}
 		var err error
 		for _, p := range steps {
 			_, err = a.add(frameFirst, p)
@@ -116,3 +117,5 @@ func TestBoundsOfChunks(t *testing.T) {
 		}
 	}
 }
+
+func unbounded() *intake.Account { return intake.New(1<<30, nil).Open(func() {}) }

@@ -59,6 +59,7 @@ type Hello struct {
 	Node     string // at most 255 bytes
 	Boot     uint64
 	Min, Max uint16 // protocol versions spoken
+	ClockMS  int64  // what the wall clock shows, unix milliseconds; 0: an older build
 }
 
 // preface is either side's opening.
@@ -84,6 +85,7 @@ func (p *preface) append(dst []byte) []byte {
 	node, reason := h.Node[:min(len(h.Node), maxNode)], p.reason[:min(len(p.reason), maxReason)]
 	dst = append(append(dst, byte(len(node))), node...)
 	dst = append(binary.BigEndian.AppendUint16(dst, uint16(len(reason))), reason...)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(h.ClockMS))
 	binary.BigEndian.PutUint16(dst[at+6:], uint16(len(dst)-at-prefaceHead))
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[at:], castagnoli))
 }
@@ -130,5 +132,8 @@ func parsePreface(whole []byte) (p preface, err error) {
 		return p, errGarbage
 	}
 	p.reason = string(b[2 : 2+n])
+	if b = b[2+n:]; len(b) >= 8 {
+		p.hello.ClockMS = int64(binary.BigEndian.Uint64(b))
+	}
 	return p, nil
 }

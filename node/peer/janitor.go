@@ -30,12 +30,22 @@ var (
 type watch struct {
 	reads, writes         uint64
 	silent, stuck, unused int
+	unpinged              int
 }
 
 // janitor looks at every connection twice a second. Counters that it compares
 // with those of its last visit stand for a timer on every read and write, which
 // would cost more than they.
+//
+// The janitors of all nodes look at the same moments, as far as their clocks agree, so that
+// the pings of all peers wake a node once; half a tick beside those at which heartbeats of
+// strong partitions leave, which spare the connection a ping.
 func (t *Transport) janitor() {
+	select {
+	case <-t.ctx.Done():
+		return
+	case <-time.After(tick + tick/2 - time.Duration(time.Now().Nanosecond())%tick):
+	}
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for {
@@ -48,11 +58,12 @@ func (t *Transport) janitor() {
 			for _, l := range p.links() {
 				l.inspect()
 			}
-			if p.isUnused() {
+			if p.isUnused() || time.Since(p.born) > strangerTime && !t.cfg.Member(p.sid) {
 				p.close()
 				t.forget(p)
 			}
 		}
+		t.raft.endStrangers()
 	}
 }
 
@@ -89,6 +100,12 @@ func (c *conn) check() error {
 	} else if w.silent++; w.silent >= silentTicks {
 		return errSilent
 	}
+	if c.pace.Late(time.Since(c.born)) {
+		return errLate
+	}
+	if w.unpinged++; w.unpinged >= clockTicks {
+		c.ping()
+	}
 	n := c.writes.Load()
 	switch {
 	case n != w.writes:
@@ -99,10 +116,16 @@ func (c *conn) check() error {
 		}
 	default:
 		if w.unused++; w.unused >= pingTicks {
-			c.pingDue.Store(true)
+			c.ping()
 		}
 	}
 	return nil
+}
+
+// ping has the writer send a ping.
+func (c *conn) ping() {
+	c.watch.unpinged = 0
+	c.pingDue.Store(true)
 }
 
 // isUnused counts the ticks in which nobody needed p.

@@ -167,6 +167,9 @@ func (l *link) run() {
 			// Let those who can run first send too: with 64 callers this takes the
 			// writes per call from 0.4 to 0.06 and halves the CPU; alone it costs nothing.
 			runtime.Gosched()
+			if c.pingDue.Load() {
+				l.ping()
+			}
 			l.flush(c)
 		case c != nil:
 			l.ping()
@@ -229,7 +232,7 @@ func (l *link) ping() {
 	l.mu.Unlock()
 	for _, c := range both {
 		if c != nil && c.pingDue.Swap(false) {
-			c.write(pingFrame)
+			c.write(pingFrame(l.p.t.cfg.Self().ClockMS))
 		}
 	}
 }
@@ -262,8 +265,8 @@ func (l *link) connect() {
 	case !connected && l.p.t.ctx.Err() == nil: // the peer did not come to us meanwhile
 		dropped := l.dropAll()
 		l.p.t.count.dialFailures.Add(1)
-		l.p.unreachable(dropped > 0)
-		l.p.t.log.warn("dial "+l.p.sid.String(), "peer cannot be reached", "store", l.p.sid.Short(), "addr", l.p.address(), "error", err)
+		l.p.unreachable(err, dropped > 0)
+		l.p.t.log.Warn("dial "+l.p.sid.String(), "peer cannot be reached", "store", l.p.sid.Short(), "addr", l.p.address(), "error", err)
 	}
 }
 

@@ -2,8 +2,10 @@ package peer
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
@@ -24,17 +26,20 @@ type peer struct {
 	bulk  link
 	// isSmaller: the peer's store id is below this store's.
 	isSmaller bool
+	born      time.Time
+	clock     farClock
 
 	mu    sync.Mutex // before link.mu; never held over a call that may wait
 	addr  string     // empty: not dialled
 	boot  uint64     // of the newest hello
 	down  bool       // the present incident has been reported
 	gone  bool       // reaped or closed; use no more
+	no    string     // why the peer refused this store when it was last dialled; "": it did not
 	quiet int        // janitor ticks without a use
 }
 
 func newPeer(t *Transport, sid hashring.SID) *peer {
-	p := &peer{t: t, sid: sid, isSmaller: bytes.Compare(sid[:], t.self[:]) < 0}
+	p := &peer{t: t, sid: sid, isSmaller: bytes.Compare(sid[:], t.self[:]) < 0, born: time.Now()}
 	p.small.init(p, kindMessages)
 	p.bulk.init(p, kindBulk)
 	return p
@@ -110,7 +115,11 @@ func (p *peer) add(c *conn) bool {
 		old = append(old, prev)
 	}
 	if c.link.kind == kindMessages {
+		p.clock.shows(c.hello.ClockMS, time.Since(p.t.began))
 		p.down = false
+		if c.isDialled { // one that the far side dialled may be about to end: it judges last
+			p.no = ""
+		}
 		p.t.notes.push(note{sid: p.sid, up: true, hello: c.hello})
 	}
 	p.mu.Unlock()
@@ -133,11 +142,18 @@ func (p *peer) lost(c *conn) {
 	c.link.wakeUp()
 }
 
-// unreachable reports a dial that failed. A bulk connection that cannot be made
+// unreachable reports a dial that failed with err. A bulk connection that cannot be made
 // says nothing about a store whose small messages pass.
-func (p *peer) unreachable(hadSomething bool) {
+func (p *peer) unreachable(err error, hadSomething bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	var no *RefusedError
+	switch {
+	case errors.As(err, &no) && no.ByPeer():
+		p.no = no.Reason
+	case !errors.Is(err, context.Canceled):
+		p.no = ""
+	}
 	if !p.gone && !p.small.connected() && (hadSomething || !p.down) {
 		p.down = true
 		p.t.notes.push(note{sid: p.sid})

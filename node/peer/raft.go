@@ -3,15 +3,22 @@ package peer
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// maxStreams bounds raw streams that wait for Accept: a Raft group has at most
-// five voters, each with a few streams.
-const maxStreams = 32
+const (
+	// maxStreams bounds raw streams that wait for Accept: a Raft group has at most
+	// five voters, each with a few streams.
+	maxStreams = 32
+	// maxStreamsOf bounds the accepted streams of one store, and of all stores together
+	// that are no members as far as this node knows. Raft needs half as many, and keeps
+	// some 300 KiB for each. One more ends the oldest.
+	maxStreamsOf = 8
+)
 
 // Layer gives raw streams on the transport's port, for Raft. It has the methods of
 // a net.Listener. What goes over a stream after the hello is not looked at.
@@ -20,6 +27,63 @@ type Layer struct {
 	incoming chan net.Conn
 	done     chan struct{}
 	once     sync.Once
+
+	mu       sync.Mutex
+	accepted []*stream // that are open, oldest first
+}
+
+// stream is one that another store has opened.
+type stream struct {
+	net.Conn
+	l    *Layer
+	from hashring.SID
+	born time.Time
+}
+
+// Close may be called again.
+func (s *stream) Close() error {
+	s.l.mu.Lock()
+	s.l.accepted = slices.DeleteFunc(s.l.accepted, func(o *stream) bool { return o == s })
+	s.l.mu.Unlock()
+	return s.Conn.Close()
+}
+
+// keep takes a new stream in, and ends the oldest of its kind when there are too many.
+func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
+	s := &stream{Conn: c, l: l, from: from, born: time.Now()}
+	member := l.t.cfg.Member(from)
+	var oldest *stream
+	n := 0
+	l.mu.Lock()
+	for _, o := range l.accepted {
+		if o.from == from || !member && !l.t.cfg.Member(o.from) {
+			if n++; oldest == nil {
+				oldest = o
+			}
+		}
+	}
+	l.accepted = append(l.accepted, s)
+	l.mu.Unlock()
+	if n >= maxStreamsOf {
+		l.t.count.evicted.Add(1)
+		_ = oldest.Close()
+	}
+	return s
+}
+
+// endStrangers ends the streams of stores that have not turned out to be members.
+func (l *Layer) endStrangers() {
+	var late []*stream
+	l.mu.Lock()
+	for _, s := range l.accepted {
+		if time.Since(s.born) > strangerTime && !l.t.cfg.Member(s.from) {
+			late = append(late, s)
+		}
+	}
+	l.mu.Unlock()
+	for _, s := range late {
+		_ = s.Close()
+	}
 }
 
 func newLayer(t *Transport) *Layer {
@@ -53,30 +117,31 @@ func (l *Layer) Close() error {
 // Addr is the transport's address.
 func (l *Layer) Addr() net.Addr { return l.t.Addr() }
 
-// Dial opens a stream to the node at addr; timeout (0: two seconds) is for
-// connecting and the hello. Both must be in the same cluster. Errors:
+// Dial opens a stream to the store target at addr (zero: whichever is there); timeout (0: two
+// seconds) is for connecting and the hello. Both must be in the same cluster. Errors:
 // *RefusedError, or the network's.
-func (l *Layer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+func (l *Layer) Dial(addr string, target hashring.SID, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = handshakeTimeout
 	}
 	ctx, cancel := context.WithTimeout(l.t.ctx, timeout)
 	defer cancel()
-	c, _, err := l.t.dial(ctx, addr, kindRaft, hashring.SID{})
+	c, _, err := l.t.dial(ctx, addr, kindRaft, target)
 	return c, err
 }
 
 // serveRaft hands an accepted stream over.
-func (t *Transport) serveRaft(c net.Conn, mine, from Hello) {
+func (t *Transport) serveRaft(nc net.Conn, mine, from Hello) {
 	select {
 	case <-t.raft.done:
-		t.refuse(c, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: mine.Node + " takes no Raft streams now"})
+		t.refuse(nc, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: mine.Node + " takes no Raft streams now"})
 		return
 	default:
 	}
-	if !t.accept(c, mine) {
+	if !t.accept(nc, mine) {
 		return
 	}
+	c := t.raft.keep(nc, from.SID)
 	select {
 	case t.raft.incoming <- c:
 		select {
@@ -85,7 +150,7 @@ func (t *Transport) serveRaft(c net.Conn, mine, from Hello) {
 		default:
 		}
 	default:
-		t.log.warn("streams", "Raft stream dropped", "other", from.Node, "waiting", maxStreams)
+		t.log.Warn("streams", "Raft stream dropped", "other", from.Node, "waiting", maxStreams)
 		_ = c.Close()
 	}
 }

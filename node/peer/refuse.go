@@ -25,15 +25,22 @@ type RefusedError struct {
 	Code   Refusal
 	Reason string // for a person, with both sides' values
 	Remote Hello
+	own    bool // this side refused, not the far one
 }
 
 func (e *RefusedError) Error() string { return "peer refused: " + e.Reason }
+
+// ByPeer tells that the far side does not take this store, wherever it runs: not that it
+// is busy, or that another store was expected at the address.
+func (e *RefusedError) ByPeer() bool {
+	return !e.own && (e.Code == RefusedVersion || e.Code == RefusedCluster || e.Code == RefusedClone || e.Code == RefusedCheck)
+}
 
 // judge decides on the far side's hello; both ends run it. target is the store
 // that was meant, and mine answers for it when this end accepted.
 func (t *Transport) judge(k kind, mine, theirs Hello) *RefusedError {
 	refuse := func(code Refusal, format string, args ...any) *RefusedError {
-		return &RefusedError{Code: code, Reason: fmt.Sprintf(format, args...), Remote: theirs}
+		return &RefusedError{Code: code, Reason: fmt.Sprintf(format, args...), Remote: theirs, own: true}
 	}
 	switch k {
 	case kindMessages, kindBulk, kindControl, kindRaft:
@@ -65,6 +72,13 @@ func foreign(k kind, a, b hashring.ClusterID) bool {
 		return false
 	}
 	return a != b || a.IsZero()
+}
+
+// meet passes a refusal on that was for another cluster.
+func (t *Transport) meet(no *RefusedError, addr string) {
+	if no.Code == RefusedCluster && !no.Remote.Cluster.IsZero() && t.cfg.Foreign != nil && !t.cfg.Self().Cluster.IsZero() {
+		t.cfg.Foreign(no.Remote, addr)
+	}
 }
 
 func name(c hashring.ClusterID) string {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -45,7 +46,7 @@ func TestRefusals(t *testing.T) {
 					}
 				}
 			}
-			_, err := a.Raft().Dial(b.Addr().String(), 0)
+			_, err := a.Raft().Dial(b.Addr().String(), hashring.SID{}, 0)
 			var no *RefusedError
 			if c.code != RefusedTarget && (!errors.As(err, &no) || no.Code != c.code) {
 				t.Errorf("raft dial: %v", err)
@@ -57,6 +58,31 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+// A node that was wiped looks for its former store at its own address. It is not told that
+// its directory is a copy.
+func TestANodeKnowsItself(t *testing.T) {
+	a := start(t, 1)
+	a.SetPeers(map[hashring.SID]string{sid(2): a.Addr().String()})
+	a.waitDown(sid(2))
+	if log := a.logs.String(); strings.Contains(log, "copy") || !strings.Contains(log, sid(2).String()+" was expected") {
+		t.Error(log)
+	}
+}
+
+// An address that swallows everything is told from a node that is slow.
+func TestCallIntoNowhere(t *testing.T) {
+	a := start(t, 1, func(c *Config) {
+		c.Dial = func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	_, err := a.Call(ctx, "192.0.2.1:7402", "x", nil)
+	var unreached *UnreachedError
+	if !errors.As(err, &unreached) || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("%v", err)
+	}
+}
+
 func TestCheckRefuses(t *testing.T) {
 	a := start(t, 1)
 	b := start(t, 2, func(c *Config) {
@@ -64,10 +90,13 @@ func TestCheckRefuses(t *testing.T) {
 	})
 	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
 	a.waitDown(b.sid)
-	_, err := a.Call(t.Context(), b.Addr().String(), "x", nil)
+	_, err := a.Raft().Dial(b.Addr().String(), b.sid, 0)
 	var no *RefusedError
 	if !errors.As(err, &no) || no.Code != RefusedCheck || no.Reason != "boot 1 of node1 is below 4" || no.Remote.SID != b.sid {
 		t.Errorf("%v", err)
+	}
+	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); err != nil {
+		t.Errorf("it cannot ask why: %v", err)
 	}
 }
 

@@ -30,12 +30,24 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/core"
 )
 
 const (
-	// maxPeers bounds the table of stores that anybody may claim to be.
+	// maxPeers bounds the table of stores.
 	maxPeers = 1024
+	// maxStrangers bounds the stores among them that are no members as far as this node
+	// knows: those that have just joined, and whatever somebody makes up. One more ends the
+	// one that has been here longest.
+	maxStrangers = 64
+	// strangerTime is how long a store may stay connected before this node has heard that
+	// it is a member. The news takes a second; who comes too early dials again.
+	strangerTime = 10 * time.Second
+	// defaultUnfinished is the default of Config.Unfinished in bytes: seven messages of the
+	// largest size, or a usual one of each of a hundred peers.
+	defaultUnfinished = 256 << 20
 	// handshakeTimeout is from connecting, or being connected to, to the end of the hello.
 	handshakeTimeout = 2 * time.Second
 )
@@ -43,12 +55,18 @@ const (
 // Config is what a transport needs from its node. Self is required.
 type Config struct {
 	Self func() Hello
-	// Check refuses a hello with an error, whose text reaches the other side. The
-	// transport itself has compared versions, cluster and store ids before.
+	// Check refuses a hello with an error, whose text reaches the other side; not the hello of
+	// who makes a control call. The transport itself has compared versions, cluster and store ids before.
 	Check func(Hello) error
 	// Deliver takes a message on its connection's goroutine and must not block. The
 	// message and its bytes belong to the receiver.
 	Deliver func(*core.Message)
+	// Member tells whether this node knows a store as a member of the cluster. Others may
+	// connect too, few at a time and for a short time. nil: every store is one.
+	Member func(hashring.SID) bool
+	// Unfinished bounds the bytes of large messages and control calls that are on their way
+	// in, and of answers to calls on their way out; nil: 256 MiB.
+	Unfinished *intake.Budget
 	// Control serves a call; ctx ends with the caller's deadline or connection.
 	// An error reaches the caller as a *RemoteError: itself if it is one.
 	Control func(ctx context.Context, from Hello, method string, payload []byte) ([]byte, error)
@@ -58,6 +76,12 @@ type Config struct {
 	// one goroutine.
 	Down func(hashring.SID)
 	Up   func(Hello)
+	// Foreign hears of a node of another cluster that connected or was dialled, and its
+	// address. Must not block; nil: nobody does.
+	Foreign func(h Hello, addr string)
+	// Voter is whom Raft streams to this node must name; nil: the store of Self. Others see
+	// the node of a damaged store under another id, and it votes on.
+	Voter func() hashring.SID
 	// Dial connects; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Wrap, when set, makes a new connection secure (TLS) before its first byte. It
@@ -70,7 +94,7 @@ type Config struct {
 type Transport struct {
 	cfg   Config
 	ln    net.Listener
-	log   *limitedLog
+	log   *limitlog.Logger
 	raft  *Layer
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc
@@ -78,10 +102,12 @@ type Transport struct {
 	notes notifier
 	count counters
 	self  hashring.SID // a store's id never changes
+	began time.Time    // of the monotonic clock that peers' clocks are measured by
 
 	callID atomic.Uint64
 
 	pending  pendingSet
+	dialling sync.Map      // the near ends of connections in their hello, by which a node knows itself
 	control  chan struct{} // slots of served calls
 	mu       sync.Mutex
 	peers    atomic.Pointer[map[hashring.SID]*peer] // replaced under mu, never changed
@@ -98,7 +124,16 @@ func New(ln net.Listener, cfg Config) *Transport {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
 		}
 	}
-	t := &Transport{cfg: cfg, ln: ln, log: newLimitedLog(cfg.Log), control: make(chan struct{}, maxCalls), self: cfg.Self().SID}
+	if cfg.Voter == nil {
+		cfg.Voter = func() hashring.SID { return cfg.Self().SID }
+	}
+	if cfg.Member == nil {
+		cfg.Member = func(hashring.SID) bool { return true }
+	}
+	if cfg.Unfinished == nil {
+		cfg.Unfinished = intake.New(defaultUnfinished, nil)
+	}
+	t := &Transport{cfg: cfg, ln: ln, log: limitlog.New(cfg.Log), control: make(chan struct{}, maxCalls), self: cfg.Self().SID, began: time.Now()}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.peers.Store(&map[hashring.SID]*peer{})
 	t.raft = newLayer(t)
@@ -133,6 +168,24 @@ func (t *Transport) SetPeers(addrs map[hashring.SID]string) {
 	}
 }
 
+// Reach tells whether messages pass between this node and a store now, and if they do
+// not, why the store's node refuses this one; "": it does not, as far as is known.
+func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
+	p := (*t.peers.Load())[sid]
+	if p == nil {
+		return false, ""
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.small.mu.Lock()
+	defer p.small.mu.Unlock()
+	// A peer that refuses this store dials it as well, and hangs up when it has read who answers.
+	if c := p.small.best(); c != nil && (p.no == "" || time.Since(c.born) >= steady) {
+		return true, ""
+	}
+	return false, p.no
+}
+
 // Send encodes m into the outbox of the store m.To and returns. It never blocks on
 // the network. What does not fit, or cannot be delivered, is dropped and counted:
 // the asker's own deadline, or Down, deals with it.
@@ -148,17 +201,33 @@ func (t *Transport) Send(m *core.Message) {
 // peer is the entry of a store, made when there is none; nil when the table is
 // full, the transport closed, or the store its own.
 func (t *Transport) peer(sid hashring.SID) *peer {
+	p, evicted := t.find(sid)
+	if evicted != nil {
+		t.count.evicted.Add(1)
+		evicted.close()
+	}
+	return p
+}
+
+// find also returns the stranger that has to go for a new one, to be closed.
+func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := *t.peers.Load()
 	if p := old[sid]; p != nil && !p.isGone() {
-		return p
+		return p, nil
 	}
 	if t.isClosed || sid == t.self || len(old) >= maxPeers {
-		return nil
+		return nil, nil
 	}
 	next := maps.Clone(old)
-	p := newPeer(t, sid)
+	if !t.cfg.Member(sid) {
+		if evicted = t.oldestStranger(old); evicted != nil {
+			evicted.retire()
+			delete(next, evicted.sid)
+		}
+	}
+	p = newPeer(t, sid)
 	if prev := old[sid]; prev != nil { // gone, and not forgotten yet
 		prev.retire()
 	}
@@ -166,7 +235,24 @@ func (t *Transport) peer(sid hashring.SID) *peer {
 	t.peers.Store(&next)
 	t.wg.Go(p.small.run)
 	t.wg.Go(p.bulk.run)
-	return p
+	return p, evicted
+}
+
+// oldestStranger is the one that has been here longest, nil while there is room.
+func (t *Transport) oldestStranger(peers map[hashring.SID]*peer) (oldest *peer) {
+	n := 0
+	for sid, p := range peers {
+		if t.cfg.Member(sid) {
+			continue
+		}
+		if n++; oldest == nil || p.born.Before(oldest.born) {
+			oldest = p
+		}
+	}
+	if n < maxStrangers {
+		return nil
+	}
+	return oldest
 }
 
 // forget takes a peer that is gone out of the table.

@@ -230,7 +230,7 @@ func TestCallOfNobody(t *testing.T) {
 	if _, err := start(t, 2).Call(t.Context(), a.Addr().String(), "x", nil); !errors.As(err, &op) || op.Op != "dial" {
 		t.Error(err)
 	}
-	if _, err := start(t, 2).Raft().Dial(a.Addr().String(), time.Second); !errors.As(err, &op) {
+	if _, err := start(t, 2).Raft().Dial(a.Addr().String(), hashring.SID{}, time.Second); !errors.As(err, &op) {
 		t.Error(err)
 	}
 }

@@ -38,6 +38,7 @@ func (m memDisk) ReplaceFile(name string, b []byte) error { return m.root().Repl
 func (m memDisk) SyncDir() error                          { return m.root().SyncDir() }
 func (m memDisk) Database(bool) (leveldisk.Base, error)   { return m.db(), nil }
 func (m memDisk) DropDatabase() error                     { m.db().Clear(); return nil }
+func (m memDisk) Spare() *leveldisk.Spare                 { return nil }
 func (m memDisk) FreeBytes() (uint64, error)              { return 1 << 40, nil }
 func (m memDisk) Close() error                            { return nil }
 
@@ -216,11 +217,16 @@ func (w *world) work(s *Store) {
 		})
 	}
 	wg.Go(func() {
-		for v := w.ring.sent + 1; ; v++ {
+		st, err := s.RingState()
+		ring := hashring.NewRing(st)
+		for v := max(w.ring.sent, 100) + 1; err == nil; v++ {
 			w.ring.sent = v
-			if s.SaveRingState(ringState(v)) != nil {
+			next := ring.Next(ringAt(v, hashring.FeatureMoves))
+			change, _ := next.Change(ring) // none at first
+			if s.SaveRingChange(next.State, ring.Version, change) != nil {
 				return
 			}
+			ring = next
 			w.ring.acked = v
 		}
 	})

@@ -27,6 +27,8 @@ type Disk interface {
 	// Database opens the folder of the database; create makes it.
 	Database(create bool) (leveldisk.Base, error)
 	DropDatabase() error
+	// Spare gives way where the disk is full; nil: there is none.
+	Spare() *Spare
 	FreeBytes() (uint64, error)
 	Close() error
 }
@@ -35,12 +37,17 @@ const (
 	identityName = "identity"
 	databaseName = "data"
 	lockName     = "lock"
-	raftName     = "raft" // of the node's Raft group, beside the database
+	raftName     = "raft"  // of the node's Raft group, beside the database
+	spareName    = "spare" // of the bytes kept for a full disk
 )
 
+// Spare is a file of bytes that are kept for a full disk.
+type Spare = leveldisk.Spare
+
 type dirDisk struct {
-	dir  string
-	lock *flock.Flock
+	dir   string
+	lock  *flock.Flock
+	spare *Spare
 }
 
 // openDir makes dir if it is missing and locks it.
@@ -48,7 +55,7 @@ func openDir(dir string) (*dirDisk, error) {
 	if err := leveldisk.MkdirAll(dir); err != nil {
 		return nil, unwritable(dir, err)
 	}
-	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(0o640))}
+	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(0o640)), leveldisk.OpenSpare(filepath.Join(dir, spareName))}
 	ok, err := d.lock.TryLock()
 	if err != nil {
 		return nil, unwritable(dir, err)
@@ -73,7 +80,7 @@ func (d *dirDisk) Empty() (bool, string, error) {
 	for _, e := range entries {
 		// lost+found: the root of a mounted file system. A hidden identity file is what
 		// a crash in the very first write left. A store that was set aside is nobody's.
-		if n := e.Name(); n != lockName && n != "lost+found" && !strings.HasPrefix(n, asidePrefix) && !strings.HasPrefix(n, "."+identityName) {
+		if n := e.Name(); n != lockName && n != spareName && n != "lost+found" && !strings.HasPrefix(n, asidePrefix) && !strings.HasPrefix(n, "."+identityName) {
 			return false, n, nil
 		}
 	}
@@ -85,7 +92,7 @@ func (d *dirDisk) ReadFile(name string) ([]byte, error) {
 }
 
 func (d *dirDisk) ReplaceFile(name string, b []byte) error {
-	if err := replaceFile(filepath.Join(d.dir, name), b); err != nil {
+	if err := d.spare.Try(func() error { return replaceFile(filepath.Join(d.dir, name), b) }); err != nil {
 		return unwritable(d.dir, err)
 	}
 	return nil
@@ -101,18 +108,18 @@ func (d *dirDisk) DropDatabase() error {
 	return errors.Join(os.RemoveAll(filepath.Join(d.dir, databaseName)), d.SyncDir())
 }
 
+func (d *dirDisk) Spare() *Spare { return d.spare }
+
 func (d *dirDisk) FreeBytes() (uint64, error) { return freeBytes(d.dir) }
 
 // Close unlocks. The lock file stays: removing it would let two processes lock two files.
 func (d *dirDisk) Close() error { return d.lock.Unlock() }
 
-// otherFiles is what a node needs beside tables: journals, the Raft log, sockets of
-// peers and clients.
+// otherFiles is for journals, logs and sockets.
 const otherFiles = 256
 
-func enoughFiles(limit uint64, tables int) error {
-	need := uint64(tables + otherFiles)
-	if limit >= need {
+func enoughFiles(limit uint64, need int) error {
+	if limit >= uint64(need) {
 		return nil
 	}
 	return fmt.Errorf("%w: the limit is %d and quorate needs %d; raise it (ulimit -n %d, or LimitNOFILE= in the service file)",

@@ -16,7 +16,12 @@ import (
 // makes them its own at a start: an older program would not see what is in packs.
 //   - 1: a log entry of strong mode is a row.
 //   - 2: or is in a pack.
-const Format = 2
+//   - 3: the ring is at hashring.FeatureMoves, and is saved as changes, too. Only then is it
+//     written, so that the program may be exchanged for an older one until then.
+const (
+	Format      = 2
+	FormatMoves = 3
+)
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
 const maxPromised = 255
@@ -70,7 +75,7 @@ func EncodeIdentity(id Identity) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := fmt.Appendf(nil, "%s%d\n%s\n", identityHead, Format, body)
+	b := fmt.Appendf(nil, "%s%d\n%s\n", identityHead, max(id.Format, Format), body)
 	return fmt.Appendf(b, "%s%08x\n", identityTail, crc32.Checksum(b, castagnoli)), nil
 }
 
@@ -88,9 +93,9 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if !ok || !is || err != nil {
 		return damaged(0, "the first line names no format")
 	}
-	if format > Format {
+	if format > FormatMoves {
 		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads up to %d; upgrade quorate, or choose another directory",
-			ErrNewerFormat, format, Format)
+			ErrNewerFormat, format, FormatMoves)
 	}
 	body, sum, ok := strings.Cut(rest, "\n")
 	at := len(b) - len(rest) + len(body) + 1

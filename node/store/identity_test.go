@@ -49,7 +49,7 @@ func FuzzDecodeIdentity(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(b)
-	f.Add([]byte("quorate store, format 3\n"))
+	f.Add([]byte("quorate store, format 4\n"))
 	f.Add([]byte("quorate store, format 1\n{}\ncrc32c 00000000\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		id, err := DecodeIdentity(b)

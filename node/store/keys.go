@@ -36,7 +36,7 @@ const (
 	metaOwner = 'o' // sid and boot count, to compare with the identity file
 	metaHLC   = 'h' // shard, two bytes -> durable bound of its clock (E9)
 	metaLog   = 'l' // partition, four bytes -> the first pack whose entries of it count
-	metaRing  = 'r' // the last known ring state
+	metaRing  = 'r' // the last ring state saved whole; with a version, eight bytes: the change to it
 )
 
 // All keys begin with partition (4 bytes) and kind (1); numbers are big-endian, so

@@ -106,7 +106,7 @@ func (s *Store) loadObjects(l *core.Load) core.Loaded {
 			break
 		}
 		row := core.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
-		o, err := s.Record(l.Partition, row.Bucket, row.Key)
+		o, err := s.record(l.Partition, row.Bucket, row.Key, true)
 		switch {
 		case errors.Is(err, core.ErrCorrupt):
 			row.Damaged = true

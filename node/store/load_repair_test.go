@@ -125,6 +125,26 @@ func TestLoadObjects(t *testing.T) {
 	}
 }
 
+// What a load has looked up the next read finds in memory, and that there is nothing too.
+func TestLoadObjectsWarms(t *testing.T) {
+	s := fresh(t)
+	key := []byte("k")
+	load := func() {
+		s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: []core.Row{{Bucket: 1, Key: key}}})
+	}
+	known := func() bool { _, _, ok := s.rows.get(appendRecordKey(nil, 7, 1, key)); return ok }
+	for _, o := range []*version.Object{object(1, "value"), nil, object(2, "again")} {
+		load()
+		if !known() {
+			t.Error("it is looked up again")
+		}
+		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(7, 1, "k", o)}})
+		if got, err := s.Record(7, 1, key); err != nil || (got == nil) != (o == nil) {
+			t.Errorf("%v, %v after %v was written", got, err, o)
+		}
+	}
+}
+
 func TestLoadPurgeable(t *testing.T) {
 	s := fresh(t)
 	batch := &core.Batch{}

@@ -7,7 +7,6 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -78,37 +77,4 @@ func (s *Store) checkOwner(id Identity) error {
 
 func (s *Store) putOwner(id Identity) error {
 	return s.db.Put(appendMetaKey(nil, metaOwner), appendOwner(nil, id.SID, id.Boot), s.sync)
-}
-
-// RingState is the last one saved, nil if there is none. Errors: core.ErrCorrupt,
-// or those of hashring.DecodeState.
-func (s *Store) RingState() (*hashring.State, error) {
-	v, err := s.get(appendMetaKey(nil, metaRing))
-	if v == nil || err != nil {
-		return nil, err
-	}
-	body, err := unseal(v)
-	if err != nil {
-		return nil, fmt.Errorf("ring state: %w", err)
-	}
-	return hashring.DecodeState(body)
-}
-
-// SaveRingState is durable when it returns, so that a restart needs no Raft quorum.
-func (s *Store) SaveRingState(st *hashring.State) error {
-	if !s.inUse.enter() {
-		return ErrClosed
-	}
-	defer s.inUse.leave()
-	body, err := hashring.EncodeState(st)
-	if err != nil {
-		return err
-	}
-	v := endSeal(append(beginSeal(make([]byte, 0, len(body)+sealOverhead)), body...), 0)
-	if err := s.db.Put(appendMetaKey(nil, metaRing), v, s.sync); err != nil {
-		err = s.explain("write the ring state", err)
-		s.fail(err)
-		return err
-	}
-	return nil
 }

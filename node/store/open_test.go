@@ -16,22 +16,6 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-func openAt(t *testing.T, dir string) *Store {
-	t.Helper()
-	s, err := Open(dir, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-func shut(t *testing.T, s *Store) {
-	t.Helper()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // filled is a data directory with records in its journal, closed.
 func filled(t *testing.T) string {
 	t.Helper()
@@ -122,7 +106,7 @@ func TestRefused(t *testing.T) {
 		}, ErrNoDatabase, "move the directory away"},
 		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "bring back what is missing"},
 		{"newer format", func(d string) {
-			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 3\nanything at all\n") })
+			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 4\nanything at all\n") })
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -16,24 +17,39 @@ import (
 // keyRoom holds most keys on the stack of a read.
 const keyRoom = 128
 
+// largeRow is the size of a table's blocks. A row as large as that ends its block, so most of
+// the block is the row, and a copy would cost more than it frees.
+const largeRow = 16 << 10
+
 // Record is what the store holds of a key, nil if nothing. Errors: core.ErrCorrupt.
 func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
 	}
 	defer s.inUse.leave()
+	return s.record(p, b, key, false)
+}
+
+// record with absent also remembers that there is none: who asks for many at once does so
+// because they will be asked for again in a moment.
+func (s *Store) record(p uint32, b hashring.BucketID, key []byte, absent bool) (*version.Object, error) {
 	var room [keyRoom]byte
 	at := appendRecordKey(room[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
-	if ok {
-		return wire.DecodeRecord(v)
+	if !ok {
+		var err error
+		if v, err = s.row(at); err != nil {
+			return nil, err
+		}
 	}
-	v, err := s.row(at)
-	if v == nil || err != nil {
-		return nil, err
+	if v == nil {
+		if !ok && absent {
+			s.rows.fill(at, nil, epoch)
+		}
+		return nil, nil
 	}
 	o, err := wire.DecodeRecord(v)
-	if err == nil {
+	if err == nil && !ok {
 		s.rows.fill(at, v, epoch)
 	}
 	return o, err
@@ -76,6 +92,9 @@ func (s *Store) row(key []byte) ([]byte, error) {
 	}
 	if err != nil {
 		s.met(err)
+	}
+	if len(v) < largeRow {
+		v = bytes.Clone(v) // of a larger block, which it would keep
 	}
 	return v, readError(err)
 }

@@ -13,7 +13,7 @@ import (
 // Pages hold the rows one behind the other and no pointer, so the garbage collector
 // never looks inside. A page that must make room keeps the rows that were used since
 // it last had to (second chance). Split into stripes by the key's hash, each with
-// its own lock.
+// its own lock. An empty row says that the key has none.
 type rowCache struct {
 	seed    maphash.Seed
 	stripes [cacheStripes]stripe
@@ -70,7 +70,8 @@ func (c *rowCache) find(key []byte) (*stripe, uint64) {
 	return &c.stripes[h%cacheStripes], h
 }
 
-// get returns a copy of the row; ok is false when it is not here. epoch is for fill.
+// get returns a copy of the row, nil if the key has none; ok is false when it is not here.
+// epoch is for fill.
 func (c *rowCache) get(key []byte) (row []byte, epoch uint64, ok bool) {
 	s, h := c.find(key)
 	s.mu.Lock()

@@ -23,7 +23,7 @@ type Start struct {
 	Nonce uint64 `json:"nonce"` // never 0
 }
 
-// Quarantine says for ever that the store was rolled back or cloned (D6).
+// Quarantine says that the store was rolled back or cloned (D6). Only an operator ends it (D7).
 type Quarantine struct {
 	Boot       uint64 `json:"boot"`       // of this store, when it was found out
 	Registered uint64 `json:"registered"` // boot count of the start that is not its own
@@ -42,10 +42,9 @@ func (e *QuarantinedError) Error() string {
 		at = " in " + e.Dir
 	}
 	return fmt.Sprintf("store %v%s was rolled back or cloned and is quarantined: it was at boot %d when the cluster had registered boot %d, "+
-		"which is no start of this directory. It may hold less than it has promised, so it never serves again, and neither a restart nor a "+
-		"restored backup helps. If this is a copy, remove it, or run it elsewhere as a node of its own with an empty data directory. "+
-		"If it is all that the node has, move the directory away and start again: the node then starts empty, as a new store, "+
-		"which takes this one's place and is refilled by its peers", e.SID, at, e.Boot, e.Registered)
+		"which is no start of this directory. It may hold less than it has promised, so it serves nothing, and a restart changes nothing. "+
+		"Once its peers hold everything, a new store takes its place by itself. If the whole cluster was restored, so that they wait "+
+		"as well, see `quorate ring recover`. If this is a copy of a store that runs elsewhere, remove it", e.SID, at, e.Boot, e.Registered)
 }
 
 // Nonce of the present start; 0 before Open.

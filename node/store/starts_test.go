@@ -121,7 +121,7 @@ func refusesForGood(t *testing.T, dir string, boot, registered uint64) {
 		if !errors.As(err, &q) || q.Boot != boot || q.Registered != registered || q.Dir != dir {
 			t.Fatalf("got %v", err)
 		}
-		for _, word := range []string{dir, "rolled back or cloned", "move the directory away", q.SID.String()} {
+		for _, word := range []string{dir, "rolled back or cloned", "ring recover", q.SID.String()} {
 			if !strings.Contains(err.Error(), word) {
 				t.Fatalf("%q lacks %q", err, word)
 			}
@@ -143,7 +143,7 @@ func TestQuarantineIsForEver(t *testing.T) {
 	refusesForGood(t, dir, 2, 7)
 }
 
-// The ring state that shows a foreign start is saved before the mark is written.
+// A ring state that shows a foreign start may have been saved without the mark, by an older build.
 func TestAStoreThatEndedBeforeItsMarkIsMarked(t *testing.T) {
 	for name, reg := range map[string]hashring.Store{"a nonce": {Boot: 1, Nonce: 99}, "a boot count": {Boot: 3}} {
 		t.Run(name, func(t *testing.T) {

@@ -32,6 +32,9 @@ type Options struct {
 	TableSize int
 	// OpenFiles is how many tables are kept open, 0: leveldisk.DefaultOpenFiles.
 	OpenFiles int
+	// OtherFiles is how many file descriptors the process needs beside those, 0: 256. With
+	// fewer the store is not opened.
+	OtherFiles int
 	// CacheBytes bounds the rows kept in memory, 0: 32 MiB.
 	CacheBytes int
 }
@@ -46,6 +49,23 @@ func (o Options) database() *opt.Options {
 	}
 	do.OpenFilesCacheCapacity = o.openFiles()
 	return do
+}
+
+// FilesLeft is how many file descriptors the process has beside those of the tables; at
+// most a million. Errors: ErrTooFewFiles.
+func (o Options) FilesLeft() (int, error) {
+	limit, err := fileLimit()
+	if err != nil {
+		return 0, fmt.Errorf("read the limit of open files: %w", err)
+	}
+	other := o.OtherFiles
+	if other == 0 {
+		other = otherFiles
+	}
+	if err := enoughFiles(limit, o.openFiles()+other); err != nil {
+		return 0, err
+	}
+	return int(min(limit, 1<<20)) - o.openFiles(), nil
 }
 
 func (o Options) openFiles() int {
@@ -77,6 +97,7 @@ type Store struct {
 	rows    *rowCache
 	logs    logs
 	sweeper sweeper
+	ring    ringRows
 }
 
 var (
@@ -89,11 +110,7 @@ var (
 // ErrInUse, ErrNewerFormat, ErrNoDatabase, ErrNoIdentity, ErrMismatch, ErrForeign,
 // ErrUnwritable, ErrTooFewFiles, *DamagedError, *QuarantinedError.
 func Open(dir string, o Options) (*Store, error) {
-	limit, err := fileLimit()
-	if err != nil {
-		return nil, fmt.Errorf("read the limit of open files: %w", err)
-	}
-	if err := enoughFiles(limit, o.openFiles()); err != nil {
+	if _, err := o.FilesLeft(); err != nil {
 		return nil, err
 	}
 	d, err := openDir(dir)
@@ -113,12 +130,7 @@ func OpenOn(d Disk, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = cacheBytes
-	}
-	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), sync: &opt.WriteOptions{Sync: true}, fatal: make(chan error, 1), ill: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
-	s.inUse.idle = make(chan struct{}, 1)
-	s.writers.New = func() any { return &commit{} }
+	s := newStore(d, o)
 	if err := s.openDatabase(id, o); err != nil {
 		return nil, err
 	}
@@ -126,6 +138,16 @@ func OpenOn(d Disk, o Options) (*Store, error) {
 		return nil, errors.Join(err, s.closeDatabase())
 	}
 	return s, nil
+}
+
+func newStore(d Disk, o Options) *Store {
+	if o.CacheBytes == 0 {
+		o.CacheBytes = cacheBytes
+	}
+	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), sync: &opt.WriteOptions{Sync: true}, fatal: make(chan error, 1), ill: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
+	s.inUse.idle = make(chan struct{}, 1)
+	s.writers.New = func() any { return &commit{} }
+	return s
 }
 
 func (s *Store) openDatabase(id Identity, o Options) (err error) {
@@ -137,7 +159,7 @@ func (s *Store) openDatabase(id Identity, o Options) (err error) {
 	}
 	if s.base, err = s.disk.Database(id.formatting); err == nil {
 		s.db, s.disc, err = leveldisk.OpenOn(s.base, leveldisk.Options{
-			Format: id.formatting, DB: o.database(), OnFatal: s.fail})
+			Format: id.formatting, DB: o.database(), OnFatal: s.fail, Spare: s.disk.Spare()})
 		if err != nil {
 			err = errors.Join(err, s.base.Close())
 		}
@@ -174,7 +196,7 @@ func (s *Store) boot(id Identity) error {
 	if err := s.nextStart(&id); err != nil {
 		return err
 	}
-	id.formatting, id.Format = false, Format
+	id.formatting, id.Format = false, max(id.Format, Format)
 	// A database without owner row behind a ready identity would be refused, so the
 	// row is written first when formatting; later boots may find it one behind.
 	if id.Boot == 1 {
@@ -233,6 +255,10 @@ func (s *Store) Doubt(why error) {
 
 // Recovered is what the scan before opening found: replayed records, cut tails.
 func (s *Store) Recovered() leveldisk.Report { return s.disc.Report() }
+
+// Spare is kept for the moment when the disk is full; the Raft group beside the store
+// shares it. Nil: there is none.
+func (s *Store) Spare() *Spare { return s.disk.Spare() }
 
 // FreeBytes is the free space of the file system for this process.
 func (s *Store) FreeBytes() (uint64, error) { return s.disk.FreeBytes() }

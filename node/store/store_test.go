@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/storage"
+	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -21,6 +24,22 @@ import (
 
 // tiny makes rotation and compaction as frequent as writes.
 var tiny = Options{WriteBuffer: 8 << 10, TableSize: 4 << 10}
+
+func openAt(t *testing.T, dir string) *Store {
+	t.Helper()
+	s, err := Open(dir, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func shut(t *testing.T, s *Store) {
+	t.Helper()
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
 
 func object(counter uint64, value string) *version.Object {
 	return version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 5, Counter: counter}, HLC: version.HLC(counter), ContentType: "text/plain",
@@ -170,6 +189,39 @@ func TestCorruptRow(t *testing.T) {
 	}
 }
 
+// A row that is kept must not keep the block of the table that it was read from.
+func TestRowsKeepNoBlocks(t *testing.T) {
+	s := fresh(t)
+	for i := range 200 {
+		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), "value"))}})
+	}
+	if err := s.db.CompactRange(util.Range{}); err != nil {
+		t.Fatal(err)
+	}
+	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key-7")))
+	if err != nil || len(row) == 0 || cap(row) > 2*len(row) {
+		t.Errorf("%d bytes in %d, %v", len(row), cap(row), err)
+	}
+}
+
+// A large row is read, unpacked, and copied no more.
+func TestLargeRowsAreNotCopied(t *testing.T) {
+	s := fresh(t)
+	value := make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // as large when packed
+	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "key", object(1, string(value)))}})
+	if err := s.db.CompactRange(util.Range{}); err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key")))
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; err != nil || len(row) < len(value) || n > uint64(len(value))*5/2 {
+		t.Errorf("%d bytes were allocated for a row of %d, %v", n, len(row), err)
+	}
+}
+
 // damagedTables is a closed store of n records of a kilobyte with a flipped bit in
 // every table.
 func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
@@ -187,7 +239,7 @@ func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 		t.Fatal(tables, err)
 	}
 	for _, fd := range tables {
-		fs.Dir(databaseName).Flip(fd.String(), 700, 3)
+		fs.Dir(databaseName).Flip(fd.String(), 2600, 3) // in a block of records alone: opening reads the first one and the last
 	}
 	return fs
 }

@@ -394,6 +394,30 @@ func TestSweep(t *testing.T) {
 	}
 }
 
+// What the sweeper has deleted is durable, as is every record before the next one begins.
+func TestSweepIsSynced(t *testing.T) {
+	for seed := range uint64(20) {
+		fs := crashfs.New(seed)
+		s := openMem(t, fs, crashOptions)
+		b := strongBatch(1, putHard(strong.Hard{Promised: 1, Generation: 5}))
+		for i := range 20 {
+			b.Strong = append(b.Strong, core.StrongWrite{Partition: 1, Write: putValue(4, fmt.Sprint("key", i), strongValue(1, 1, "v"))})
+		}
+		commitAll(t, s, 0, b)
+		commitAll(t, s, 0, strongBatch(1, strong.Write{Kind: strong.DropGeneration, Generation: 4}))
+		s.sweeper.done.Wait()
+		fs.PowerCut()
+		_ = s.Close() // without power it cannot end well
+		s = openMem(t, fs.Reboot(), crashOptions)
+		if left, err := s.generations(1, KindValue); err != nil || len(left) > 0 {
+			t.Fatalf("seed %d: generations %v are back, %v", seed, left, err)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // The counters' upgrade walks over the partitions, and strong rows do not end it.
 func TestUpgradeBesideStrongRows(t *testing.T) {
 	fs := crashfs.New(1)

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/opt"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -48,8 +47,9 @@ func expired(p uint32, g uint64, stampMS int64) rubbish {
 	return r
 }
 
-// sweeper deletes rubbish beside the commits. Its writes are not synced: if they are
-// lost, the rubbish is rubbish still.
+// sweeper deletes rubbish beside the commits. Nobody waits for its writes, but they are
+// synced: of two records that were not, a power cut may leave the second one alone, and the
+// next start would take that for damage.
 type sweeper struct {
 	mu      sync.Mutex
 	waiting map[rubbishKey]*rubbish
@@ -156,7 +156,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 		return true
 	}
 	if batch.Len() > 0 {
-		if err := s.db.Write(batch, &opt.WriteOptions{}); err != nil {
+		if err := s.db.Write(batch, s.sync); err != nil {
 			s.fail(s.explain(fmt.Sprintf("delete %d rows of strong partition %d", batch.Len(), r.partition), err))
 			return false
 		}

@@ -126,11 +126,19 @@ func (w *Wreck) SaveRingState(st *hashring.State) error {
 	return nil
 }
 
+// SaveRingChange is the same here.
+func (w *Wreck) SaveRingChange(st *hashring.State, _ uint64, _ []byte) error {
+	return w.SaveRingState(st)
+}
+
 // SetQuarantine adds nothing to what is known of a wreck.
 func (w *Wreck) SetQuarantine(registered uint64) error {
 	id := w.Identity()
 	return &QuarantinedError{Dir: w.disk.Path(), SID: id.SID, Quarantine: Quarantine{Boot: id.Boot, Registered: registered}}
 }
+
+// Spare is that of the directory.
+func (w *Wreck) Spare() *Spare { return w.disk.spare }
 
 // Close unlocks the directory.
 func (w *Wreck) Close() error { return w.disk.Close() }
@@ -155,7 +163,7 @@ func (w *Wreck) SetAside(why error) (where string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := replaceFile(filepath.Join(where, identityName), b); err != nil {
+	if err := w.disk.spare.Try(func() error { return replaceFile(filepath.Join(where, identityName), b) }); err != nil {
 		return "", unwritable(where, err)
 	}
 	for _, part := range []string{databaseName, raftName} {

@@ -131,6 +131,9 @@ func TestProtocolOfKinds(t *testing.T) {
 		if k >= core.MsgStrong {
 			want = 4
 		}
+		if k >= core.MsgBeats {
+			want = 8
+		}
 		var b []byte
 		for _, m := range goldenMessages() {
 			if m.Kind == k && b == nil {

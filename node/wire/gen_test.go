@@ -225,9 +225,13 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 		m.Round = genRound(t, k == core.MsgRoundWord)
 	case core.MsgMark, core.MsgMarkMet:
 		m.Gen = rapid.Uint64().Draw(t, "generation")
-	case core.MsgStrong:
+	case core.MsgStrong, core.MsgBeats:
 		for range rapid.IntRange(1, 3).Draw(t, "strong messages") {
 			m.Strong = append(m.Strong, genStrong(t, strong.MessageKind(rapid.IntRange(1, int(strong.MessageKindCount)-1).Draw(t, "strong kind"))))
+			if k == core.MsgBeats {
+				s := m.Strong[len(m.Strong)-1]
+				s.Calm, s.Partition = true, rapid.Uint32().Draw(t, "partition")
+			}
 		}
 	}
 	if k == core.MsgRead || k == core.MsgReadReply {

@@ -23,7 +23,7 @@ import (
 const (
 	// ProtocolMin and ProtocolMax are the message versions this binary speaks. The
 	// hello exchanges them.
-	ProtocolMin, ProtocolMax uint16 = 2, 6
+	ProtocolMin, ProtocolMax uint16 = 2, 8
 	// protocolConvergence brought exchanges, purge rounds and marks. The rest is as it
 	// was, so that a cluster can be upgraded node by node.
 	protocolConvergence uint16 = 3
@@ -32,6 +32,11 @@ const (
 	protocolStrong uint16 = 4
 	// 5 brought no messages: the ring state may tell of losses (hashring.FeatureLoss).
 	// 6 brought leases: a few bits that are only set at hashring.FeatureLease.
+	// 7 brought what control calls tell of founders and copies.
+	// 8 brought places that move from store to store, in the ring state (hashring.FeatureMoves),
+	// and ring changes in control calls.
+	// protocolBeats brought heartbeats of many strong partitions in one message.
+	protocolBeats uint16 = 8
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )

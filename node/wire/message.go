@@ -34,6 +34,8 @@ var messageFlags = [core.KindCount]byte{
 // on core sends the newer kinds only once all stores of the ring know them.
 func protocolOf(k core.Kind) uint16 {
 	switch {
+	case k >= core.MsgBeats:
+		return protocolBeats
 	case k >= core.MsgStrong:
 		return protocolStrong
 	case k >= core.MsgExchange:
@@ -121,8 +123,8 @@ func appendBody(dst []byte, m *core.Message) []byte {
 		return appendRound(dst, m.Round, m.Kind == core.MsgRoundWord)
 	case core.MsgMark, core.MsgMarkMet:
 		return binary.AppendUvarint(dst, m.Gen)
-	case core.MsgStrong:
-		return appendStrong(dst, m.Strong)
+	case core.MsgStrong, core.MsgBeats:
+		return appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
 	}
 	return dst // hint notice: the head says it all
 }
@@ -247,7 +249,9 @@ func (d *decoder) body(m *core.Message, strong bool) {
 	case core.MsgMark, core.MsgMarkMet:
 		m.Gen = d.uvarint()
 	case core.MsgStrong:
-		m.Strong = d.strong()
+		m.Strong = d.strong(false)
+	case core.MsgBeats:
+		m.Strong = d.strong(true)
 	}
 }
 

@@ -100,7 +100,7 @@ const (
 )
 
 func appendReply(dst []byte, r *core.Reply) []byte {
-	f := bitIf(r.Object != nil, repObject) | bitIf(!isZero(&r.Context), repContext) | bitIf(r.NothingWritten, repNothingWritten) |
+	f := bitIf(r.Object != nil, repObject) | bitIf(!r.Context.IsZero(), repContext) | bitIf(r.NothingWritten, repNothingWritten) |
 		bitIf(!r.ServedBy.IsZero(), repServedBy) | bitIf(r.List != nil, repList) | bitIf(r.List != nil && r.List.Complete, repComplete) |
 		bitIf(r.Strong != nil, repStrong)
 	dst = append(dst, byte(r.Code), byte(r.Outcome), f)
@@ -206,7 +206,7 @@ func (d *decoder) reply(strong bool) *core.Reply {
 		}
 	}
 	if f&repContext != 0 {
-		if d.context(&r.Context); isZero(&r.Context) {
+		if d.context(&r.Context); r.Context.IsZero() {
 			d.fail()
 		}
 	}

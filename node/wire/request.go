@@ -199,7 +199,3 @@ func (d *decoder) context(c *version.Context) {
 	c.HLC = version.HLC(d.u64())
 	c.Seen = d.vector(MaxActors)
 }
-
-func isZero(c *version.Context) bool {
-	return c.Bucket == 0 && c.KeyHash == 0 && c.HLC == 0 && len(c.Seen) == 0
-}

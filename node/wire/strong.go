@@ -88,9 +88,13 @@ const minStrongMessage = 2 // kind, epoch
 // do not read it.
 func clockInPrev(m *strong.Message) bool { return m.Kind == strong.MsgAppendAck && !m.Reject }
 
-func appendStrong(dst []byte, messages []*strong.Message) []byte {
+// appendStrong appends the messages of one partition, or calm ones of several.
+func appendStrong(dst []byte, messages []*strong.Message, several bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(messages)))
 	for _, m := range messages {
+		if several {
+			dst = binary.AppendUvarint(dst, uint64(m.Partition))
+		}
 		dst = appendStrongMessage(dst, m)
 	}
 	return dst
@@ -160,7 +164,7 @@ func appendStrongMessage(dst []byte, m *strong.Message) []byte {
 	return dst
 }
 
-func (d *decoder) strong() []*strong.Message {
+func (d *decoder) strong(several bool) []*strong.Message {
 	n := d.count(MaxStrongMessages, minStrongMessage)
 	if n == 0 {
 		d.fail() // nobody sends nothing
@@ -169,7 +173,10 @@ func (d *decoder) strong() []*strong.Message {
 	// One by one: a message takes a hundred times its least size in memory.
 	out := make([]*strong.Message, 0, min(n, 4))
 	for range n {
-		m := new(strong.Message)
+		m := &strong.Message{Calm: several}
+		if several {
+			m.Partition = uint32(d.uvarintTo(math.MaxUint32))
+		}
 		if d.strongMessage(m); d.bad {
 			return nil
 		}

@@ -320,14 +320,14 @@ func TestStrongRefused(t *testing.T) {
 }
 
 // Whoever adds a field to what this codec carries finds it here, and says in the codec
-// which kinds have it.
+// which kinds have it. A Reply's AtMS stays at the node.
 func TestFieldsAreKnown(t *testing.T) {
 	for _, c := range []struct {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 31}, {strong.Entry{}, 9}, {strong.Value{}, 6}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
-		{core.Request{}, 26}, {core.Reply{}, 17}, {core.StrongReply{}, 6}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 9}, {core.Message{}, 29},
+		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 6}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
+		{core.Request{}, 26}, {core.Reply{}, 18}, {core.StrongReply{}, 6}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 9}, {core.Message{}, 29},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)
@@ -399,7 +399,7 @@ func goldenStrong() (all []*strong.Message) {
 	refused.Code = strong.PreconditionFailed
 	gone := &strong.Value{Version: strong.Version{Incarnation: 2, Epoch: 8, Index: 301}, Tombstone: true}
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
-		all = append(all, &strong.Message{Kind: k, Epoch: 9, Prev: strong.Position{Epoch: 8, Index: 299}, Last: strong.Position{Epoch: 8, Index: 400},
+		all = append(all, &strong.Message{Kind: k, Partition: 130, Epoch: 9, Prev: strong.Position{Epoch: 8, Index: 299}, Last: strong.Position{Epoch: 8, Index: 400},
 			Entries: []*strong.Entry{goldenEntry(300), {Epoch: 8, Index: 301, Kind: strong.Effect, TimeMS: 1_700_000_000_002, Bucket: 12, Key: []byte("k"), Value: gone},
 				{Epoch: 9, Index: 302, Kind: strong.Refusal, TimeMS: 1_700_000_000_003, Done: refused}, {Epoch: 9, Index: 303, Kind: strong.Barrier, TimeMS: 1_700_000_000_004}},
 			Commit: 298, Safe: 200, Round: 5, Match: 299, Applied: 290, Promised: 9, ID: 0x0100000000000007, Bucket: 12, Key: []byte("key"), Value: gone,

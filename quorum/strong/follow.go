@@ -58,6 +58,7 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	}
 	r.safe = max(r.safe, m.Safe)
 	ack.Match, ack.Applied, ack.WallMS = known, r.kept(), r.now.WallMS
+	ack.Calm = m.Calm && !ack.Differs
 	r.sendAfter(from, ack)
 }
 

@@ -36,6 +36,7 @@ type Judge struct {
 	spreader pace          // of T1 that spread primaries
 	unrest   time.Duration // when something last failed or was changed by others
 	begun    bool
+	gather   time.Duration // since when activations wait for others; 0: none do
 	next     time.Duration
 }
 
@@ -54,7 +55,7 @@ type JudgeOptions struct {
 	CoolOff time.Duration
 	// Stuck is how long an epoch may stay without activation while a majority of every set
 	// is alive. It doubles with each change of a partition that has not become active
-	// since, up to StuckMost, and grows by as much with every 512 partitions that are not
+	// since, up to StuckMost, and grows by an eighth with every 64 partitions that are not
 	// active: those take longer together. 0: 5 s, 20 s.
 	Stuck, StuckMost time.Duration
 	// Doubt is how long a primary whose store was deposed by a false alarm before must be
@@ -88,9 +89,18 @@ const (
 	maxVoices = 2 * hashring.MaxReplicas
 	// maxLevel bounds the doublings of Spacing.
 	maxLevel = 16
-	// stuckTogether partitions without activation at a time add Stuck to the patience with
-	// each of them: at 4,096 a store opens, seals and syncs hundreds of times as many.
-	stuckTogether = 512
+	// stuckTogether partitions without activation at a time add an eighth of Stuck to the
+	// patience with each of them: at 4,096 a store opens, seals and syncs hundreds of times as
+	// many.
+	stuckTogether = 64
+	// gatherEach partition that is not active adds to how long an activation waits for those
+	// of others, up to gatherMost. Each command costs every node a new ring, and no request
+	// waits for an activation.
+	gatherEach = 10 * time.Millisecond
+	gatherMost = 500 * time.Millisecond
+	// othersWait is how long a partition whose primary is silent waits for the others that
+	// the same store leads.
+	othersWait = 100 * time.Millisecond
 	// commandRoom is what one command's changes may take of hashring.MaxCommandBytes as
 	// text; changeBytes and storeBytes are the most that one change and each store named
 	// in it take.
@@ -277,9 +287,10 @@ type court struct {
 	now               time.Duration
 	st                *hashring.State
 	alive             func(hashring.SID) bool
-	led               map[hashring.SID]int // partitions that each store leads, those named now included
-	busy              int                  // partitions with live learners or joint sets; -1: not counted yet
-	inactive, spreads int                  // partitions that are not active; that are spread in this sitting
+	led               map[hashring.SID]int     // partitions that each store leads, those named now included
+	busy              int                      // partitions with live learners or joint sets; -1: not counted yet
+	silence           map[hashring.SID]silence // of the primaries; nil: not looked at yet
+	inactive, spreads int                      // partitions that are not active; that are spread in this sitting
 }
 
 // decide finds the one change that a partition needs most.
@@ -314,6 +325,9 @@ func (c *court) decide(d *docket, p uint32, part *hashring.Partition) (finding, 
 
 // fit takes the most urgent findings that one command has room for.
 func (c *court) fit(all []finding) []hashring.StrongChange {
+	if c.gathers(all) {
+		return nil
+	}
 	slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.class, b.class) })
 	var out []hashring.StrongChange
 	room := commandRoom
@@ -337,6 +351,24 @@ func (c *court) fit(all []finding) []hashring.StrongChange {
 	}
 	slices.SortFunc(out, func(a, b hashring.StrongChange) int { return cmp.Compare(a.Partition, b.Partition) })
 	return out
+}
+
+// gathers tells that there are only activations, and that more are about to come.
+func (c *court) gathers(all []finding) bool {
+	if len(all) == 0 || len(all) >= c.inactive || slices.ContainsFunc(all, func(f finding) bool { return f.class != toActivate }) {
+		c.gather = 0
+		return false
+	}
+	if c.gather == 0 {
+		c.gather = max(c.now, 1)
+	}
+	until := c.gather + min(time.Duration(c.inactive)*gatherEach, gatherMost)
+	if c.now >= until {
+		c.gather = 0
+		return false
+	}
+	c.wake(until)
+	return true
 }
 
 // allowed takes a place in the pace of a class.

@@ -92,11 +92,7 @@ func (c *court) doubt(sid hashring.SID) time.Duration {
 // for long enough. What has not become active while many partitions are not may be slow
 // because of them.
 func (c *court) silenced(d *docket, part *hashring.Partition) bool {
-	cfg := part.Strong
-	if plant.Is(plant.JudgeOneSet) {
-		cfg = &hashring.StrongConfig{Epoch: cfg.Epoch, Sets: cfg.Sets[len(cfg.Sets)-1:]}
-	}
-	if !everySet(cfg, func(s hashring.SID) bool { return c.callsSilent(d, s, cfg.Epoch) }) {
+	if !c.calledSilent(d, part.Strong) {
 		return false
 	}
 	if d.doubt == 0 || !c.fresh(c.now, d.doubted) {
@@ -104,6 +100,9 @@ func (c *court) silenced(d *docket, part *hashring.Partition) bool {
 	}
 	d.doubted = c.now
 	until := d.doubt + c.doubt(part.Primary)
+	if of := c.silenceOf(part.Primary); of.heard {
+		until = max(until, of.since+othersWait)
+	}
 	if !part.Strong.Activated {
 		until = max(until, d.since+c.together())
 	}
@@ -114,10 +113,47 @@ func (c *court) silenced(d *docket, part *hashring.Partition) bool {
 	return true
 }
 
+func (c *court) calledSilent(d *docket, cfg *hashring.StrongConfig) bool {
+	if plant.Is(plant.JudgeOneSet) {
+		cfg = &hashring.StrongConfig{Epoch: cfg.Epoch, Sets: cfg.Sets[len(cfg.Sets)-1:]}
+	}
+	return everySet(cfg, func(s hashring.SID) bool { return c.callsSilent(d, s, cfg.Epoch) })
+}
+
+// silence is what the partitions that a store leads say of it.
+type silence struct {
+	heard bool          // some do not call it silent; if they are about to, one command is for all
+	since time.Duration // when the first did that do
+}
+
+func (c *court) silenceOf(sid hashring.SID) silence {
+	if c.silence == nil {
+		c.silence = map[hashring.SID]silence{}
+		for p := range c.st.Partitions {
+			part := &c.st.Partitions[p]
+			if part.Strong == nil {
+				continue
+			}
+			of, known := c.silence[part.Primary]
+			if !known {
+				of.since = c.now
+			}
+			switch d := c.docket(uint32(p)); {
+			case !c.calledSilent(d, part.Strong):
+				of.heard = true
+			case d.doubt != 0 && c.fresh(c.now, d.doubted):
+				of.since = min(of.since, d.doubt)
+			}
+			c.silence[part.Primary] = of
+		}
+	}
+	return c.silence[sid]
+}
+
 // together is what is added to the patience with partitions that are not active for
 // their number.
 func (c *court) together() time.Duration {
-	return c.opts.Stuck * time.Duration(c.inactive/stuckTogether)
+	return c.opts.Stuck / 8 * time.Duration(c.inactive/stuckTogether)
 }
 
 // stuckFor is how long an epoch may take to become active.

@@ -47,7 +47,7 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.say(1, Stalled, "b", "")
 		b.word(Word{Kind: Silent, From: sidOf("b"), Last: Position{1, 9}, Full: true})
 		b.word(Word{Kind: Silent, From: sidOf("c"), Last: Position{1, 3}, Full: true})
-		return b.changes() != "0:primary c"
+		return b.late() != "0:primary c"
 	},
 	plant.JudgeUnspaced: func(t *testing.T) bool {
 		b := newBench(t, 1, 3, "abc")
@@ -94,6 +94,13 @@ func (b *bench) silent(by string) {
 	for _, s := range by {
 		b.say(0, Silent, string(s), "")
 	}
+}
+
+// late is what changes once a silent primary's other partitions have been waited for.
+func (b *bench) late() string {
+	b.changes()
+	b.wait(othersWait)
+	return b.changes()
 }
 
 // fails has the primary of partition 0 die, and gives how long it takes until another one

@@ -171,6 +171,8 @@ func TestJudgeLeavesHangingDisksOut(t *testing.T) {
 			}
 			b.word(Word{Partition: uint32(p), Kind: Silent, From: sidOf(s), Last: last, Full: true})
 		}
+		b.changes()
+		b.wait(othersWait) // b leads others, of which nobody complains
 	}
 	fail()
 	b.want("within the cool-off the longer log does not count", fmt.Sprintf("%d:primary c", p))

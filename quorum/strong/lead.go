@@ -411,7 +411,7 @@ func (r *Replica) watchDisk() {
 // watchLearners tells when a learner has kept up.
 func (r *Replica) watchLearners() {
 	l := r.lead
-	if l == nil || !l.active || len(r.cfg.Learners) == 0 || !r.due(r.beat(l.beatAt), 0) {
+	if l == nil || !l.active || len(r.cfg.Learners) == 0 || !r.due(beat(l.beatAt, r.opts.Heartbeat), 0) {
 		return
 	}
 	l.beatAt = r.now.Mono

@@ -34,6 +34,16 @@ type Options struct {
 	SliceBytes  int // 0: 256 KiB of a snapshot's slice
 }
 
+// calmBeat is the time between heartbeats to a store that lacks nothing: a follower misses
+// four before it calls its primary silent.
+func (o *Options) calmBeat() time.Duration { return max(o.Heartbeat, o.Silence/4) }
+
+// CalmBeat is at which multiples of time calm messages leave.
+func (o Options) CalmBeat() time.Duration {
+	o = o.filled()
+	return o.calmBeat()
+}
+
 func or[T int | time.Duration](v *T, normal T) {
 	if *v <= 0 {
 		*v = normal

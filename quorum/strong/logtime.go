@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // The log's time decides which request ids are still known, and nothing else (3.5). It
@@ -34,8 +35,7 @@ func (r *Replica) logTime() int64 {
 	if !enough {
 		return t
 	}
-	slices.Sort(clocks.all())
-	return max(t, clocks.at[(clocks.n-1)/2])
+	return max(t, version.Median(clocks.all()))
 }
 
 // latest is the greatest clock of a member that is known here, or the log's time. A request

@@ -95,6 +95,10 @@ type Message struct {
 	Open      bool
 	More      bool
 	Gone      bool
+	// Calm: nobody waits for it, nor for its answer, so it may travel with those of other
+	// partitions. Then the driver says here which partition it is of.
+	Calm      bool
+	Partition uint32
 }
 
 // Size is about the bytes of the message as encoded.

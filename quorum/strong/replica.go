@@ -306,13 +306,9 @@ func (r *Replica) due(at, every time.Duration) bool {
 	return false
 }
 
-// beat is the heartbeat after at: a multiple of Options.Heartbeat, one half to one and a
-// half of it later. All idle partitions of a store fall into the same step that way, and
-// busy ones need none.
-func (r *Replica) beat(at time.Duration) time.Duration {
-	h := r.opts.Heartbeat
-	return ((at+h/2)/h + 1) * h
-}
+// beat is the heartbeat after at: a multiple of h, one half to one and a half of it later.
+// All idle partitions of a store fall into the same step that way, and busy ones need none.
+func beat(at, h time.Duration) time.Duration { return ((at+h/2)/h + 1) * h }
 
 // again tells whether every has passed since the last time, makes this one the last, and
 // asks to be woken for the next: nothing else may happen until then.

@@ -158,7 +158,23 @@ func (r *Replica) flushPeer(p *peer) {
 			return
 		}
 	}
-	r.wake(r.beat(p.sentAt))
+	r.wake(r.nextBeat(p))
+}
+
+// calm tells that a store has all that there is, and has said so: heartbeats are only a sign
+// of life then.
+func (r *Replica) calm(p *peer) bool {
+	l := r.lead
+	return l.active && r.opts.Lease == 0 && len(l.pend)+len(l.waits)+len(r.cfg.Learners) == 0 &&
+		!p.behind && !p.probing && p.full && !p.differs && p.round == l.round &&
+		p.match == r.log.lastIndex() && p.applied == r.hard.Applied && p.sentCommit == r.hard.Commit
+}
+
+func (r *Replica) nextBeat(p *peer) time.Duration {
+	if r.calm(p) {
+		return beat(p.sentAt, r.opts.calmBeat())
+	}
+	return beat(p.sentAt, r.opts.Heartbeat)
 }
 
 // stream sends what is new, without waiting for acks, within bounds.
@@ -222,9 +238,9 @@ func (r *Replica) remind(p *peer) {
 	l := r.lead
 	commit := p.sentCommit < min(r.hard.Commit, p.next-1) && l.commitAt != 0 && r.due(l.commitAt, r.opts.CommitDelay)
 	switch {
-	case !p.behind && !p.probing && (commit || r.due(r.beat(p.sentAt), 0)):
+	case !p.behind && !p.probing && (commit || r.due(r.nextBeat(p), 0)):
 		r.heartbeat(p)
-	case p.member && p.roundSent < l.round, p.probing && r.patient(p) && r.due(r.beat(p.sentAt), 0):
+	case p.member && p.roundSent < l.round, p.probing && r.patient(p) && r.due(r.nextBeat(p), 0):
 		r.tell(p, &Message{Kind: MsgConfirm})
 	}
 }
@@ -232,7 +248,7 @@ func (r *Replica) remind(p *peer) {
 // heartbeat is an Append without entries.
 func (r *Replica) heartbeat(p *peer) {
 	prev := Position{r.log.epochAt(p.next - 1), p.next - 1}
-	r.tell(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe})
+	r.tell(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Calm: r.calm(p)})
 }
 
 // appendTo sends entries from p.next on.

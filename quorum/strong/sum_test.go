@@ -35,13 +35,17 @@ func TestSumOf(t *testing.T) {
 	}
 }
 
-// An idle follower writes nothing, and all heartbeats fall on multiples of the interval.
+// An idle follower writes nothing, and all heartbeats to it fall on multiples of an interval
+// that is longer than that of those who lack something.
 func TestIdleFollowersSyncNothing(t *testing.T) {
 	trio := newTrio(t)
 	trio.step(0, func(r *Replica) {
 		r.Submit(&Op{Kind: OpPut, Bucket: 1, Key: []byte("key"), Data: []byte("v"), Deadline: time.Hour})
 	})
-	beat := trio.r[0].opts.Heartbeat
+	beat := trio.r[0].opts.CalmBeat()
+	if beat != 2*trio.r[0].opts.Heartbeat {
+		t.Fatalf("the interval is %v", beat)
+	}
 	for range 3 { // what the write left
 		trio.now.Mono += beat
 		trio.step(0, func(*Replica) {})

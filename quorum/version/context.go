@@ -17,6 +17,12 @@ type Context struct {
 	Seen    Vector
 }
 
+// IsZero tells that there is no context. One that has seen nothing is not that: it names
+// its key, and a write that carries it replaces nobody.
+func (c Context) IsZero() bool {
+	return c.Bucket == 0 && c.KeyHash == 0 && c.HLC == 0 && len(c.Seen) == 0
+}
+
 // ErrContext is any token that this package did not make, or that was cut or changed.
 var ErrContext = errors.New("the context token is damaged or was not made by quorate")
 

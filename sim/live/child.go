@@ -69,6 +69,13 @@ func (c *child) start() error {
 	return nil
 }
 
+// idle tells that it has never been started.
+func (c *child) idle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.gone == nil
+}
+
 func (c *child) reap(cmd *exec.Cmd, gone chan struct{}) {
 	err := cmd.Wait()
 	c.mu.Lock()

@@ -145,9 +145,6 @@ func (a *answer) judge(r *request, status int) {
 	case read && status == http.StatusOK:
 		a.outcome, a.values = check.OK, [][]byte{a.body}
 		return
-	case read && status == http.StatusMultipleChoices:
-		a.siblings()
-		return
 	case !read && status < 300:
 		a.outcome = check.OK
 		return
@@ -162,6 +159,8 @@ func (a *answer) judge(r *request, status int) {
 	}
 	a.code, a.retryable, a.outcome = p.Code, p.Retryable, check.Failed
 	switch {
+	case read && (p.Code == "siblings" || status == http.StatusMultipleChoices): // an older build says 300
+		a.siblings()
 	case read && p.Code == "key_not_found":
 		a.outcome = check.OK
 	case read:

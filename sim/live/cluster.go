@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 // cluster is the nodes that this process runs, and their links.
 type cluster struct {
 	children []*child
+	spares   []*child // join later
 	links    *Links
 	end      func() // of the spawner
 
@@ -29,36 +31,46 @@ type cluster struct {
 // newCluster prepares the nodes in dir; nothing runs yet.
 func newCluster(o *Options, dir string) (*cluster, error) {
 	c := &cluster{}
-	ports, err := freePorts(3 * o.Nodes)
+	nodes := o.Nodes + o.spares()
+	ports, err := freePorts(3 * nodes)
 	if err != nil {
 		return nil, err
 	}
 	at := func(i int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[i])) }
 	var ends []Endpoint
 	var join []string
-	for i := range o.Nodes {
+	for i := range nodes {
 		ends = append(ends, Endpoint{Gossip: at(3 * i), Peer: at(3*i + 1)})
-		join = append(join, ends[i].Gossip)
+		if i < o.Nodes {
+			join = append(join, ends[i].Gossip)
+		}
 	}
 	if c.links, err = NewLinks(ends); err != nil {
 		return nil, err
 	}
 	var spawn process.Spawner
 	spawn, c.end = process.NewSpawner()
-	for i := range o.Nodes {
+	for i := range nodes {
 		n := &child{name: nodeName(i), api: at(3*i + 2), at: ends[i], command: o.Command, spawn: spawn, surprise: c.surprise}
 		n.log, n.switches = filepath.Join(dir, n.name+".log"), filepath.Join(dir, n.name+".switches")
 		n.args = []string{"serve", "--name", n.name, "--data", filepath.Join(dir, n.name), "--api", n.api, "--gossip", n.at.Gossip,
-			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches}
+			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864"}
 		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // elsewhere there is no clock for it
 			n.args = append(n.args, "--strong-lease", "1s")
 		}
-		if o.Nodes > 1 {
-			n.args = append(n.args, "--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(o.Nodes))
+		if nodes > 1 {
+			n.args = append(n.args, "--join", strings.Join(join, ","))
+		}
+		if i < o.Nodes && o.Nodes > 1 {
+			n.args = append(n.args, "--bootstrap-expect", strconv.Itoa(o.Nodes))
 		}
 		n.args = append(n.args, c.links.Arguments(i)...)
 		n.env = append(append([]string(nil), o.Env...), TestingEnv)
-		c.children = append(c.children, n)
+		if i < o.Nodes {
+			c.children = append(c.children, n)
+		} else {
+			c.spares = append(c.spares, n)
+		}
 	}
 	return c, nil
 }
@@ -126,7 +138,10 @@ func (c *cluster) start(ctx context.Context) error {
 func (c *cluster) heal() error {
 	c.links.Heal()
 	var errs []error
-	for _, n := range c.children {
+	for _, n := range slices.Concat(c.children, c.spares) {
+		if n.idle() {
+			continue
+		}
 		if err := os.Remove(n.switches); err != nil && !os.IsNotExist(err) {
 			errs = append(errs, err)
 		}
@@ -142,8 +157,9 @@ func (c *cluster) heal() error {
 // stop ends everything and waits for it.
 func (c *cluster) stop() error {
 	var wg sync.WaitGroup
-	errs := make([]error, len(c.children))
-	for i, n := range c.children {
+	nodes := slices.Concat(c.children, c.spares)
+	errs := make([]error, len(nodes))
+	for i, n := range nodes {
 		wg.Go(func() { errs[i] = n.stop() })
 	}
 	wg.Wait()

@@ -170,7 +170,8 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 	}{
 		{"GET", 200, "v", check.OK, 1}, {"GET", 404, `{"code":"key_not_found"}`, check.OK, 0},
 		{"GET", 404, `{"code":"bucket_not_found"}`, check.Failed, 0}, {"GET", 503, "", check.Failed, 0}, {"GET", 300, "{", check.Failed, 0},
-		{"GET", 300, `{"siblings":[{"value":"YQ=="},{"value":"Yg=="}]}`, check.OK, 2}, {"GET", 1, "", check.Failed, 0}, {"GET", 0, "", check.Failed, 0},
+		{"GET", 300, `{"siblings":[{"value":"YQ=="},{"value":"Yg=="}]}`, check.OK, 2}, {"GET", 409, `{"code":"conflict"}`, check.Failed, 0},
+		{"GET", 409, `{"code":"siblings","siblings":[{"value":"YQ=="},{"value":"Yg=="}],"context":"x"}`, check.OK, 2}, {"GET", 1, "", check.Failed, 0}, {"GET", 0, "", check.Failed, 0},
 		{"PUT", 204, "", check.OK, 0}, {"PUT", 503, `{"code":"overloaded","outcome":"not_applied"}`, check.NotApplied, 0},
 		{"PUT", 504, `{"code":"write_quorum_timeout","outcome":"unknown"}`, check.Unknown, 0}, {"PUT", 502, "<html>", check.Unknown, 0},
 		{"DELETE", 1, "", check.Unknown, 0}, {"PUT", 0, "", check.Unknown, 0},

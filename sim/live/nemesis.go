@@ -2,7 +2,9 @@ package live
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 )
@@ -17,7 +19,9 @@ type nemesis struct {
 	full     []bool
 	hangs    []bool
 	raft     []bool
-	done     []Fault // what was begun
+	joined   int                             // times that a spare has come
+	control  func(method, path string) error // through any node
+	done     []Fault                         // what was begun
 }
 
 // step is the beginning or the end of a fault.
@@ -105,10 +109,34 @@ func (n *nemesis) apply(s step) error {
 				n.c.links.Reset(node, other)
 			}
 		}
+	case "membership":
+		return n.membership(f.Nodes[0], on)
 	default:
 		return n.inside(f, on)
 	}
 	return nil
+}
+
+// membership has one node leave and a spare one take its place in the cluster, and back.
+func (n *nemesis) membership(node int, on bool) error {
+	spare := n.c.spares[n.joined%len(n.c.spares)]
+	drain := func(c *child, drains bool) error {
+		if drains {
+			return n.control(http.MethodPost, "/v1/nodes/"+c.name+":drain")
+		}
+		return n.control(http.MethodPost, "/v1/nodes/"+c.name+":undrain")
+	}
+	if !on {
+		n.joined++
+		return errors.Join(drain(n.c.children[node], false), drain(spare, true))
+	}
+	var err error
+	if spare.idle() {
+		err = spare.start()
+	} else {
+		err = drain(spare, false)
+	}
+	return errors.Join(err, drain(n.c.children[node], true))
 }
 
 func (n *nemesis) each(f Fault, do func(c *child, node int) error) error {

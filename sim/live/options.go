@@ -73,7 +73,7 @@ func (o *Options) Check() error {
 		v        float64
 		min, max float64
 	}{
-		{"nodes", float64(o.Nodes), 1, NodesMax},
+		{"nodes", float64(o.Nodes), 1, float64(NodesMax - o.spares())},
 		{"duration", o.Duration.Seconds(), DurationMin.Seconds(), DurationMax.Seconds()},
 		{"clients", float64(o.Clients), 1, ClientsMax},
 		{"rate", o.Rate, 1, RateMax},
@@ -115,10 +115,18 @@ func (o *Options) checkFaults() error {
 	return nil
 }
 
+// spares are the nodes that a run may grow by.
+func (o *Options) spares() int {
+	if slices.Contains(o.Faults, "membership") {
+		return Spares
+	}
+	return 0
+}
+
 // possible are the classes that this system and so many nodes allow.
 func possible(nodes int) (names []string) {
 	for _, c := range classes {
-		if (c.name != "pause" || process.CanPause) && (c.track != onLinks || nodes > 1) {
+		if (c.name != "pause" || process.CanPause) && (c.track != onLinks || nodes > 1) && (c.track != onRing || nodes > 2 && nodes+Spares <= NodesMax) {
 			names = append(names, c.name)
 		}
 	}

@@ -218,6 +218,17 @@ func (r *run) control(ctx context.Context, method, path string, body []byte) err
 	}
 }
 
+// once asks the nodes in turn until one answers, and is content with a refusal.
+func (r *run) once(ctx context.Context, method, path string) error {
+	var last answer
+	for _, s := range r.servers {
+		if last = send(ctx, r.http, s, &request{method: method, path: path, timeout: 2 * time.Second}); last.outcome == check.OK {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s: %s", path, last.code)
+}
+
 // makeBucket makes the bucket of a workload; false: the cluster has no strong buckets
 // yet, and the workload was not asked for by name.
 func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
@@ -277,7 +288,7 @@ func (r *run) load(ctx context.Context) {
 		c := &client{id: i + 1, run: r, rng: rand.New(rand.NewPCG(r.o.Seed, uint64(i)+2)), http: r.http, servers: r.servers}
 		wg.Go(func() { c.work(ctx) })
 	}
-	r.nemesis = &nemesis{c: r.cluster, began: r.began, say: r.say, schedule: schedule}
+	r.nemesis = &nemesis{c: r.cluster, began: r.began, say: r.say, schedule: schedule, control: func(method, path string) error { return r.once(ctx, method, path) }}
 	if r.cluster != nil {
 		wg.Go(func() { r.nemesis.run(ctx) })
 	}

@@ -16,8 +16,17 @@ const (
 	onProcess track = iota
 	onLinks
 	onInside
+	onRing
 	tracks
 )
+
+// slow is how much longer the faults of a track last: data has to move.
+func (t track) slow() time.Duration {
+	if t == onRing {
+		return 4
+	}
+	return 1
+}
 
 // class is a kind of fault.
 type class struct {
@@ -44,7 +53,12 @@ var classes = []class{
 			f.Nodes = some(r, nodes, 1+nodes/2)
 		}
 	}},
+	{"membership", onRing, func(r *rand.Rand, f *Fault, nodes int) { f.Nodes = []int{r.IntN(nodes)} }},
 }
+
+// Spares are how many nodes a run with membership has beside those that it starts with. They
+// take turns: one joins when another node is drained.
+const Spares = 2
 
 // Fault is one step of a schedule. Times are since the start of the load.
 type Fault struct {
@@ -70,6 +84,8 @@ func (f Fault) String() string {
 		text += " from the others"
 	case "one-way":
 		text = "one-way " + strings.Join(names, ",") + map[bool]string{true: " not heard", false: " hears nothing"}[f.Out]
+	case "membership":
+		text += " drained, a spare node joins"
 	case "slow", "clock":
 		text += fmt.Sprintf(" by %v", f.Amount)
 	}
@@ -88,9 +104,9 @@ const (
 // by the end.
 func Schedule(seed uint64, nodes int, length time.Duration, names []string) []Fault {
 	r := rand.New(rand.NewPCG(seed, 1))
-	unit := min(max(length/20, unitMin), unitMax)
 	var out []Fault
 	for t := range tracks {
+		unit := min(max(length/20, unitMin), unitMax) * t.slow()
 		var mine []class
 		for _, c := range classes {
 			if c.track == t && slices.Contains(names, c.name) {

@@ -7,9 +7,12 @@ import (
 	"net"
 	"os"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 const (
@@ -26,16 +29,18 @@ const (
 	lingerTime = 500 * time.Millisecond
 	// outMost is when answers to pipelined requests are written though more wait.
 	outMost = 32 << 10
-	// copyMost is the largest body that is copied behind its head for one write; a
+	// CopyMost is the largest body that is copied behind its head for one write; a
 	// larger one is written from where it is, by the same system call.
-	copyMost = 8 << 10
+	CopyMost = 8 << 10
+	// partMost is how much of a body goes into one write: what shows that a client reads.
+	partMost = 128 << 10
 	// peeked is how many bytes net/http waits for before it takes them for another
 	// request on a connection; fewer are dropped without a word.
 	peeked = 4
 	// holdMost is how long an answer waits for the next pipelined request to begin.
 	holdMost = 500 * time.Microsecond
 	// lastWrite is how long the answer to a body that came too slowly may take.
-	lastWrite = 5 * time.Second
+	lastWrite = time.Second
 )
 
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
@@ -51,6 +56,7 @@ type conn struct {
 	small *[bufferSize]byte // nil when somebody may still use it
 	buf   []byte            // small, or larger for a long head
 	r, w  int               // buf[r:w] has been read from nc and not been used
+	large *intake.Account   // of a buffer that is not small
 	fresh bool              // no request has come yet
 	post  bool              // the last one was a POST
 
@@ -58,6 +64,8 @@ type conn struct {
 	held  time.Time
 	x     Exchange
 	state atomic.Int64
+	// givenUp ends the wait for a body, and for a large answer to be taken.
+	givenUp atomic.Bool
 
 	watched chan struct{} // closed when the watch has ended
 	ahead   int           // bytes it read
@@ -67,7 +75,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{s: s, nc: nc, fresh: true}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.x.c = c
-	c.state.Store(word(phaseNew, s.now.Load().tick+ticks(s.cfg.HeaderTimeout)))
+	c.enter(phaseNew, s.cfg.HeaderTimeout)
 	return c
 }
 
@@ -88,6 +96,7 @@ func (c *conn) finish() {
 	c.enter(phaseWrite, 0) // ends a watch, which uses the buffer
 	c.cancel()
 	_ = c.nc.Close()
+	c.giveBack()
 	if c.small != nil {
 		buffers.Put(c.small)
 	}
@@ -96,30 +105,33 @@ func (c *conn) finish() {
 // one serves one request; false ends the connection.
 func (c *conn) one() bool {
 	size, v := c.awaitHead()
-	x := &c.x
-	if v == plain {
-		v = x.head.parse(c.buf[c.r:c.r+size], c.s.names)
+	if size == 0 {
+		return v != plain && c.refuse(v)
 	}
-	switch v {
-	case partial:
+	if c.large != nil && !c.large.Complete() {
 		return false
-	case odd:
-		return c.lend(0, true)
-	case twofold:
-		return c.refuse()
 	}
-	x.begin(c.buf[c.r : c.r+size])
-	c.post = x.head.method == methodOther && x.text[:4] == "POST"
-	if x.head.method == methodOther || !c.s.cfg.Takes(x) {
-		return c.lend(int64(size)+x.head.length, x.head.chunked || x.head.expects)
+	x := &c.x
+	in := c.buf[c.r : c.r+size]
+	if v = x.head.parse(in, c.s.names); v == malformed {
+		in, v = x.head.parseLoose(in, c.s.names)
 	}
+	if v > odd {
+		return c.refuse(v)
+	}
+	x.begin(in)
 	c.r += size
+	c.post = strings.HasPrefix(x.text, "POST ")
+	if v == odd || !c.s.cfg.Takes(x) {
+		return c.lend()
+	}
 	return c.serve(x)
 }
 
-// awaitHead reads until a head is complete; its verdict is partial when none will
-// come. Before it waits it writes what has been answered. As net/http it looks at
-// four bytes before it takes anything behind an answer for a request.
+// awaitHead reads until a head is complete. Size is 0 when none will come: then v says
+// how that is refused, and plain that there is nothing to refuse. Before it waits it
+// writes what has been answered. As net/http it looks at four bytes before it takes
+// anything behind an answer for a request.
 func (c *conn) awaitHead() (size int, v verdict) {
 	started, seen := c.fresh, c.fresh
 	for scan := 0; ; {
@@ -129,18 +141,25 @@ func (c *conn) awaitHead() (size int, v verdict) {
 			}
 		}
 		if in := c.buf[c.r:c.w]; seen && len(in) > 0 {
-			if size, scan, v = c.look(in, scan); v != partial {
-				return size, v
+			if !isToken[in[0]] {
+				return 0, malformed
+			}
+			most := c.s.cfg.MaxHeaderBytes + headSlack
+			if size, scan = endOfHead(in, scan); size > most || size == 0 && len(in) >= most {
+				return 0, overlong
+			}
+			if size > 0 {
+				return size, plain
 			}
 		}
 		if !c.flush() || !c.waiting(&started, seen) {
-			return 0, partial
+			return 0, plain
 		}
 		if err := c.fill(); err != nil {
 			if errors.Is(err, io.EOF) && seen && c.r < c.w {
-				return 0, odd // net/http knows what to say
+				return 0, malformed
 			}
-			return 0, partial
+			return 0, plain
 		}
 	}
 }
@@ -170,23 +189,37 @@ func (c *conn) waiting(started *bool, seen bool) bool {
 	return c.enter(phaseRead, c.s.cfg.HeaderTimeout)
 }
 
-// look judges what there is of a head.
-func (c *conn) look(in []byte, scan int) (size, next int, v verdict) {
-	if in[0] < 'A' || in[0] > 'Z' {
-		return 0, 0, odd
-	}
-	most := c.s.cfg.MaxHeaderBytes + headSlack
-	size, next, v = endOfHead(in, scan)
-	if v == plain && size > most || v == partial && len(in) >= most {
-		v = odd
-	}
-	return size, next, v
-}
-
 // rest gives a large buffer back when nothing is in it.
 func (c *conn) rest() {
 	if c.r, c.w = 0, 0; len(c.buf) > bufferSize {
 		c.buf = c.small[:]
+		c.giveBack()
+	}
+}
+
+// grow charges for a buffer of twice the size, for a long head. It is shared memory: while it
+// is short, connections whose heads come more slowly than others end.
+func (c *conn) grow() ([]byte, error) {
+	size := 2 * len(c.buf)
+	if b := c.s.cfg.Heads; b != nil {
+		if c.large == nil {
+			c.large = b.Open(func() {
+				c.endIdle() // it may be the first head
+				c.giveUp()
+			})
+		}
+		c.large.Await()
+		if err := c.large.Grow(size - len(c.buf)); err != nil {
+			return nil, err
+		}
+	}
+	return make([]byte, size), nil
+}
+
+func (c *conn) giveBack() {
+	if c.large != nil {
+		c.large.Close()
+		c.large = nil
 	}
 }
 
@@ -194,8 +227,11 @@ func (c *conn) rest() {
 func (c *conn) fill() error {
 	if c.w == len(c.buf) {
 		to := c.buf
-		if c.r == 0 {
-			to = make([]byte, 2*len(c.buf)) // the callers bound it
+		if c.r == 0 { // the callers bound it
+			var err error
+			if to, err = c.grow(); err != nil {
+				return err
+			}
 		}
 		c.w = copy(to, c.buf[c.r:c.w])
 		c.buf, c.r = to, 0
@@ -203,6 +239,9 @@ func (c *conn) fill() error {
 	n, err := c.nc.Read(c.buf[c.w:])
 	c.w += n
 	if n > 0 {
+		if c.large != nil {
+			c.large.Moved(n)
+		}
 		return nil
 	}
 	if err == nil {
@@ -238,20 +277,29 @@ func (c *conn) serve(x *Exchange) bool {
 }
 
 // flush writes what has been answered.
-func (c *conn) flush() bool { return len(c.out) == 0 || c.write(nil) }
+func (c *conn) flush() bool { return len(c.out) == 0 || c.write(nil, nil) }
 
-// write writes what has been answered, with body behind it.
-func (c *conn) write(body []byte) (ok bool) {
-	if !c.enter(phaseWrite, c.s.cfg.WriteTimeout) {
+// write writes what has been answered, with body behind it. All of it has one time; taken
+// hears of each part of the body.
+func (c *conn) write(body []byte, taken func(int)) (ok bool) {
+	if !c.enter(phaseWrite, min(c.s.cfg.WriteTimeout, TimeFor(int64(len(c.out)+len(body))))) {
 		// It was ended while it read: what went wrong can still be said.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(lastWrite))
+	}
+	if len(body) > 0 && c.givenUp.Load() {
+		return false
 	}
 	var err error
 	if len(body) == 0 {
 		_, err = c.nc.Write(c.out)
-	} else {
-		both := net.Buffers{c.out, body}
-		_, err = both.WriteTo(c.nc)
+	}
+	for head := c.out; len(body) > 0 && err == nil; head = nil {
+		part := body[:min(len(body), partMost)]
+		both := net.Buffers{head, part}
+		if _, err = both.WriteTo(c.nc); err == nil && taken != nil {
+			taken(len(part))
+		}
+		body = body[len(part):]
 	}
 	if c.out = c.out[:0]; cap(c.out) > outMost {
 		c.out = nil

@@ -52,6 +52,9 @@ func (x *Exchange) Method() string { return methodNames[x.head.method] }
 // Path is the path as it came, with its escapes, each of which is well formed.
 func (x *Exchange) Path() string { return x.cut(x.head.path) }
 
+// Host is the Host header, empty where HTTP/1.0 has none.
+func (x *Exchange) Host() string { return x.cut(x.head.host) }
+
 // Query is what stands behind the question mark, as it came.
 func (x *Exchange) Query() string { return x.cut(x.head.query) }
 
@@ -83,19 +86,33 @@ func (x *Exchange) Context() context.Context { return x.c.ctx }
 func (x *Exchange) Begin(status int) []byte {
 	x.replied = true
 	c := x.c
-	x.keep = !x.head.close && x.broken == nil && !c.s.closing.Load() && (!x.unread() || x.continued && x.chunk == chunkNone && x.left <= discardMost)
-	b := append(c.out, "HTTP/1.1 "...)
+	x.keep = !x.head.close && x.broken == nil && !c.givenUp.Load() && !c.s.closing.Load() && (!x.unread() || x.continued && x.chunk == chunkNone && x.left <= discardMost)
+	protocol := "HTTP/1.1 "
+	if x.head.old {
+		protocol = "HTTP/1.0 "
+	}
+	b := append(c.out, protocol...)
 	b = append(strconv.AppendUint(b, uint64(status), 10), ' ')
 	b = append(append(b, statusText(status)...), "\r\n"...)
 	b = append(b, c.s.now.Load().date...)
-	if !x.keep {
+	switch {
+	case !x.keep:
 		b = append(b, "Connection: close\r\n"...)
+	case x.head.old:
+		b = append(b, "Connection: keep-alive\r\n"...)
 	}
 	return b
 }
 
-// End completes the answer. The body of one to HEAD is left out.
-func (x *Exchange) End(b, body []byte) {
+// GiveUp stops waiting for the client, because what the exchange holds is needed by
+// others: a Read fails, or the End of an answer above CopyMost, whether it is under way
+// or comes later. The connection closes. It may be called from any goroutine while the
+// exchange is being served.
+func (x *Exchange) GiveUp() { x.c.giveUp() }
+
+// End completes the answer. The body of one to HEAD is left out. Where taken is not nil
+// it is told how much of a body above CopyMost the client has taken, step by step.
+func (x *Exchange) End(b, body []byte, taken func(n int)) {
 	c := x.c
 	if len(c.out) == 0 && c.w > c.r {
 		c.held = time.Now()
@@ -104,10 +121,10 @@ func (x *Exchange) End(b, body []byte) {
 	switch {
 	case x.head.method == methodHead:
 		c.out = b
-	case len(body) <= copyMost:
+	case len(body) <= CopyMost:
 		c.out = append(b, body...)
 	default:
-		if c.out = b; !c.write(body) {
+		if c.out = b; !c.write(body, taken) {
 			x.keep = false
 		}
 	}
@@ -192,23 +209,29 @@ func unexpected(err error) error {
 	return err
 }
 
-// Bodies must come at this rate, after some time to begin.
+// Bodies must come, and answers be taken, at this rate after some time to begin.
 const (
 	bodyBegin = 10 * time.Second
 	bodyRate  = 100 << 10 // bytes in a second
 )
 
+// TimeFor is how long n bytes may be on their way from or to a client.
+func TimeFor(n int64) time.Duration {
+	return bodyBegin + time.Duration(n/bodyRate)*time.Second
+}
+
 // reading begins to wait for the body; its time does not start anew with each part.
+// The other server keeps the time of its requests itself.
 func (x *Exchange) reading() error {
 	c := x.c
-	if phase(c.state.Load()&phaseMask) == phaseRead {
+	if p := phaseOf(c.state.Load()); p == phaseRead || p == phaseLentRead {
 		return nil
 	}
 	d := c.s.cfg.BodyTimeout
 	if x.chunk == chunkNone {
-		d = min(d, bodyBegin+time.Duration(x.left/bodyRate)*time.Second)
+		d = min(d, TimeFor(x.left))
 	}
-	if !c.enter(phaseRead, d) {
+	if !c.enter(phaseRead, d) || c.givenUp.Load() {
 		return errSlow
 	}
 	return nil

@@ -1,13 +1,13 @@
 // Package h1 is a lean HTTP/1.1 server loop in front of net/http's server. It owns
 // the connections of a listener: it parses the heads of usual requests without a
 // map and nearly without allocations, gives those that its user takes to Serve, and
-// writes each answer with one system call. Every other request, and every head that
-// is not in the plainest form, goes byte by byte to an http.Server, whose answer is
-// the answer: the loop is a fast road, not a second opinion on HTTP.
+// writes each answer with one system call. Every other request is lent to an
+// http.Server, whose answer is the answer: the loop is a fast road, not a second
+// opinion on HTTP.
 //
-// The one thing it judges by itself is framing. A request with Content-Length and
-// Transfer-Encoding together is refused, and a connection is never used again after
-// a request whose end this package could not tell with certainty.
+// The one thing it judges by itself is framing, and it does so for every request.
+// Where the end of one is in doubt it is refused, and nothing behind it on the
+// connection is answered.
 //
 // Time is kept by one ticker for all connections: no request sets a timer or a
 // socket's deadline.
@@ -22,6 +22,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 // Config of a Server. Names, Takes and Serve go together.
@@ -42,8 +44,11 @@ type Config struct {
 	Refusal func(status int, reason string) []byte
 	// MaxHeaderBytes bounds a head; a longer one is Other's to refuse.
 	MaxHeaderBytes int
-	// MaxConns bounds the connections; more wait in the system's backlog. When
-	// they become many, idle ones are closed early.
+	// Heads bounds the memory of heads that do not fit the buffer of every connection, all
+	// together. Nil: nothing does.
+	Heads *intake.Budget
+	// MaxConns bounds the connections. When there are as many as may be, a silent one ends
+	// for each new one: better a client that connects again than one that cannot.
 	MaxConns int
 
 	HeaderTimeout time.Duration // for a head to arrive, from its first byte
@@ -111,17 +116,15 @@ func (s *Server) Serve(l net.Listener) error {
 	rest.Go(s.tick)
 	rest.Go(func() { _ = s.inner.Serve(&s.lender) })
 	for {
-		select {
-		case s.places <- struct{}{}:
-		case <-s.stop:
-			return http.ErrServerClosed
-		}
 		c, err := l.Accept()
 		if err == nil {
+			if !s.place() {
+				_ = c.Close()
+				return http.ErrServerClosed
+			}
 			s.accept(c)
 			continue
 		}
-		<-s.places
 		if s.closing.Load() {
 			return http.ErrServerClosed
 		}

@@ -2,23 +2,46 @@ package h1
 
 import (
 	"bytes"
-	"math"
+	"net/http"
 )
 
-// verdict says what becomes of a connection's input.
+// verdict says what becomes of a head. The order counts: of two verdicts on one head
+// the greater one holds.
 type verdict uint8
 
 const (
-	// partial: the head is not complete yet.
-	partial verdict = iota
-	// plain: a well-formed head whose framing is certain.
-	plain
-	// odd: legal or not, it is not for this parser; net/http judges it.
+	// plain: a well-formed head in the usual form, for Takes and Serve.
+	plain verdict = iota
+	// odd: the framing is certain, and all else is the other server's to judge.
 	odd
-	// twofold: Content-Length and Transfer-Encoding together, the classic way to
-	// show two servers two different requests. Refused.
-	twofold
+
+	// The others are refused: it is in doubt where the request ends, and so is all that
+	// stands behind it on the connection.
+	noLength
+	unknownCoding
+	oldCoding
+	badLength
+	lengthAndCoding
+	unevenLines
+	malformed
+	overlong
 )
+
+// refusals are the answers to what no server gets to see. Reason is what a status line
+// says behind the status' own text.
+var refusals = map[verdict]struct {
+	status int
+	reason string
+}{
+	noLength:        {http.StatusBadRequest, ": a PUT in HTTP/1.0 needs a Content-Length"},
+	unknownCoding:   {http.StatusNotImplemented, ""},
+	oldCoding:       {http.StatusBadRequest, ": Transfer-Encoding in HTTP/1.0"},
+	badLength:       {http.StatusBadRequest, ": Content-Length is not one number"},
+	lengthAndCoding: {http.StatusBadRequest, ": Content-Length and Transfer-Encoding together"},
+	unevenLines:     {http.StatusBadRequest, ": a body behind header lines that are folded or end in different ways"},
+	malformed:       {http.StatusBadRequest, ": malformed request line or header field"},
+	overlong:        {http.StatusRequestHeaderFieldsTooLarge, ""},
+}
 
 // field is one header line; offsets into the head.
 type field struct{ name, nameEnd, value, valueEnd int }
@@ -26,18 +49,19 @@ type field struct{ name, nameEnd, value, valueEnd int }
 // head is a request line and its header fields, as offsets into the bytes they
 // were parsed from.
 type head struct {
-	method    method
-	path      span
-	query     span // without the question mark; empty: none
-	size      int  // bytes of the head with its empty line
-	length    int64
-	chunked   bool
-	close     bool // Connection: close
-	expects   bool // Expect: 100-continue
-	known     [maxKnown]span
-	seen      uint32 // bit i: known[i] was given
-	hasLength bool
-	hasHost   bool
+	method  method
+	path    span
+	query   span // without the question mark; empty: none
+	host    span
+	length  int64
+	chunked bool
+	old     bool // HTTP/1.0
+	close   bool // the connection ends behind this request
+	expects bool // Expect: 100-continue
+	known   [maxKnown]span
+	seen    uint32 // bit i: known[i] was given
+
+	hasHost, hasLength, hasCoding, hasConnection, keepAlive bool
 }
 
 type span struct{ from, to int }
@@ -72,69 +96,102 @@ func init() {
 }
 
 // endOfHead looks for the empty line that ends a head, from scan on, where scan is
-// 0 or what the last look gave. A line that does not end in CR LF is odd.
-func endOfHead(b []byte, scan int) (size, next int, v verdict) {
+// 0 or what the last look gave. Size is 0 while there is none.
+func endOfHead(b []byte, scan int) (size, next int) {
 	for {
 		i := bytes.IndexByte(b[scan:], '\n')
-		if i < 0 {
-			return 0, scan, partial
-		}
-		if i == 0 || b[scan+i-1] != '\r' {
-			return 0, scan, odd
-		}
-		if i == 1 {
-			return scan + 2, scan, plain
+		switch {
+		case i < 0:
+			return 0, scan
+		case i == 0 || i == 1 && b[scan] == '\r':
+			return scan + i + 1, scan
 		}
 		scan += i + 1
 	}
 }
 
-// parse reads a complete head. Everything it takes is also what net/http takes,
-// with the same meaning; what it does not take it calls odd. It goes on to the end
-// of an odd head: a twofold one is refused whatever else is wrong with it.
+// parse reads a complete head whose lines end in CR LF. What is plain net/http takes
+// too, with the same meaning. Where the request ends is judged here alone, whoever
+// answers it: net/http lets a coding beat a length, and in HTTP/1.0 takes a coded body
+// for none.
 func (h *head) parse(b []byte, names *names) verdict {
-	*h = head{size: len(b)}
-	rest, ok := h.line(b)
-	if !ok {
-		return odd
+	*h = head{}
+	at := bytes.IndexByte(b, '\n') + 1
+	if at < 2 || b[at-2] != '\r' {
+		return malformed
 	}
-	v, coded := plain, false
-	for at := rest; at < len(b)-2; {
+	v := h.line(b[:at-2])
+	for at < len(b)-2 {
 		f, next, ok := fieldAt(b, at)
 		if !ok {
-			return odd
+			return malformed
 		}
 		at = next
-		name, value := b[f.name:f.nameEnd], b[f.value:f.valueEnd]
-		switch id := names.find(name); {
+		switch id := names.find(b[f.name:f.nameEnd]); {
 		case id < 0:
 		case id < frames:
-			if !h.frame(id, value) {
-				v = odd
-			}
-			coded = coded || id == frameCoding
+			v = max(v, h.frame(id, b, span{f.value, f.valueEnd}))
 		case h.seen&(1<<(id-frames)) != 0:
-			v = odd // twice
+			v = max(v, odd) // twice
 		default:
 			h.seen |= 1 << (id - frames)
 			h.known[id-frames] = span{f.value, f.valueEnd}
 		}
 	}
-	switch {
-	case coded && h.hasLength:
-		return twofold
-	case !h.hasHost:
-		return odd
-	}
-	return v
+	return max(v, h.whole())
 }
 
-// line parses the request line and gives where the fields begin.
-func (h *head) line(b []byte) (next int, ok bool) {
-	end := bytes.IndexByte(b, '\r')
+// whole judges what several fields say together.
+func (h *head) whole() verdict {
+	switch {
+	case h.hasCoding && h.hasLength:
+		return lengthAndCoding
+	case !h.old:
+		if !h.hasHost {
+			return odd
+		}
+		return plain
+	case h.hasCoding:
+		return oldCoding
+	case h.method == methodPut && !h.hasLength:
+		return noLength // in HTTP/1.0 a body could end with the connection
+	}
+	h.close = h.close || !h.keepAlive
+	if h.expects {
+		return odd
+	}
+	return plain
+}
+
+// parseLoose reads a head that parse calls malformed in the way net/http would: a line
+// may end in LF alone, and one that begins with white space belongs to the line before
+// it. It gives the head in the form that parse takes.
+//
+// Where all lines end in LF nobody can see other lines than these. Else somebody may:
+// such a head frames no body, and nothing behind it is taken for a request.
+func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
+	even := !bytes.Contains(b, []byte("\r\n"))
+	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
+	for _, fold := range []string{"\n ", "\n\t"} {
+		even = even && !bytes.Contains(b, []byte(fold))
+		b = bytes.ReplaceAll(b, []byte(fold), []byte("  "))
+	}
+	b = bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n"))
+	v := h.parse(b, names)
+	if !even {
+		h.close = true
+		if h.hasLength || h.hasCoding {
+			v = max(v, unevenLines)
+		}
+	}
+	return b, v
+}
+
+// line parses the request line.
+func (h *head) line(b []byte) verdict {
 	sp := bytes.IndexByte(b, ' ')
-	if sp <= 0 || sp > end {
-		return 0, false
+	if sp <= 0 {
+		return odd
 	}
 	switch string(b[:sp]) {
 	case "GET":
@@ -145,33 +202,31 @@ func (h *head) line(b []byte) (next int, ok bool) {
 		h.method = methodPut
 	case "DELETE":
 		h.method = methodDelete
-	default:
-		for _, c := range b[:sp] {
-			if !isToken[c] {
-				return 0, false
-			}
-		}
 	}
 	const version = " HTTP/1.1"
-	last := end - len(version)
-	if last <= sp+1 || string(b[last:end]) != version || b[sp+1] != '/' || end+1 >= len(b) || b[end+1] != '\n' {
-		return 0, false
+	last := len(b) - len(version)
+	if last <= sp+1 {
+		return odd
+	}
+	h.old = string(b[last:]) == " HTTP/1.0"
+	if !h.old && string(b[last:]) != version || h.method == methodOther || b[sp+1] != '/' {
+		return odd
 	}
 	h.path = span{sp + 1, last}
 	inQuery := false
 	for i := sp + 1; i < last; i++ {
 		switch c := b[i]; {
 		case !isTarget[c]:
-			return 0, false
+			return odd
 		case inQuery:
 		case c == '?':
 			inQuery = true
 			h.path.to, h.query = i, span{i + 1, last}
 		case c == '%' && (i+2 >= last || !isHex(b[i+1]) || !isHex(b[i+2])):
-			return 0, false
+			return odd
 		}
 	}
-	return end + 2, true
+	return plain
 }
 
 func isHex(c byte) bool {
@@ -205,36 +260,58 @@ func fieldAt(b []byte, at int) (f field, next int, ok bool) {
 }
 
 // frame takes a field that decides where a message ends or what becomes of the
-// connection. Anything but the usual form is odd.
-func (h *head) frame(id int, value []byte) bool {
+// connection.
+func (h *head) frame(id int, b []byte, at span) verdict {
+	value := b[at.from:at.to]
 	switch id {
 	case frameHost:
 		ok := !h.hasHost && len(value) > 0
+		h.host = at
 		for _, c := range value {
 			ok = ok && isHost[c]
 		}
-		h.hasHost = true
-		return ok
+		if h.hasHost = true; ok {
+			return plain
+		}
 	case frameLength:
 		n, ok := number(value)
-		ok = ok && !h.hasLength
-		h.length, h.hasLength = n, true
-		return ok
-	case frameCoding:
-		ok := !h.chunked && string(value) == "chunked"
-		h.chunked = true
-		return ok
-	case frameConnection:
-		if fold(value, "close") {
-			h.close = true
-			return true
+		if !ok || h.hasLength && n != h.length {
+			return badLength
 		}
-		return fold(value, "keep-alive")
+		if !h.hasLength {
+			h.length, h.hasLength = n, true
+			return plain
+		}
+	case frameCoding:
+		if h.hasCoding || !fold(value, "chunked") {
+			h.hasCoding = true
+			return unknownCoding
+		}
+		h.chunked, h.hasCoding = true, true
+		return plain
+	case frameConnection:
+		h.connection(value)
+		return plain
 	case frameExpect:
-		h.expects = fold(value, "100-continue")
-		return h.expects
+		if h.expects = fold(value, "100-continue"); h.expects {
+			return plain
+		}
 	}
-	return false // Upgrade, Trailer
+	return odd // Trailer, and the unusual forms of the others
+}
+
+// connection reads a list of options; those unknown, Upgrade's among them, are
+// ignored, as a server may. Like net/http it looks for keep-alive in the first list alone.
+func (h *head) connection(list []byte) {
+	first := !h.hasConnection
+	h.hasConnection = true
+	for more := true; more; {
+		var option []byte
+		option, list, more = bytes.Cut(list, []byte{','})
+		option = bytes.Trim(option, " \t")
+		h.close = h.close || fold(option, "close")
+		h.keepAlive = h.keepAlive || first && fold(option, "keep-alive")
+	}
 }
 
 // number reads a Content-Length: digits only.
@@ -248,7 +325,7 @@ func number(b []byte) (n int64, ok bool) {
 		}
 		n = n*10 + int64(c-'0')
 	}
-	return n, n <= math.MaxInt32*2
+	return n, true
 }
 
 // fold compares with a lower-case text, without regard to the case of letters.
@@ -274,12 +351,11 @@ const (
 	frameCoding
 	frameConnection
 	frameExpect
-	frameUpgrade
 	frameTrailer
 	frames
 )
 
-var frameNames = [frames]string{"host", "content-length", "transfer-encoding", "connection", "expect", "upgrade", "trailer"}
+var frameNames = [frames]string{"host", "content-length", "transfer-encoding", "connection", "expect", "trailer"}
 
 // names finds header names: those of one length are few.
 type names struct {

@@ -2,6 +2,7 @@ package h1
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -30,14 +31,12 @@ func (l *lender) Accept() (net.Conn, error) {
 func (l *lender) Close() error   { return nil }
 func (l *lender) Addr() net.Addr { return l.addr }
 
-// lent is a connection while the other server has it: for one request whose bytes
-// are counted, after which it comes back, or for the last request of the
-// connection, whose end only the other server can tell.
+// lent is a connection while the other server has it: for one request, whose end the
+// loop knows.
 type lent struct {
 	net.Conn
-	c    *conn
-	left int64 // bytes of the request not read yet
-	last bool
+	c     *conn
+	ready string // of the request, to be read next
 
 	handled bool // the other server's handler was called
 	refused bool // the other server refused the request, in other words than it thinks
@@ -51,13 +50,13 @@ type lent struct {
 	isPast bool // the read deadline has passed
 }
 
-// lend gives the connection to the other server, for n bytes or for good, and
-// waits until it comes back; false when it is not to be used again.
-func (c *conn) lend(n int64, last bool) bool {
+// lend gives the connection to the other server for the request in c.x, and waits until
+// it comes back; false when it is not to be used again.
+func (c *conn) lend() bool {
 	if !c.flush() || !c.enter(phaseLent, 0) {
 		return false
 	}
-	l := &lent{Conn: c.nc, c: c, left: n, last: last, back: make(chan struct{})}
+	l := &lent{Conn: c.nc, c: c, ready: c.x.text, back: make(chan struct{})}
 	l.wake.L = &l.mu
 	select {
 	case c.s.lender.conns <- l:
@@ -72,29 +71,64 @@ func (c *conn) lend(n int64, last bool) bool {
 	return c.nc.SetDeadline(time.Time{}) == nil
 }
 
-func (l *lent) reusable() bool { return l.idle.Load() && !l.last && l.left == 0 }
+func (l *lent) reusable() bool {
+	return l.idle.Load() && !l.c.givenUp.Load() && !l.c.x.head.close && !l.c.x.unread() && len(l.ready) == 0
+}
 
 // Read gives what belongs to the request. Behind it, it only waits: for the end of
 // the connection, which the other server wants to see, for its being told to stop
 // waiting, or for further requests, which stay in the buffer.
 func (l *lent) Read(p []byte) (n int, err error) {
-	c := l.c
+	x := &l.c.x
 	switch {
 	case l.idle.Load():
 		return 0, io.EOF // the next request is not for the other server
-	case l.left == 0 && !l.last:
+	case len(l.ready) > 0:
+	case !x.unread():
 		return 0, l.wait()
-	case !l.last:
-		p = p[:min(int64(len(p)), l.left)]
+	default:
+		if n, err := l.body(p); n > 0 || err != nil {
+			return n, err
+		}
 	}
-	if c.r < c.w {
-		n = copy(p, c.buf[c.r:c.w])
-		c.r += n
+	n = copy(p, l.ready)
+	l.ready = l.ready[n:]
+	return n, nil
+}
+
+// body reads from the request's body; nothing when that is in ready.
+func (l *lent) body(p []byte) (n int, err error) {
+	x := &l.c.x
+	if phaseOf(l.c.state.Load()) != phaseLentRead {
+		l.c.enter(phaseLentRead, 0)
+	}
+	if x.chunk == chunkNone {
+		n, err = x.readSome(p)
 	} else {
-		n, err = l.Conn.Read(p)
+		err = l.recode()
 	}
-	l.left -= int64(n)
+	if !x.unread() {
+		l.c.enter(phaseLent, 0)
+	}
 	return n, err
+}
+
+// write writes a part of the answer.
+func (l *lent) write(p []byte) (int, error) {
+	l.c.enter(phaseLentWrite, 0)
+	defer l.c.enter(phaseLent, 0)
+	return l.Conn.Write(p)
+}
+
+// recode reads a part of a chunked body and makes one chunk of it: the end of the body
+// is where this package sees it, and trailers are dropped.
+func (l *lent) recode() error {
+	var part [2 << 10]byte
+	n, err := l.c.x.readSome(part[:])
+	if err == nil {
+		l.ready = fmt.Sprintf("%x\r\n%s\r\n", n, part[:n]) // the last one is empty
+	}
+	return err
 }
 
 func (l *lent) wait() error {
@@ -127,8 +161,12 @@ func (l *lent) SetDeadline(t time.Time) error {
 	return firstError(l.SetReadDeadline(t), l.SetWriteDeadline(t))
 }
 
-// CloseWrite is asked for by net/http before it lingers.
+// CloseWrite is asked for by net/http before it lingers; who has kept others out has no time
+// for that.
 func (l *lent) CloseWrite() error {
+	if l.c.givenUp.Load() {
+		return l.Close()
+	}
 	if half, ok := l.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
@@ -159,13 +197,13 @@ func firstError(a, b error) error {
 
 type lentKey struct{}
 
-// innerServer is the other server with hooks: it says when a request is answered,
-// and does not offer a connection for more that is lent for the last time.
+// innerServer is the other server with hooks: it says when a request is answered, and
+// does not offer a connection for more that ends with the request.
 func innerServer(o *http.Server) *http.Server {
 	h, state, ctx := o.Handler, o.ConnState, o.ConnContext
 	o.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l, ok := r.Context().Value(lentKey{}).(*lent); ok {
-			if l.handled = true; l.last {
+			if l.handled = true; l.c.x.head.close {
 				w.Header()["Connection"] = []string{"close"}
 			}
 		}

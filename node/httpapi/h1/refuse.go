@@ -11,17 +11,17 @@ import (
 // handler never saw: Config.Refusal says that in the words of the handler's answers.
 func (l *lent) Write(p []byte) (int, error) {
 	if l.handled || l.c.s.cfg.Refusal == nil {
-		return l.Conn.Write(p)
+		return l.write(p)
 	}
 	if l.refused {
 		return len(p), nil // the rest of what was said in other words
 	}
 	status, reason, ok := refusalIn(p)
 	if !ok {
-		return l.Conn.Write(p)
+		return l.write(p)
 	}
 	l.refused = true
-	if _, err := l.Conn.Write(l.c.s.cfg.Refusal(status, reason)); err != nil {
+	if _, err := l.write(l.c.s.cfg.Refusal(status, reason)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -39,12 +39,14 @@ func refusalIn(p []byte) (status int, reason string, ok bool) {
 	return status, reason, err == nil && status >= http.StatusBadRequest
 }
 
-// refuse answers a request whose end is uncertain.
-func (c *conn) refuse() bool {
-	const text = "400 Bad Request"
+// refuse answers a head that nobody is to serve, and ends the connection.
+func (c *conn) refuse(v verdict) bool {
+	r := refusals[v]
+	reason := http.StatusText(r.status) + r.reason
 	if c.s.cfg.Refusal != nil {
-		c.out = append(c.out, c.s.cfg.Refusal(http.StatusBadRequest, "Bad Request: Content-Length and Transfer-Encoding together")...)
+		c.out = append(c.out, c.s.cfg.Refusal(r.status, reason)...)
 	} else {
+		text := strconv.Itoa(r.status) + " " + reason
 		c.out = append(c.out, "HTTP/1.1 "+text+"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"+text...)
 	}
 	if c.flush() {

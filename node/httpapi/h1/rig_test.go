@@ -94,7 +94,7 @@ func (r *rig) answer(x *Exchange) {
 	}
 	out := x.Begin(status)
 	out = append(out, "Content-Length: "+strconv.Itoa(len(text))+"\r\n"...)
-	x.End(out, []byte(text))
+	x.End(out, []byte(text), nil)
 }
 
 // close ends the server and sees that nothing is left of it.
@@ -180,37 +180,88 @@ func TestBothRoadsOnOneConnection(t *testing.T) {
 	})
 }
 
-// A request whose end only net/http can tell is the last of its connection, and the
-// answer says so.
-func TestLastRequestOfAConnection(t *testing.T) {
-	for _, in := range []string{
-		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
-		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc",
-		"POST /slow HTTP/1.1\nHost: n\nContent-Length: 3\n\nabc",
+// Unusual requests keep their connection, whoever answers them.
+func TestOddRequestsKeepTheirConnection(t *testing.T) {
+	const keep = "Connection: Keep-Alive\r\n"
+	for in, want := range map[string]string{
+		"GET /fast HTTP/1.0\r\n" + keep + "\r\n":                         fastAnswer,
+		"PUT /fast HTTP/1.0\r\n" + keep + "Content-Length: 3\r\n\r\nabc": `PUT /fast? [] [] "abc"`,
+		"GET /slow HTTP/1.0\r\n" + keep + "\r\n":                         `other /slow "" <nil>`,
+		"GET /fast HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n\r\n":   fastAnswer,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n3;a=b\r\nabc\r\n0002\r\nde\r\n0\r\nA: b\r\n\r\n":        `other /slow "abcde" <nil>`,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":                                              `other /slow "" <nil>`,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc":                                        `other /slow "abc" <nil>`,
+		"POST /slow HTTP/1.1\nHost: n\nContent-Length: 3\n\nabc":                                                                     `other /slow "abc" <nil>`,
+		"PUT http://n/fast HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc":                                                      `other http://n/fast "abc" <nil>`,
+		"OPTIONS * HTTP/1.1\r\nHost: n\r\n\r\n":                                                                                      "",
+		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 9000\r\n\r\n" + strings.Repeat("x", 9000):                                 fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n2328\r\n" + strings.Repeat("x", 9000) + "\r\n0\r\n\r\n": fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
 	} {
 		bubble(t, func(t *testing.T) {
 			r := newRig(t)
 			defer r.close()
 			c := r.dial()
-			c.send(in)
-			if res := c.want(`other /slow "abc" <nil>`); !res.Close {
-				t.Error("it is not said that the connection ends")
+			for range 2 {
+				c.send(in + fastGet)
+				if res := c.want(want); res.Close || strings.Contains(in, keep) && (res.Proto != "HTTP/1.0" || res.Header.Get("Connection") != "keep-alive") {
+					t.Errorf("%.60q: %v", in, res)
+				}
+				c.want(fastAnswer)
 			}
-			c.ended()
 		})
 	}
 }
 
-func TestLengthAndCodingAreRefused(t *testing.T) {
-	for _, target := range []string{"/fast", "/slow"} {
+// The last request of a connection: nothing behind it is answered.
+func TestLastRequestOfAConnection(t *testing.T) {
+	for _, in := range []string{
+		"GET /%s HTTP/1.0\r\n\r\n",
+		"GET /%s HTTP/1.1\r\nHost: n\r\nConnection: x, close\r\n\r\n",
+		"GET /%s HTTP/1.1\r\nHost: n\r\nX: a\nY: b\r\n\r\n", // others may see other lines
+		"GET /%s HTTP/1.1\r\nHost: n\r\nX: a\r\n b\r\n\r\n",
+	} {
+		for path, want := range map[string]string{"fast": fastAnswer, "slow": `other /slow "" <nil>`} {
+			bubble(t, func(t *testing.T) {
+				r := newRig(t)
+				defer r.close()
+				c := r.dial()
+				c.send(fmt.Sprintf(in, path) + fastGet)
+				if res := c.want(want); !res.Close {
+					t.Errorf("%q: it is not said that the connection ends", in)
+				}
+				c.ended()
+			})
+		}
+	}
+}
+
+// Where the end of a request is in doubt it is refused, and nothing behind it is
+// answered.
+func TestFramingInDoubt(t *testing.T) {
+	const both = "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"
+	for _, in := range []string{
+		"POST /fast HTTP/1.1\r\nHost: n\r\n" + both,
+		"POST /slow HTTP/1.1\r\nHost: n\r\n" + both,
+		"OPTIONS * HTTP/1.1\r\nHost: n\r\n" + both,
+		"POST http://n/slow HTTP/1.1\r\nHost: n\r\n" + both,
+		"POST /slow HTTP/1.0\r\nConnection: keep-alive\r\n" + both,
+		"POST /slow HTTP/1.1\r\nHost: n\nX: y\r\n" + both,
+		"PUT /fast HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
+		"PUT /fast HTTP/1.0\r\n\r\nabc",
+		"PUT /fast HTTP/1.1\r\nHost: n\r\nContent-Length: +3\r\n\r\nabc",
+		"\x16\x03\x01\x02", // TLS
+	} {
 		bubble(t, func(t *testing.T) {
 			r := newRig(t)
 			defer r.close()
+			r.other = func(http.ResponseWriter, *http.Request) { t.Errorf("%q is served", in) }
+			r.serve = func(*Exchange) { t.Errorf("%q is served", in) }
 			c := r.dial()
-			c.send("POST " + target + " HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + fastGet)
-			if res, _ := c.get(); res.StatusCode != 400 || !res.Close {
-				t.Errorf("%v", res)
+			c.send(in + fastGet)
+			if res, _ := c.get(); res.StatusCode != http.StatusBadRequest || !res.Close {
+				t.Errorf("%q: %v", in, res)
 			}
+			_ = c.Close()
 		})
 	}
 }
@@ -245,7 +296,7 @@ func TestUnreadBodies(t *testing.T) {
 	}{{1000, false, ""}, {discardMost, false, ""}, {discardMost + 1, true, ""}, {10, true, "Expect: 100-continue\r\n"}} {
 		bubble(t, func(t *testing.T) {
 			r := newRig(t, func(cfg *Config) {
-				cfg.Serve = func(x *Exchange) { x.End(append(x.Begin(413), "Content-Length: 2\r\n"...), []byte("no")) }
+				cfg.Serve = func(x *Exchange) { x.End(append(x.Begin(413), "Content-Length: 2\r\n"...), []byte("no"), nil) }
 			})
 			defer r.close()
 			conn := r.dial()

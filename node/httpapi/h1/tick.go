@@ -38,19 +38,11 @@ func (s *Server) tick() {
 	}
 }
 
-// crowdedIdle is the idle timeout when seven of eight places are taken: better a
-// client that connects again than one that cannot.
-const crowdedIdle = time.Second
-
 // sweep ends what takes too long.
 func (s *Server) sweep(tick int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	spare := int64(0)
-	if len(s.conns) >= cap(s.places)-cap(s.places)/8 {
-		spare = ticks(s.cfg.IdleTimeout) - ticks(crowdedIdle)
-	}
 	for c := range s.conns {
-		c.check(tick, spare)
+		c.check(tick)
 	}
 }

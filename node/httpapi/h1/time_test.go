@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
 )
 
 // within tells that a timeout came when it should: up to two ticks late.
@@ -226,27 +228,117 @@ func TestShutdownThatTakesTooLong(t *testing.T) {
 	})
 }
 
-// Over its bound of connections the server accepts none; idle ones make room early.
+// Over its bound of connections the server serves none; idle ones make room early, but
+// not those that are in use.
 func TestConnectionBound(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
 		defer r.close()
-		var all []*client
 		for range 8 {
 			c := r.dial()
 			c.send(fastGet)
 			c.want(fastAnswer)
-			all = append(all, c)
 		}
 		began := time.Now()
-		late := r.dial() // waits for a place
-		within(t, "the ninth", time.Since(began), crowdedIdle)
+		late := r.dial()
 		late.send(fastGet)
 		late.want(fastAnswer)
-		for _, c := range all {
-			c.ended()
+		if d := time.Since(began); d <= 0 || d > 2*tickEvery {
+			t.Errorf("the ninth was served after %v", d)
+		}
+		synctest.Wait()
+		if n := r.s.Conns(); n != 8 {
+			t.Errorf("%d connections: one of the first should have ended", n)
 		}
 	})
+}
+
+// Connections that send nothing keep nobody out, and nobody in use loses his for them.
+func TestSilentConnectionsMakeRoom(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+		defer r.close()
+		began := time.Now()
+		used := r.dial()
+		used.send(fastGet)
+		used.want(fastAnswer)
+		for range 50 {
+			r.dial()
+		}
+		for _, c := range []*client{r.dial(), used} {
+			c.send(fastGet)
+			c.want(fastAnswer)
+		}
+		if d := time.Since(began); d != 0 {
+			t.Errorf("it took %v", d)
+		}
+	})
+}
+
+// Nor do connections that stand still in the midst of a request or of its answer, by either
+// road, once they have done so for a second or two.
+func TestSlowConnectionsMakeRoom(t *testing.T) {
+	for _, half := range []string{
+		fastGet + "GET /fast HT",
+		"PUT /fast HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nx",
+		"POST /other HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nx",
+		"POST /other HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n",
+		fastGet,                                  // nobody reads the answer
+		"GET /other HTTP/1.1\r\nHost: n\r\n\r\n", // nor this one
+	} {
+		bubble(t, func(t *testing.T) {
+			r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+			defer r.close()
+			for range 8 {
+				r.dial().send(half)
+			}
+			began := time.Now()
+			for range 20 {
+				c := r.dial()
+				c.send(fastGet)
+				c.want(fastAnswer)
+				c.Close()
+			}
+			if d := time.Since(began); d > 3*tickEvery {
+				t.Errorf("%q: it took %v", half, d)
+			}
+		})
+	}
+}
+
+// Long heads that do not come to their end hold a bounded amount of memory, all together, and
+// give way to one that does.
+func TestHalfHeadsGiveWay(t *testing.T) {
+	for _, before := range []string{"", fastGet} {
+		bubble(t, func(t *testing.T) {
+			heads := intake.New(64<<10, nil)
+			r := newRig(t, func(cfg *Config) { cfg.Heads = heads })
+			long := "GET /fast HTTP/1.1\r\nHost: n\r\nX-Long: " + strings.Repeat("x", 12<<10)
+			for range 20 {
+				c := r.dial()
+				if before != "" {
+					c.send(before)
+					c.want(fastAnswer)
+				}
+				c.send(long)
+				synctest.Wait()
+			}
+			if s := heads.Stats(); s.Used == 0 || s.Used > s.Limit {
+				t.Errorf("%+v", s)
+			}
+			time.Sleep(2 * time.Second)
+			c := r.dial()
+			for range 2 {
+				c.send(long + "\r\n\r\n")
+				c.want(fastAnswer)
+			}
+			r.close()
+			synctest.Wait()
+			if s := heads.Stats(); s.Used != 0 || s.GaveWay == 0 {
+				t.Errorf("afterwards: %+v", s)
+			}
+		})
+	}
 }
 
 // A panic costs its own connection only.
@@ -277,4 +369,23 @@ func TestServeOnce(t *testing.T) {
 	if err := r.s.Serve(newPipes()); !errors.Is(err, http.ErrServerClosed) {
 		t.Error(err)
 	}
+}
+
+// A large answer that was given up before it is written does not wait for its client.
+func TestGivenUpAnswer(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const size = 1 << 20
+		r := newRig(t, func(c *Config) {
+			c.Serve = func(x *Exchange) {
+				x.GiveUp()
+				x.End(append(x.Begin(200), "Content-Length: 1048576\r\n"...), make([]byte, size), nil)
+			}
+		})
+		defer r.close()
+		c := r.dial()
+		c.send(fastGet)
+		if b, err := io.ReadAll(c.in); err != nil || len(b) >= size {
+			t.Errorf("%d bytes, %v", len(b), err)
+		}
+	})
 }

@@ -60,7 +60,7 @@ func values(a *answer) ([][]byte, error) {
 	switch a.status {
 	case http.StatusOK:
 		return [][]byte{a.body}, nil
-	case http.StatusMultipleChoices:
+	case http.StatusMultipleChoices, http.StatusConflict: // siblings, or it would be no answer
 		var s siblings
 		if err := json.Unmarshal(a.body, &s); err != nil {
 			return nil, fmt.Errorf("siblings: %w", err)

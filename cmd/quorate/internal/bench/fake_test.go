@@ -168,7 +168,8 @@ func (f *fake) get(w http.ResponseWriter, r *http.Request, p plant) {
 	for _, s := range sibs {
 		list = append(list, map[string]string{"value": base64.StdEncoding.EncodeToString(s.value)})
 	}
-	w.WriteHeader(http.StatusMultipleChoices)
+	w.Header().Set("Quorate-Siblings", strconv.Itoa(len(list)))
+	w.WriteHeader(http.StatusConflict)
 	_ = json.NewEncoder(w).Encode(map[string]any{"siblings": list})
 }
 

@@ -22,7 +22,7 @@ const (
 
 // judgeReply names the reason of everything but final.
 func judgeReply(status int, header http.Header, body []byte, addr string, write bool) (verdict, *rest.Problem) {
-	if status < 300 || status == http.StatusMultipleChoices {
+	if status < 300 || rest.Siblings(status, header) {
 		return final, nil
 	}
 	p := rest.DecodeProblem(status, header, body, addr)

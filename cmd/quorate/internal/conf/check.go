@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -26,12 +27,15 @@ const (
 	joinMax        = 128
 	shutdownMax    = 10 * time.Minute
 	labelMax       = 64
+	hostMax        = 253
 	bytesUnlimited = int64(1) << 50
 
 	repairFloorMin = int64(1) << 20 // below it a request between replicas waits longer than it is waited for
 	repairRateMax  = int64(4) << 30
 	scrubMin       = time.Minute
 	scrubMax       = 90 * 24 * time.Hour
+
+	replaceAfterMin = 10 * time.Second
 )
 
 var label = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
@@ -62,7 +66,9 @@ func check(l *Loaded) error {
 	if c.Frames != "" {
 		fault("frames", checkListen(c.Frames))
 	}
+	fault("advertise", checkAdvertise(c.Advertise))
 	fault("join", checkJoin(c.Join))
+	fault("allowed-hosts", checkHosts(c.AllowedHosts))
 	for _, r := range []struct {
 		key          string
 		v, low, high int64
@@ -94,6 +100,11 @@ func check(l *Loaded) error {
 		}
 	}
 	fault("strong-lease", checkLease(c.StrongLease, node.BootTime()))
+	fault("capacity", checkCapacity(c.Capacity))
+	fault("rebalance", oneOf(c.Rebalance, "auto", "manual"))
+	if c.ReplaceAfter != 0 && c.ReplaceAfter < replaceAfterMin {
+		fault("replace-after", fmt.Errorf("%v is neither 0s nor at least %v: a restart must not move data", c.ReplaceAfter, replaceAfterMin))
+	}
 	fault("log-level", oneOf(c.LogLevel, "debug", "info", "warn", "error"))
 	fault("log-format", oneOf(c.LogFormat, "text", "json", "auto"))
 	if c.ShutdownTimeout < 0 || c.ShutdownTimeout > shutdownMax {
@@ -106,6 +117,20 @@ func check(l *Loaded) error {
 	return errors.Join(faults...)
 }
 
+// checkAdvertise takes a host as others can dial it; "" for none.
+func checkAdvertise(host string) error {
+	ip := net.ParseIP(host)
+	switch {
+	case ip != nil && ip.IsUnspecified():
+		return fmt.Errorf("%s is no address that others can reach", host)
+	case host == "" || ip != nil || isHostName(host):
+		return nil
+	}
+	return fmt.Errorf("%q is no host: want a name or an address without a port, the ports are those of api, gossip and peer", host)
+}
+
+func isHostName(s string) bool { return len(s) <= hostMax && label.MatchString(s) }
+
 // checkLease takes 0 for none. Without a clock that runs on while the machine is suspended a
 // primary would answer from the past when it wakes.
 func checkLease(d time.Duration, clock bool) error {
@@ -116,6 +141,13 @@ func checkLease(d time.Duration, clock bool) error {
 		return fmt.Errorf("%v is neither 0s nor in %v to %v", d, strong.LeaseLeast, strong.LeaseMost)
 	case !clock:
 		return errors.New("this system has no clock that runs on while the machine is suspended, which leases need; want 0s")
+	}
+	return nil
+}
+
+func checkCapacity(text string) error {
+	if v, err := strconv.ParseFloat(text, 64); err != nil || !(v >= 0.01 && v <= hashring.MaxCapacity/100) {
+		return fmt.Errorf("%q is no number from 0.01 to %d", text, hashring.MaxCapacity/100)
 	}
 	return nil
 }
@@ -156,6 +188,15 @@ func checkJoin(list []string) error {
 		host, port, err := net.SplitHostPort(a)
 		if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 || host == "" {
 			return fmt.Errorf("%q: want the gossip address host:port of a node", a)
+		}
+	}
+	return nil
+}
+
+func checkHosts(list []string) error {
+	for _, h := range list {
+		if h != "*" && !isHostName(h) {
+			return fmt.Errorf("%q: want a host name without scheme and port, or *", h)
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func TestEveryFieldIsAKeyWithMeaning(t *testing.T) {
 		}
 		seen[k.Name], seen[k.Env] = true, true
 	}
-	if want := reflect.TypeFor[node.Config]().NumField(); len(Keys()) != want {
+	if want := reflect.TypeFor[node.Config]().NumField() - 1; len(Keys()) != want { // all but Origin
 		t.Errorf("%d keys for %d fields", len(Keys()), want)
 	}
 }

@@ -51,7 +51,7 @@ func Keys() []Key {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		name := f.Tag.Get("koanf")
-		if name == "" {
+		if name == "" || name == "-" {
 			continue
 		}
 		keys = append(keys, Key{Name: name, Env: envName(name), Default: f.Tag.Get("default"), Doc: f.Tag.Get("doc"),

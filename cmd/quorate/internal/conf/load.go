@@ -92,6 +92,7 @@ func Load(s Sources) (*Loaded, error) {
 	if err := decode(k, &out.Config); err != nil {
 		return nil, err
 	}
+	out.Config.Origin = out.Origin
 	out.Strangers = strangers(env, keys)
 	return out, errors.Join(check(out), checkTesting(out, env))
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -40,7 +41,11 @@ type demo struct {
 	say      *talk
 	wg       sync.WaitGroup // what waits for restarted nodes
 	died     []string
+	moving   atomic.Pointer[string] // what the status line says of moves
 }
+
+// first are the nodes that found the cluster.
+func (d *demo) first() []nodePlan { return d.plans[:d.o.Nodes] }
 
 // Run is a whole demo: it returns when the user, the script's duration or ctx ends it,
 // and all children have ended. talkTo is standard error.
@@ -48,7 +53,7 @@ func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
 	if err := o.Check(); err != nil {
 		return err
 	}
-	if err := portsFree(ctx, o.plan("")); err != nil {
+	if err := portsFree(ctx, o.plan("")[:o.Nodes]); err != nil {
 		return err
 	}
 	dir, clean, err := workDir(o.Dir)
@@ -65,7 +70,7 @@ func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
 		}
 		defer func() { err = errors.Join(err, d.links.Close()) }()
 	}
-	for _, p := range d.plans {
+	for _, p := range d.first() {
 		d.children = append(d.children, &child{plan: p, command: o.Command, env: d.o.Env})
 	}
 	spawn, end := process.NewSpawner()
@@ -81,7 +86,7 @@ func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
 
 func (d *demo) startAll(ctx context.Context) error {
 	for _, c := range d.children {
-		if err := c.start(d.spawn, d.plans, d.exits); err != nil {
+		if err := c.start(d.spawn, d.first(), d.exits); err != nil {
 			return err
 		}
 	}
@@ -138,7 +143,7 @@ func (d *demo) live(ctx context.Context) error {
 // newLoad prepares the load; its preload is the seeded data.
 func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	o := bench.Default()
-	for _, p := range d.plans {
+	for _, p := range d.first() {
 		o.Addrs = append(o.Addrs, "http://"+p.api)
 	}
 	o.Prefix, o.Keys, o.Concurrency, o.Rate, o.ReadPercent = "demo-", loadKeys, loadWorkers, loadRate, loadReads
@@ -150,7 +155,7 @@ func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 func (d *demo) welcome() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
-	for i, p := range d.plans {
+	for i, p := range d.first() {
 		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, "http://"+p.api, p.gossip, p.peer, d.children[i].pid(), p.log)
 	}
 	b.WriteString("\nAny node takes any request:\n")
@@ -171,7 +176,7 @@ func (d *demo) welcome() string {
 
 // curls go to different nodes where there are several.
 func (d *demo) curls() []string {
-	at := func(i int) string { return "http://" + d.plans[i%len(d.plans)].api }
+	at := func(i int) string { return "http://" + d.plans[i%d.o.Nodes].api }
 	return []string{
 		"curl -i -X PUT --data-binary 'hello' " + at(0) + "/keys/greeting",
 		"curl -i " + at(1) + "/keys/greeting",

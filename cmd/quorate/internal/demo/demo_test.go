@@ -178,9 +178,12 @@ func TestPlanPortsAndArguments(t *testing.T) {
 	if p[2].api != "127.0.0.1:7420" || p[2].gossip != "127.0.0.1:7421" || p[2].peer != "127.0.0.1:7422" {
 		t.Fatalf("%+v", p[2])
 	}
-	args := strings.Join(p[1].args(p), " ")
+	args := strings.Join(p[1].args(p[:3]), " ")
 	if !strings.Contains(args, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421 --bootstrap-expect 3") || !strings.Contains(args, "--name n2") {
 		t.Fatal(args)
+	}
+	if next := strings.Join(p[3].args(p[:3]), " "); !strings.Contains(next, "--name n4") || !strings.HasSuffix(next, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421") {
+		t.Error("one that is added: ", next)
 	}
 	if one := strings.Join(p[0].args(p[:1]), " "); strings.Contains(one, "--join") {
 		t.Fatal(one)
@@ -194,7 +197,7 @@ func TestKeyReader(t *testing.T) {
 		want  string
 	}{
 		{5, "k2", "[kill 1]"}, {5, "p3c3", "[pause 2 resume 2]"}, {5, "k\n2\n", "[kill 1]"}, {5, "s1q", "[start 0 quit]"},
-		{5, "k9", "[help]"}, {5, "k0", "[]"}, {5, "2", "[]"}, {5, "?", "[help]"}, {5, "i2h2", "[isolate 1 heal 1]"}, {5, "\x03", "[quit]"},
+		{5, "k9", "[help]"}, {5, "k0", "[]"}, {5, "2", "[]"}, {5, "?", "[help]"}, {5, "i2h2", "[isolate 1 heal 1]"}, {5, "ad3u3", "[add 0 drain 2 undrain 2]"}, {5, "\x03", "[quit]"},
 		{12, "k1 ", "[kill 0]"}, {12, "k12", "[kill 11]"}, {12, "k2", "[kill 1]"}, {12, "k1k3", "[kill 2]"},
 	} {
 		r := keyReader{nodes: c.nodes}
@@ -299,6 +302,9 @@ func TestKeysDriveTheDemo(t *testing.T) {
 	press("s2", "n2 is ready again")
 	press("s2", "start n2: n2 runs already")
 	press("?", keyHelp)
+	press("d3", "drain n3: there are 2 nodes")
+	press("a", "n3 is ready")
+	press("d3", "drain n3: done")
 	if _, err := io.WriteString(keys, "q"); err != nil {
 		t.Fatal(err)
 	}

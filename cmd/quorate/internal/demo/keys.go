@@ -13,7 +13,7 @@ type Terminal struct {
 }
 
 const (
-	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 start it again, q quit"
+	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 start it again, a add a node, d2 drain node 2, u2 take that back, q quit"
 	isolateHelp = "      i2 isolate node 2 from the others, h2 heal"
 )
 
@@ -33,7 +33,7 @@ type keyReader struct {
 	number int
 }
 
-var letters = map[byte]Action{'k': Kill, 'p': Pause, 'c': Resume, 's': Start, 'i': Isolate, 'h': Heal}
+var letters = map[byte]Action{'k': Kill, 'p': Pause, 'c': Resume, 's': Start, 'i': Isolate, 'h': Heal, 'd': Drain, 'u': Undrain}
 
 // feed takes one key; ok when a command is complete.
 func (r *keyReader) feed(b byte) (c command, ok bool) {
@@ -42,6 +42,8 @@ func (r *keyReader) feed(b byte) (c command, ok bool) {
 		return command{quit: true}, true
 	case b == '?':
 		return command{help: true}, true
+	case b == 'a':
+		return command{action: Add}, true
 	case letters[b] != "":
 		r.letter, r.number = b, 0
 		return c, false

@@ -23,8 +23,12 @@ func (d *demo) loop(ctx context.Context, load *bench.Run) {
 				defer undo()
 			}
 		}
-		go readKeys(t, len(d.children), commands, quit)
+		go readKeys(t, len(d.plans), commands, quit)
 	}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	first := d.children // others are added while this is read
+	d.wg.Go(func() { d.watchMoves(watching, first, d.every()) })
 	tick := time.NewTicker(d.every())
 	defer tick.Stop()
 	over := after(d.o.Duration)
@@ -80,12 +84,22 @@ func (d *demo) obey(ctx context.Context, c command) {
 }
 
 func (d *demo) act(ctx context.Context, a Action, node int) {
-	c := d.children[node]
-	if a == Isolate || a == Heal {
+	switch {
+	case a == Add:
+		d.add(ctx)
+		return
+	case node >= len(d.children):
+		d.say.line("%s n%d: there are %d nodes; a adds one", a, node+1, len(d.children))
+		return
+	case a == Isolate, a == Heal:
 		d.isolate(a, node)
 		return
+	case a == Drain, a == Undrain:
+		d.drain(ctx, a, node)
+		return
 	}
-	err := c.act(a, func() error { return c.start(d.spawn, d.plans, d.exits) })
+	c := d.children[node]
+	err := c.act(a, func() error { return c.start(d.spawn, d.first(), d.exits) })
 	if err != nil {
 		d.say.line("%s %s: %v", a, c.plan.name, err)
 		return
@@ -113,6 +127,9 @@ func (d *demo) status(since time.Duration, n bench.Counts) string {
 		}
 	}
 	fmt.Fprintf(&b, "  load: %d ops, %d retries, %d errors", n.Ops, n.Retries, n.Errors)
+	if text := d.moving.Load(); text != nil {
+		b.WriteString(*text)
+	}
 	return b.String()
 }
 

@@ -54,7 +54,7 @@ func (o *Options) Check() error {
 	if o.Nodes < 1 || o.Nodes > NodesMax {
 		return fmt.Errorf("--nodes: %d is outside 1 to %d", o.Nodes, NodesMax)
 	}
-	if last := o.APIPort + portStep*(o.Nodes-1) + 2; o.APIPort < 1 || last > portMax {
+	if last := o.APIPort + portStep*(o.Nodes+o.room()-1) + 2; o.APIPort < 1 || last > portMax {
 		return fmt.Errorf("--api-port: ports %d to %d are outside 1 to %d", o.APIPort, last, portMax)
 	}
 	if o.Duration < 0 {
@@ -63,9 +63,17 @@ func (o *Options) Check() error {
 	if o.isolates() && o.Nodes > live.LinksMax {
 		return fmt.Errorf("--script: isolating works with up to %d nodes", live.LinksMax)
 	}
+	there := o.Nodes
 	for _, e := range o.Script {
-		if e.Node >= o.Nodes {
-			return fmt.Errorf("--script: %v: there are %d nodes", e, o.Nodes)
+		if e.Action == Add && e.Node == there && there < o.Nodes+o.room() {
+			there++
+			continue
+		}
+		if e.Action == Add {
+			return fmt.Errorf("--script: %v: the next node to add is n%d, and n%d is the last", e, there+1, o.Nodes+o.room())
+		}
+		if e.Node >= there {
+			return fmt.Errorf("--script: %v: there are %d nodes", e, there)
 		}
 	}
 	return nil
@@ -77,8 +85,9 @@ func (o *Options) isolates() bool {
 		slices.ContainsFunc(o.Script, func(e Event) bool { return e.Action == Isolate })
 }
 
+// plan has the first nodes, and behind them those that may be added.
 func (o *Options) plan(dir string) []nodePlan {
-	plans := make([]nodePlan, o.Nodes)
+	plans := make([]nodePlan, o.Nodes+o.room())
 	for i := range plans {
 		port := o.APIPort + portStep*i
 		at := func(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
@@ -89,19 +98,24 @@ func (o *Options) plan(dir string) []nodePlan {
 	return plans
 }
 
-// args are the arguments of a node.
-func (p nodePlan) args(all []nodePlan) []string {
+// args are the arguments of a node; first are those that found the cluster.
+func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
-		"--log-format", "text", "--stop-with-stdin"}
+		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // a small disk will do
 	args = append(args, p.extra...)
-	if len(all) == 1 {
+	if len(first) == 1 && p.name == first[0].name {
 		return args
 	}
 	var join []string
-	for _, o := range all {
+	founder := false
+	for _, o := range first {
 		join = append(join, o.gossip)
+		founder = founder || o.name == p.name
 	}
-	return append(args, "--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(len(all)))
+	if args = append(args, "--join", strings.Join(join, ",")); founder {
+		args = append(args, "--bootstrap-expect", strconv.Itoa(len(first)))
+	}
+	return args
 }
 
 // portsFree looks for addresses in use before anything starts.

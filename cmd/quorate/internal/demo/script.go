@@ -21,7 +21,14 @@ const (
 	// reach it all the time.
 	Isolate Action = "isolate"
 	Heal    Action = "heal"
+	// Add starts the next node, Drain has a node give away all that it holds, and Undrain
+	// takes that back.
+	Add     Action = "add"
+	Drain   Action = "drain"
+	Undrain Action = "undrain"
 )
+
+var actions = []Action{Kill, Start, Pause, Resume, Isolate, Heal, Add, Drain, Undrain}
 
 // scriptMax bounds a script's steps.
 const scriptMax = 1000
@@ -64,8 +71,8 @@ func parseEvent(f []string) (e Event, err error) {
 		return e, fmt.Errorf("%q is no time from the start", f[0])
 	}
 	e.Action = Action(f[1])
-	if !slices.Contains([]Action{Kill, Start, Pause, Resume, Isolate, Heal}, e.Action) {
-		return e, fmt.Errorf("%q is none of kill, start, pause, resume, isolate, heal", f[1])
+	if !slices.Contains(actions, e.Action) {
+		return e, fmt.Errorf("%q is none of %v", f[1], actions)
 	}
 	n, err := strconv.Atoi(strings.TrimPrefix(f[2], "n"))
 	if err != nil || n < 1 || n > NodesMax || !strings.HasPrefix(f[2], "n") {

@@ -40,12 +40,18 @@ type Request struct {
 	Write, Repeat bool
 }
 
-// Reply is any answer below 400.
+// Reply is any answer below 400, and siblings.
 type Reply struct {
 	Status int
 	Header http.Header
 	Body   []byte
 	Node   string
+}
+
+// Siblings tells that an answer to a read has several values. Nodes of older builds say
+// 300, others 409 and how many there are.
+func Siblings(status int, header http.Header) bool {
+	return status == http.StatusMultipleChoices || status == http.StatusConflict && header.Get("Quorate-Siblings") != ""
 }
 
 // Unreachable says that no node took the request: nothing was applied.
@@ -186,7 +192,7 @@ func (c *Client) attempt(ctx context.Context, addr string, r Request) (*Reply, e
 	if len(body) > bodyMax {
 		return nil, fmt.Errorf("answer of %s is longer than %d bytes", addr, bodyMax)
 	}
-	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusMultipleChoices && resp.StatusCode != http.StatusNotModified {
+	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified && !Siblings(resp.StatusCode, resp.Header) {
 		return nil, DecodeProblem(resp.StatusCode, resp.Header, body, addr)
 	}
 	return &Reply{Status: resp.StatusCode, Header: resp.Header, Body: body, Node: addr}, nil

@@ -28,6 +28,8 @@ type Problem struct {
 	ETag         string  `json:"etag,omitempty"` // the current version, of precondition_failed
 	Quorum       *Quorum `json:"quorum,omitempty"`
 	Node         string  `json:"-"` // who answered: Quorate-Served-By, else the address asked
+
+	Header http.Header `json:"-"`
 }
 
 // Quorum is how far a request came; counts of stores.
@@ -77,7 +79,7 @@ func DecodeProblem(status int, header http.Header, body []byte, addr string) *Pr
 			p.Outcome, p.Retryable = Unknown, true
 		}
 	}
-	p.Status, p.Node = status, addr
+	p.Status, p.Node, p.Header = status, addr, header
 	if by := header.Get("Quorate-Served-By"); by != "" {
 		p.Node = by
 	}

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/quoratedb/quorate/bench/servers"
+)
+
+// grow has a fourth node join three under load, and then leave again: what clients notice,
+// and the bytes shipped for each byte that has to move.
+func grow(ctx context.Context, b *bench) error {
+	q, err := b.start(ctx, "grow", 3, true)
+	if err != nil {
+		return err
+	}
+	defer q.Stop()
+	ks, err := b.fill(ctx, q, b.o.keys)
+	if err != nil {
+		return err
+	}
+	rate, what := b.o.rate, ""
+	if rate == 0 {
+		if rate, err = b.half(ctx, q, ks); err != nil {
+			return err
+		}
+		rate, what = math.Round(rate), ", half of the saturating load"
+	}
+	var changes []moved
+	curve, err := b.under(ctx, q.FrameAddrs()[:3:3], ks, rate, func() (err error) {
+		changes, err = joinAndLeave(ctx, q)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i := range changes {
+		m := &changes[i]
+		calm := append(curve.Windows(m.before[0], m.before[1], window), curve.Windows(m.after[0], m.after[1], window)...)
+		during := curve.Windows(m.from, m.until, window)
+		fmt.Fprintf(os.Stderr, "p99 of each half second in ms, before and after a node %s: %s\nmeanwhile: %s\n", m.what, millis(calm), millis(during))
+		b.rep.add(figure{"the foreground's p99 while a fourth node " + m.what + ", as a part of the undisturbed", ratio(medianOf(during), medianOf(calm)), "x", 2,
+			fmt.Sprintf("%d keys, frames, half and half, %g/s%s; %.1f s; medians of windows of %v, %.2f ms and %.2f ms; errors %d of %d",
+				b.o.keys, rate, what, m.until.Sub(m.from).Seconds(), window, ms(medianOf(during)), ms(medianOf(calm)), curve.Failures(), len(curve))})
+		b.rep.add(figure{"bytes shipped for each byte that has to move when it " + m.what, m.shipped / m.had, "x", 1.1,
+			fmt.Sprintf("%.0f keys moved; messages with hashes, of both ends", m.keys)})
+	}
+	return nil
+}
+
+// moved is one change of the cluster, between two undisturbed times.
+type moved struct {
+	what               string
+	from, until        time.Time
+	before, after      [2]time.Time
+	shipped, had, keys float64
+}
+
+func joinAndLeave(ctx context.Context, q *servers.Quorate) (changes []moved, err error) {
+	const fourth = 3
+	var quiet [2]time.Time
+	change := func(what string, nodes int, begin func() error) error {
+		m := moved{what: what, before: quiet}
+		before, err := sumOf(ctx, q, nodes)
+		if err != nil {
+			return err
+		}
+		m.from = time.Now()
+		if err := begin(); err != nil {
+			return err
+		}
+		if m.until, err = atRest(ctx, q); err != nil {
+			return err
+		}
+		after, err := sum(ctx, q)
+		if err != nil {
+			return err
+		}
+		m.shipped = after.must("exchange_sent_bytes_total") - before.must("exchange_sent_bytes_total")
+		quiet[0], quiet[1], err = calm(ctx)
+		m.after = quiet
+		changes = append(changes, m)
+		return err
+	}
+	if quiet[0], quiet[1], err = calm(ctx); err != nil {
+		return nil, err
+	}
+	if err = change("joins", fourth, func() error { return q.Add(ctx) }); err != nil {
+		return nil, err
+	}
+	has, err := scrape(ctx, q, fourth)
+	if err != nil {
+		return nil, err
+	}
+	err = change("leaves", fourth+1, func() error { return q.Post(ctx, 0, "/v1/nodes/n4:drain", http.StatusOK, http.StatusAccepted) })
+	for i := range changes {
+		changes[i].keys, changes[i].had = has.must("keys"), has.held()
+	}
+	return changes, err
+}
+
+// placesLeft is how many places of replica lists have to move still, or are on their way.
+func placesLeft(ctx context.Context, q *servers.Quorate) (left int, known bool) {
+	var now struct {
+		Operations []struct{ Left int }
+		Moves      []json.RawMessage
+	}
+	status, body, err := q.Get(ctx, 0, "/v1/operations")
+	if err != nil || status != http.StatusOK || json.Unmarshal(body, &now) != nil {
+		return 0, false
+	}
+	left = len(now.Moves)
+	for _, o := range now.Operations {
+		left += o.Left
+	}
+	return left, true
+}
+
+// atRest waits until no place moves, and returns when that began.
+func atRest(ctx context.Context, q *servers.Quorate) (since time.Time, err error) {
+	for began := time.Now(); time.Since(began) < wholeIn; {
+		left, known := placesLeft(ctx, q)
+		switch {
+		case left > 0 || !known:
+			since = time.Time{}
+		case since.IsZero():
+			since = time.Now()
+		case time.Since(since) > steady:
+			return since, nil
+		}
+		if err := rest(ctx, poll); err != nil {
+			return since, err
+		}
+	}
+	return since, fmt.Errorf("places still move after %v", wholeIn)
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+
+	"github.com/spf13/cobra"
+)
+
+func newReplicas(a *app) *cobra.Command {
+	c := &cobra.Command{Use: "replicas N", Short: "Change how many replicas a partition has", Args: cobra.ExactArgs(1),
+		Long: `Change how many replicas a partition has, while clients read and write. Buckets that have all
+replicas go on having all; a strong bucket always does. "ring moves" shows how far it is.`,
+		RunE: func(c *cobra.Command, args []string) error {
+			n, err := strconv.Atoi(args[0])
+			if err != nil {
+				return usagef("%q is no number of replicas", args[0])
+			}
+			req, err := jsonRequest(http.MethodPost, "/v1/cluster/replicas", map[string]int{"replicas": n})
+			if err != nil {
+				return err
+			}
+			req.Repeat = true
+			var d struct {
+				Replicas int `json:"replicas"`
+				Becomes  int `json:"becomes"`
+			}
+			doc, err := a.read(c.Context(), req, &d)
+			if err != nil {
+				return err
+			}
+			g := grid{head: []string{"replicas", "becoming"}, nums: []int{1, 2}}
+			g.add(d.Replicas, cmp.Or(d.Becomes, d.Replicas))
+			return a.show(view{doc: doc, table: g.String, raw: g.raw})
+		}}
+	a.clientFlags(c, asTable)
+	return c
+}

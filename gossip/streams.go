@@ -1,0 +1,177 @@
+package gossip
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+)
+
+const (
+	// maxStreams bounds the streams that others have opened. Each is over in milliseconds,
+	// so that one more ends the oldest: a stranger who sits on the port.
+	maxStreams = 64
+	// statesMax bounds the members that a stream may announce, the dead included.
+	// memberlist makes room for them before they come.
+	statesMax = 4 * membersMax
+	// headerMax bounds what stands before the members: some forty bytes.
+	headerMax = 128
+)
+
+// Types of memberlist's messages on streams. All others carry user data, compression or
+// encryption, which no node of ours sends.
+const (
+	streamPing     = 0
+	streamAck      = 2
+	streamPushPull = 6
+	streamError    = 13
+	streamLabel    = 244
+)
+
+var errStream = errors.New("no message of a quorate node")
+
+// guarded is a stream whose beginning is checked before memberlist sees it. memberlist
+// itself makes up to 100 MiB of room for members and 20 MiB for user data on the word
+// of a header.
+type guarded struct {
+	net.Conn
+	r       *bufio.Reader // nil before the first read
+	refused error
+	closed  func()
+}
+
+func (g *guarded) Read(p []byte) (int, error) {
+	if g.r == nil {
+		g.r = bufio.NewReader(g.Conn)
+		g.refused = g.check()
+	}
+	if g.refused != nil {
+		return 0, g.refused
+	}
+	return g.r.Read(p)
+}
+
+func (g *guarded) Close() error {
+	g.closed()
+	return g.Conn.Close()
+}
+
+// check looks at the first message without taking it.
+func (g *guarded) check() error {
+	b, err := g.r.Peek(1)
+	at := 0
+	if err == nil && b[0] == streamLabel {
+		if b, err = g.r.Peek(2); err == nil {
+			at = 2 + int(b[1])
+			b, err = g.r.Peek(at + 1)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	switch kind := b[at]; kind {
+	case streamPing, streamAck, streamError:
+		return nil
+	case streamPushPull:
+		return g.checkHeader(at + 1)
+	default:
+		return fmt.Errorf("%w: type %d", errStream, kind)
+	}
+}
+
+// checkHeader reads the header at an offset, whose length nothing tells.
+func (g *guarded) checkHeader(at int) error {
+	var header struct {
+		Nodes, UserStateLen int
+		Join                bool
+	}
+	for n := at + 1; ; n++ {
+		if _, err := g.r.Peek(n); err != nil {
+			return err
+		}
+		b, _ := g.r.Peek(min(g.r.Buffered(), at+headerMax))
+		if codec.NewDecoder(bytes.NewReader(b[at:]), &codec.MsgpackHandle{}).Decode(&header) == nil {
+			break
+		}
+		if n = len(b); n >= at+headerMax {
+			return fmt.Errorf("%w: its header does not decode", errStream)
+		}
+	}
+	if header.Nodes < 0 || header.Nodes > statesMax || header.UserStateLen != 0 {
+		return fmt.Errorf("%w: it announces %d members and %d bytes of user data", errStream, header.Nodes, header.UserStateLen)
+	}
+	return nil
+}
+
+// streams hands the streams that others open on to memberlist.
+type streams struct {
+	out  chan net.Conn
+	done chan struct{}
+	wg   sync.WaitGroup
+
+	mu   sync.Mutex
+	open []*guarded // oldest first
+}
+
+func newStreams(in <-chan net.Conn) *streams {
+	s := &streams{out: make(chan net.Conn), done: make(chan struct{})}
+	s.wg.Go(func() {
+		for {
+			select {
+			case c := <-in:
+				s.hand(c)
+			case <-s.done:
+				return
+			}
+		}
+	})
+	return s
+}
+
+func (s *streams) hand(c net.Conn) {
+	g := s.keep(c)
+	select {
+	case s.out <- g:
+	case <-s.done:
+		_ = g.Close()
+	}
+}
+
+// keep ends the oldest stream when there are too many.
+func (s *streams) keep(c net.Conn) *guarded {
+	g := &guarded{Conn: c}
+	g.closed = func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.open = slices.DeleteFunc(s.open, func(o *guarded) bool { return o == g })
+	}
+	s.mu.Lock()
+	s.open = append(s.open, g)
+	var oldest *guarded
+	if len(s.open) > maxStreams {
+		oldest = s.open[0]
+	}
+	s.mu.Unlock()
+	if oldest != nil {
+		_ = oldest.Close()
+	}
+	return g
+}
+
+// stop ends the goroutine, and the streams on which others have yet to say something. Nobody
+// may send to it any more.
+func (s *streams) stop() {
+	close(s.done)
+	s.wg.Wait()
+	s.mu.Lock()
+	open := slices.Clone(s.open)
+	s.mu.Unlock()
+	for _, g := range open {
+		_ = g.Close()
+	}
+}

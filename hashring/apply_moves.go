@@ -1,0 +1,244 @@
+package hashring
+
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// places carries out a batch of steps. Those that the state refuses are left out: the
+// partitions have nothing to do with each other.
+func (s *State) places(c *Places) error {
+	if s.Feature < FeatureMoves {
+		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindPlaces, FeatureMoves, s.Feature)
+	}
+	s.editPartitions()
+	return anyOf(c.Changes, s.placeOne)
+}
+
+// placeOne works on s's own Partitions; on an error nothing has changed.
+func (s *State) placeOne(c *PlaceChange) error {
+	part, err := s.at(c.Partition, c.Epoch)
+	if err != nil {
+		return err
+	}
+	switch c.Kind { // who is in neither list counts for nothing: that needs no stage
+	case PlaceReturned:
+		if !slices.Contains(part.Absent, c.From) {
+			return refuse(ErrSame, "partition %d misses nothing of store %s", c.Partition, c.From.Short())
+		}
+		part.forget(c.From)
+		part.Left = with(part.Left, c.From)
+		return nil
+	case PlaceDropped:
+		if !slices.Contains(part.Left, c.From) {
+			return refuse(ErrSame, "partition %d has nothing left at store %s", c.Partition, c.From.Short())
+		}
+		part.Left = less(part.Left, c.From)
+		return nil
+	}
+	next := *part
+	if err := s.step(&next, c); err != nil {
+		return err
+	}
+	*part = next
+	s.newStage(int(c.Partition))
+	return nil
+}
+
+// step makes the next stage of part, a copy.
+func (s *State) step(part *Partition, c *PlaceChange) error {
+	switch c.Kind {
+	case PlaceCopy:
+		if err := s.mayMove(part, c); err != nil {
+			return err
+		}
+		part.Moving = &Moving{From: c.From, To: c.To}
+		return nil
+	case PlaceRebuild:
+		return s.rebuild(part, c)
+	case PlaceLeave:
+		return s.leave(part, c)
+	case PlaceStay, PlaceShorter:
+		return s.endLeaving(part, c)
+	}
+	m := part.Moving
+	if m == nil || m.From != c.From || m.To != c.To {
+		return refuse(ErrStaleEpoch, "partition %d: no place moves from store %s to %s", c.Partition, c.From.Short(), c.To.Short())
+	}
+	if c.Kind == PlaceAbort {
+		part.Moving, part.Left = nil, with(part.Left, m.To)
+		return nil
+	}
+	if c.Session != part.Session && !plant.Is(plant.MoveOldSession) {
+		return refuse(ErrStaleEpoch, "partition %d: a pass of session %d, this is %d", c.Partition, c.Session, part.Session)
+	}
+	if joint := c.Kind == PlaceGone; m.Joint != joint && !plant.Is(plant.MoveSkipsJoint) {
+		return refuse(ErrUnsettled, "partition %d: %s of a move with joint %v", c.Partition, c.Kind, m.Joint)
+	}
+	if c.Kind == PlaceJoint && !plant.Is(plant.MoveSkipsJoint) {
+		part.Moving = &Moving{From: m.From, To: m.To, Joint: true}
+		return nil
+	}
+	part.Moving, part.Left = nil, with(part.Left, m.From)
+	part.give(c.From, c.To)
+	return nil
+}
+
+// give puts another store into a place of the list.
+func (part *Partition) give(from, to SID) {
+	part.Replicas = slices.Clone(part.Replicas)
+	part.Replicas[slices.Index(part.Replicas, from)] = to
+	if part.Primary == from && part.Strong == nil {
+		part.Primary = SID{}
+	}
+}
+
+// mayMove refuses what the copy stage cannot begin with.
+func (s *State) mayMove(part *Partition, c *PlaceChange) error {
+	if part.Moving != nil {
+		return refuse(ErrUnsettled, "partition %d: a place moves from store %s to %s", c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
+	}
+	if part.Leaving {
+		return refuse(ErrUnsettled, "partition %d gives up its last place", c.Partition)
+	}
+	i := slices.Index(part.Replicas, c.From)
+	if i < 0 {
+		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
+	}
+	if !s.full(part, i) {
+		return refuse(ErrUnsettled, "partition %d: store %s is not full: it is rebuilt, not moved", c.Partition, c.From.Short())
+	}
+	return s.mayJoin(part, c)
+}
+
+// mayJoin refuses stores that cannot be given a place of part.
+func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
+	i, ok := s.find(c.To)
+	switch {
+	case !ok:
+		return refuse(ErrUnknownStore, "store %s", c.To.Short())
+	case s.Stores[i].State != StoreUp:
+		return refuse(ErrInvalid, "store %s is %s", c.To.Short(), s.Stores[i].State)
+	case slices.Contains(part.Replicas, c.To):
+		return refuse(ErrSame, "partition %d has store %s", c.Partition, c.To.Short())
+	}
+	return part.mayReturn(c.Partition, c.To)
+}
+
+// mayReturn refuses a store that holds something of former times (V9).
+func (part *Partition) mayReturn(p uint32, sid SID) error {
+	switch {
+	case slices.Contains(part.Absent, sid):
+		return refuse(ErrUnsettled, "partition %d: store %s was away and has not handed over yet what it holds", p, sid.Short())
+	case slices.Contains(part.Left, sid) && !plant.Is(plant.LeftoversKept):
+		return refuse(ErrUnsettled, "partition %d: store %s has not dropped yet what it held before", p, sid.Short())
+	}
+	return nil
+}
+
+// rebuild gives the place of a store that is retired or silent for good to another one
+// (V13). What the ring can know is checked here: one at a time, others that are full, and
+// a list of two only where the store is retired. That it is silent, and the others are a
+// majority, is the planner's to know.
+func (s *State) rebuild(part *Partition, c *PlaceChange) error {
+	i := slices.Index(part.Replicas, c.From)
+	if i < 0 {
+		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
+	}
+	at, _ := s.find(c.From)
+	retired := s.Stores[at].State == StoreRetired
+	for _, sid := range part.Building {
+		if sid != c.From {
+			return refuse(ErrUnsettled, "partition %d is building %s", c.Partition, sid.Short())
+		}
+	}
+	if !retired && len(part.Replicas) < 3 {
+		return refuse(ErrUnsettled, "partition %d has %d replicas: a silent one is not replaced by itself", c.Partition, len(part.Replicas))
+	}
+	if n, alone := s.alone(part, i, s.widths()); alone {
+		return refuse(ErrLastFull, "partition %d has no other full owner with n=%d", c.Partition, n)
+	}
+	if err := s.mayJoin(part, c); err != nil {
+		return err
+	}
+	part.built(c.From)
+	part.give(c.From, c.To)
+	part.build(c.To)
+	if !retired && !plant.Is(plant.AbsentUnlisted) {
+		s.await(part, i, c.From)
+	}
+	return nil
+}
+
+// await has part wait for what a store may hold that had place i, or was getting it.
+func (s *State) await(part *Partition, i int, sid SID) {
+	part.Absent = with(part.Absent, sid)
+	if i == 0 {
+		part.Sole = s.Version
+	}
+}
+
+// forget ends the wait for what a store may hold.
+func (part *Partition) forget(sid SID) {
+	if part.Absent = less(part.Absent, sid); len(part.Absent) == 0 {
+		part.Sole = 0
+	}
+}
+
+// with is a sorted list with sid.
+func with(list []SID, sid SID) []SID {
+	at, _ := slices.BinarySearchFunc(list, sid, SID.Compare)
+	return slices.Insert(slices.Clone(list), at, sid)
+}
+
+// less is a list without sid, nil when nothing is left: that is its form in the codec.
+func less(list []SID, sid SID) (left []SID) {
+	for _, at := range list {
+		if at != sid {
+			left = append(left, at)
+		}
+	}
+	return left
+}
+
+// endMove drops what has lost its sense: a move whose From is not full any more, or whose To
+// is out of service or in the list; and the end of a last place while not all are full.
+//
+// To drops what it has got, unless no full owner is left: then it may have the only copy, and
+// hands it over first, like a store that was away.
+func (s *State) endMove(part *Partition) {
+	part.Leaving = part.Leaving && s.mayLeave(part)
+	m := part.Moving
+	if m == nil {
+		return
+	}
+	i, serves, has := slices.Index(part.Replicas, m.From), s.serves(m.To), slices.Contains(part.Replicas, m.To)
+	if i >= 0 && s.full(part, i) && serves && !has {
+		return
+	}
+	part.Moving = nil
+	if !serves || has {
+		return
+	}
+	if s.ownerless(part, s.widths(), nil) > 0 {
+		s.await(part, i, m.To)
+	} else {
+		part.Left = with(part.Left, m.To)
+	}
+}
+
+// concerns tells whether a store that goes out of service changes the stage of part.
+func (part *Partition) concerns(sid SID) bool {
+	return slices.Contains(part.Replicas, sid) || part.Moving != nil && part.Moving.To == sid
+}
+
+// forgetRetired ends the wait for what a retired store may hold. It works on s's own
+// Partitions.
+func (s *State) forgetRetired(sid SID) {
+	for p := range s.Partitions {
+		part := &s.Partitions[p]
+		part.forget(sid)
+		part.Left = less(part.Left, sid)
+	}
+}

@@ -1,0 +1,450 @@
+package hashring
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// drawCapacities makes some stores larger or smaller than usual.
+func drawCapacities(t *rapid.T, stores []Store) {
+	for i := range stores {
+		stores[i].Capacity = rapid.SampledFrom([]uint32{0, 0, 50, 200}).Draw(t, "capacity")
+	}
+}
+
+// Small rings of any past: the plans end with the loads as even as they can be at all, and
+// move no places that this does not take.
+func TestPlanIsTheBestThereIs(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		stores := drawStores(t, 2, 6)
+		drawCapacities(t, stores)
+		s := roomyRing(t, rapid.IntRange(1, 7).Draw(t, "partitions"), rapid.IntRange(1, 3).Draw(t, "replicas"), 0, stores)
+		for p := range s.Partitions {
+			n := rapid.IntRange(1, min(s.Replicas, len(stores))).Draw(t, "length")
+			s.Partitions[p].Replicas = rapid.Permutation(sids(stores)).Draw(t, "list")[:n]
+		}
+		for i := range rapid.IntRange(0, min(2, len(stores)-1)).Draw(t, "draining") {
+			s.Stores[i].State = StoreDraining
+		}
+		l := &life{s: s}
+		uneven, least := best(s)
+		checkForecast(t, s, least)
+		if moves := l.settle(t); unevenOf(l.s) > uneven+1e-9 || moves > least {
+			t.Fatalf("%d moves, %d are enough; sum of squares %.4f, %.4f is the least\n%s\n%s", moves, least, unevenOf(l.s), uneven, s.Picture(), l.s.Picture())
+		}
+	})
+}
+
+// checkForecast: on paper it takes no more moves either, and the stores' parts add up.
+func checkForecast(t *rapid.T, s *State, least int) {
+	f := ForecastBalance(s, Aims{}, Disks{
+		Bytes: func(p uint32) int64 { return int64(p) + 1 },
+		Free:  func(SID) (int64, bool) { return 1000, true },
+	})
+	var in int64
+	grown := 0
+	for i := range f.Stores {
+		st := &f.Stores[i]
+		in, grown = in+st.In, grown+st.After-st.Before
+		if *st.Free != 1000-st.In {
+			t.Fatalf("%d bytes free of 1000, %d come", *st.Free, st.In)
+		}
+	}
+	for p := range s.Partitions {
+		grown -= s.Replicas - len(s.Partitions[p].Replicas)
+	}
+	if in != f.Bytes || len(f.Moves) > least || grown > 0 || !f.End.Empty() {
+		t.Fatalf("%d moves, %d are enough; %d bytes, %d of them in stores; %d places too many", len(f.Moves), least, f.Bytes, in, grown)
+	}
+}
+
+// life is a ring to which things happen while plans are carried out.
+type life struct {
+	s     *State
+	names int
+	dead  map[SID]bool // silent; gone for good once it has been so for an event
+	gone  map[SID]bool
+}
+
+func (l *life) aims() Aims {
+	return Aims{Alive: func(sid SID) bool { return !l.dead[sid] }, Gone: func(sid SID) bool { return l.gone[sid] }, MaxGone: 2}
+}
+
+func (l *life) plan(t *rapid.T) Plan {
+	plan := PlanBalance(l.s, l.aims())
+	if !reflect.DeepEqual(plan, PlanBalance(l.s, l.aims())) {
+		t.Fatal("equal calls, two answers")
+	}
+	return plan
+}
+
+// left is what a plan asks for in all, now and later.
+func left(plan Plan) int {
+	n := plan.Later + len(plan.Grow)
+	for _, c := range plan.Changes {
+		if c.Kind != PlaceAbort {
+			n++
+		}
+	}
+	return n
+}
+
+// some carries out any part of a plan in any order, and checks that the next plan asks for
+// the rest and no more.
+func (l *life) some(t *rapid.T, plan Plan) (moves int) {
+	before, was := left(plan), l.s
+	take := func() bool { return rapid.IntRange(0, 2).Draw(t, "take") > 0 }
+	var part Plan
+	for _, c := range plan.Changes {
+		if take() || c.Kind == PlaceAbort {
+			part.Changes = append(part.Changes, c)
+		}
+	}
+	for _, pl := range plan.Grow {
+		if take() {
+			part.Grow = append(part.Grow, pl)
+		}
+	}
+	if len(part.Changes)+len(part.Grow) == 0 {
+		part = Plan{Changes: plan.Changes, Grow: plan.Grow}
+	}
+	if len(part.Changes) > 1 {
+		part.Changes = rapid.Permutation(part.Changes).Draw(t, "order")
+	}
+	l.s = mustApply(t).carryOut(l.s, part)
+	l.drop(t)
+	moves = left(part)
+	// What had to go to a store that answers may have to move on once another one is back.
+	if next := l.plan(t); left(next) > before-moves && len(l.dead) == 0 {
+		t.Fatalf("%d moves were left, %d were made, now %d are left\n%s%s\n%s%s", before, moves, left(next), was.Picture(), was.PlanPicture(plan), l.s.Picture(), l.s.PlanPicture(next))
+	}
+	return moves
+}
+
+func (l *life) drop(t *rapid.T) {
+	l.s = mustApply(t).drop(l.s, func(sid SID) bool { return !l.dead[sid] })
+}
+
+// settle goes on until there is nothing to do.
+func (l *life) settle(t *rapid.T) (moves int) {
+	l.drop(t)
+	for plan := l.plan(t); ; plan = l.plan(t) {
+		if !plan.Empty() {
+			moves += l.some(t, plan)
+		} else if !l.finish(t) {
+			return moves
+		}
+	}
+}
+
+// finish ends a move that has begun and whose stores are there.
+func (l *life) finish(t *rapid.T) bool {
+	for p := range l.s.Partitions {
+		part := &l.s.Partitions[p]
+		if m := part.Moving; m != nil && !l.dead[m.From] && !l.dead[m.To] {
+			l.s = mustApply(t).finish(l.s, uint32(p))
+			l.drop(t)
+			return true
+		}
+	}
+	return false
+}
+
+// event is a join, a drain, the end of one, another capacity, silence, the end of it.
+func (l *life) event(t *rapid.T) string {
+	for sid := range l.dead {
+		l.gone[sid] = true
+	}
+	what := rapid.SampledFrom([]string{"join", "drain", "undrain", "capacity", "dies", "returns"}).Draw(t, "event")
+	if what == "join" {
+		if l.names < 6 {
+			l.join(t)
+		}
+		return what
+	}
+	st := rapid.SampledFrom(l.s.Stores).Draw(t, "store")
+	set := func(state StoreState) {
+		if next, err := l.s.Apply(l.s.Version+1, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: state}}); err == nil {
+			l.s = next
+		}
+	}
+	switch what {
+	case "drain":
+		set(StoreDraining)
+	case "undrain":
+		set(StoreUp)
+	case "capacity":
+		st.Capacity, st.Boot = rapid.SampledFrom([]uint32{0, 50, 200}).Draw(t, "capacity"), st.Boot+1
+		l.s = must(t, l.s, registerCommand(st))
+	case "dies":
+		if len(l.dead) < 2 {
+			l.dead[st.SID] = true
+		}
+	case "returns":
+		l.back(t, st.SID)
+	}
+	return what + " " + st.Node
+}
+
+func (l *life) join(t *rapid.T) {
+	l.names++
+	st := movingStore(fmt.Sprintf("n%d", l.names), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
+	l.s = must(t, l.s, registerCommand(st))
+}
+
+// back ends the silence of a store, which hands over what it has.
+func (l *life) back(t *rapid.T, sid SID) {
+	delete(l.dead, sid)
+	delete(l.gone, sid)
+	for p := range l.s.Partitions {
+		if part := &l.s.Partitions[p]; slices.Contains(part.Absent, sid) {
+			l.s = must(t, l.s, placesCommand(PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: PlaceReturned, From: sid}))
+		}
+	}
+}
+
+// leaving is the ring with the stores that are gone for good as draining ones.
+func (l *life) leaving() *State {
+	s := *l.s
+	s.Stores = slices.Clone(s.Stores)
+	for i := range s.Stores {
+		if l.gone[s.Stores[i].SID] {
+			s.Stores[i].State = StoreDraining
+		}
+	}
+	return &s
+}
+
+// Whatever happens, and whenever: plans end, each asks for what is left of the one before,
+// and a ring that is left in peace after an event moves no more than it must.
+func TestPlansEnd(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		stores := drawStores(t, 1, 5)
+		l := &life{s: roomyRing(t, rapid.IntRange(1, 6).Draw(t, "partitions"), rapid.IntRange(1, 3).Draw(t, "replicas"), 0, stores),
+			names: len(stores), dead: map[SID]bool{}, gone: map[SID]bool{}}
+		var story []string
+		for range rapid.IntRange(1, 12).Draw(t, "events") {
+			before := l.plan(t)
+			calm := before.Empty() && before.Moving == 0
+			story = append(story, l.event(t))
+			if rapid.Bool().Draw(t, "the next one comes soon") {
+				l.half(t)
+				continue
+			}
+			begin := l.s
+			_, least := best(l.leaving())
+			if moves := l.settle(t); calm && moves > least {
+				t.Fatalf("%q: %d moves, %d are enough\n%s%s", story, moves, least, begin.Picture(), l.s.Picture())
+			}
+		}
+		for sid := range l.dead {
+			l.back(t, sid)
+		}
+		l.settle(t)
+		if uneven, _ := best(l.s); unevenOf(l.s) > uneven+1e-9 {
+			t.Fatalf("%q: sum of squares %.4f, %.4f is the least\n%s", story, unevenOf(l.s), uneven, l.s.Picture())
+		}
+	})
+}
+
+// half begins some moves of a plan.
+func (l *life) half(t *rapid.T) {
+	for _, c := range l.plan(t).Changes {
+		if c.Kind != PlaceCopy || rapid.Bool().Draw(t, "not this one") {
+			continue
+		}
+		l.s = must(t, l.s, placesCommand(c))
+		if part := &l.s.Partitions[c.Partition]; rapid.Bool().Draw(t, "joint") {
+			c.Kind, c.Epoch, c.Session = PlaceJoint, part.PlanEpoch(), part.Session
+			l.s = must(t, l.s, placesCommand(c))
+		}
+	}
+}
+
+// mixedStores are n stores over zones, every third one of double capacity if mixed.
+func mixedStores(n, zones int, mixed bool) []Store {
+	stores := make([]Store, n)
+	for i := range stores {
+		stores[i] = movingStore(fmt.Sprintf("n%02d", i), fmt.Sprintf("z%d", i%zones))
+		if mixed && i%3 == 0 {
+			stores[i].Capacity = 200
+		}
+	}
+	return stores
+}
+
+// settledRing carries plans out on paper: large rings take long otherwise.
+func settledRing(tb testing.TB, s *State) (after *State, moves int) {
+	for plan := PlanBalance(s, Aims{}); !plan.Empty(); plan = PlanBalance(s, Aims{}) {
+		s = s.after(&plan, func(uint32, SID, SID) { moves++ })
+		if moves > MaxReplicas*len(s.Partitions) {
+			tb.Fatal("no end")
+		}
+	}
+	return s, moves
+}
+
+// Large rings of any size, with zones and capacities: stores that are alike end with the
+// same number of places, but for one, and those of double capacity with twice as many, where
+// zones leave the choice. Three stores join together and move what they get.
+func TestPlanOfLargeRings(t *testing.T) {
+	for _, partitions := range []int{64, 1024} {
+		for _, n := range []int{4, 7, 12, 40} {
+			for _, zones := range []int{1, 3} {
+				for _, mixed := range []bool{false, true} {
+					stores := mixedStores(n, zones, mixed)
+					s := roomyRing(t, 64, 3, min(3, n-3), stores)
+					s.Partitions = slices.Repeat(s.Partitions, partitions/64)
+					s, _ = settledRing(t, s)
+					checkEven(t, s, fmt.Sprintf("%d partitions, %d stores, %d zones, mixed %v", partitions, n, zones, mixed))
+				}
+			}
+		}
+	}
+}
+
+func checkEven(t *testing.T, s *State, what string) {
+	t.Helper()
+	load := s.loads()
+	alike := map[string][2]int{}
+	for i := range s.Stores {
+		st := &s.Stores[i]
+		kind, n := fmt.Sprint(st.Zone, st.weight()), load[st.SID]
+		if r, ok := alike[kind]; ok {
+			alike[kind] = [2]int{min(r[0], n), max(r[1], n)}
+		} else {
+			alike[kind] = [2]int{n, n}
+		}
+	}
+	for kind, r := range alike {
+		if r[1]-r[0] > 1 {
+			t.Errorf("%s: stores of kind %s have %d to %d places", what, kind, r[0], r[1])
+		}
+		if twice, ok := alike[kind[:len(kind)-3]+"200"]; ok && kind[len(kind)-3:] == "100" && twice[1] < len(s.Partitions) && (twice[0] < 2*r[0]-2 || twice[1] > 2*r[1]+2) {
+			t.Errorf("%s: %v places at usual stores, %v at double ones", what, r, twice)
+		}
+	}
+}
+
+// The lower bound of a join, where zones do not ask for more: a store gets a place by a move
+// only, so as many moves as it has places in the end. First places are shared as well, for
+// buckets with a smaller n.
+func TestPlanOfAJoin(t *testing.T) {
+	s, moves := settledRing(t, roomyRing(t, 240, 3, 1, mixedStores(6, 1, false)))
+	if moves != 240*3/6 {
+		t.Errorf("%d moves, want %d", moves, 240*3/6)
+	}
+	for n := 1; n <= 3; n++ {
+		if least, most := spread(listsOf(s.Partitions), n, sids(s.Stores)); most-least > 240*n/6/10 {
+			t.Errorf("among the first %d: %d to %d", n, least, most)
+		}
+	}
+}
+
+// emptying is s with a store that drains though it may not: others have gone since.
+func emptying(s *State, name string) *State {
+	next := *s
+	next.Stores = slices.Clone(next.Stores)
+	i, _ := next.find(sidOf(name))
+	next.Stores[i].State = StoreDraining
+	return &next
+}
+
+func TestPlanBalancePlansNothing(t *testing.T) {
+	for name, s := range map[string]*State{
+		"no ring":          must(t, nil, initCommand(3)),
+		"below its level":  ringOf(t, 8, 3, 1, mixedStores(4, 1, false)),
+		"an even ring":     roomyRing(t, 64, 3, 0, mixedStores(5, 1, false)),
+		"nobody to go to":  emptying(roomyRing(t, 8, 3, 0, mixedStores(3, 1, false)), "n01"),
+		"the last one":     emptying(roomyRing(t, 8, 3, 0, mixedStores(1, 1, false)), "n00"),
+		"even, some alike": roomyRing(t, 64, 3, 0, mixedStores(6, 3, false)),
+	} {
+		if plan := PlanBalance(s, Aims{}); !plan.Empty() {
+			t.Errorf("%s: %s", name, s.PlanPicture(plan))
+		}
+	}
+}
+
+// A move waits for a newcomer that is away for a moment, but not where it keeps the
+// partition from a majority: a joint place needs both its stores.
+func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
+	s := roomyRing(t, 1, 3, 1, mixedStores(4, 1, false))
+	s = must(t, s, stateCommand("n00", StoreDraining))
+	away := map[SID]bool{}
+	aims := Aims{Alive: func(sid SID) bool { return !away[sid] }}
+	kinds := func() (kinds []PlaceKind) {
+		for _, c := range PlanBalance(s, aims).Changes {
+			kinds = append(kinds, c.Kind)
+		}
+		return kinds
+	}
+	if s.Partitions[0].Replicas = []SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}; !slices.Equal(kinds(), []PlaceKind{PlaceCopy}) {
+		t.Fatal(kinds())
+	}
+	s = must(t, s, placesCommand(PlanBalance(s, aims).Changes[0]))
+	away[sidOf("n03")], away[sidOf("n01")] = true, true
+	if len(kinds()) != 0 {
+		t.Errorf("%v of a copy", kinds())
+	}
+	part := &s.Partitions[0]
+	s = must(t, s, placesCommand(PlaceChange{0, part.PlanEpoch(), PlaceJoint, sidOf("n00"), sidOf("n03"), part.Session}))
+	if !slices.Equal(kinds(), []PlaceKind{PlaceAbort}) {
+		t.Errorf("%v while one of three places answers", kinds())
+	}
+	if delete(away, sidOf("n01")); len(kinds()) != 0 {
+		t.Errorf("%v while two of three places answer", kinds())
+	}
+}
+
+func TestCapacityNeedsItsLevel(t *testing.T) {
+	st := movingStore("a", "")
+	st.Capacity = 200
+	old := must(t, nil, initCommand(3))
+	if _, err := old.Apply(old.Version+1, registerCommand(st)); err == nil {
+		t.Error("a capacity at feature level 1")
+	}
+	s := roomyRing(t, 1, 1, 0, []Store{st})
+	low := *s
+	low.Feature = FeatureMoves - 1
+	if err := low.Check(); err == nil || s.Check() != nil {
+		t.Errorf("a state with a capacity: %v at the level before, %v at its own", err, s.Check())
+	}
+	st.Capacity, st.Boot = MaxCapacity+1, 2
+	if _, err := s.Apply(s.Version+1, registerCommand(st)); err == nil {
+		t.Error("a capacity above the most")
+	}
+}
+
+// At rest, after a join, and at rest where zones keep the loads from being even.
+func BenchmarkPlanBalance(b *testing.B) {
+	rest, _ := settledRing(b, roomyRing(b, MaxPartitions, 3, 1, mixedStores(41, 1, true)))
+	zones, _ := settledRing(b, roomyRing(b, MaxPartitions, 3, 0, mixedStores(40, 3, false)))
+	for name, s := range map[string]*State{"rest": rest, "zones": zones, "join": must(b, rest, registerCommand(movingStore("new", "z0")))} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				PlanBalance(s, Aims{})
+			}
+		})
+	}
+}
+
+// A store that has yet to drop what it held of a partition can have a place there afterwards:
+// a drain that is asked for while places move is not refused.
+func TestForecastAfterPlacesWereLeft(t *testing.T) {
+	s := &State{Version: 9, Feature: FeatureMoves, Replicas: 3, Partitions: []Partition{{Replicas: []SID{{1}, {2}, {3}}, Left: []SID{{4}}}}}
+	for i := range 4 {
+		s.Stores = append(s.Stores, Store{SID: SID{byte(i + 1)}, Node: string(rune('a' + i)), State: StoreUp, FeatureMax: FeatureMoves, Boot: 1})
+	}
+	s.Stores[1].State = StoreDraining
+	f := ForecastBalance(s, Aims{}, Disks{Bytes: func(uint32) int64 { return 1 }, Free: func(SID) (int64, bool) { return 0, false }})
+	if len(f.Refusals) > 0 || len(f.Moves) != 1 {
+		t.Fatalf("%d moves, refused: %v", len(f.Moves), f.Refusals)
+	}
+	if len(s.Partitions[0].Left) != 1 {
+		t.Fatal("the forecast has changed the ring")
+	}
+}

@@ -1,0 +1,223 @@
+package hashring
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// balance turns a layout into the changes that lead there.
+type balance struct {
+	*layout
+	plan   *Plan
+	alive  func(SID) bool
+	gone   map[SID]bool // silent stores that others replace
+	widths uint32
+	urgent []task
+}
+
+// class says what is to be done about a place. The first ones are changes for now, the most
+// urgent first.
+type class int
+
+const (
+	unwanted   class = iota // a move to be given up
+	endangered              // a place without a full owner
+	drained
+	uneven
+	later // it waits
+	moving
+	stuck // it should leave, and nobody can have it
+	rests
+)
+
+type task struct {
+	class  class
+	full   int         // owners of the partition that are full and answer
+	change PlaceChange // without a kind: the list grows by To
+}
+
+func (b *balance) changes() {
+	for p := range b.lists {
+		if part := &b.s.Partitions[p]; len(part.Replicas) <= b.s.aim() || !b.shorten(uint32(p), part) {
+			b.partition(p, part)
+		}
+	}
+	slices.SortFunc(b.urgent, func(x, y task) int {
+		return cmp.Or(cmp.Compare(x.class, y.class), cmp.Compare(x.full, y.full), cmp.Compare(x.change.Partition, y.change.Partition))
+	})
+	for i := range b.urgent {
+		b.plan.Changes = append(b.plan.Changes, b.urgent[i].change)
+	}
+}
+
+// shorten has the last place of a list that is too long given up, or that of a retired store,
+// while all others are full and answer. If they are not, what ails them comes first. Meanwhile
+// writes need a majority of them: if too few answer, the last one keeps its place for now.
+func (b *balance) shorten(p uint32, part *Partition) bool {
+	last := part.Replicas[len(part.Replicas)-1]
+	for i, sid := range part.Replicas {
+		if b.s.superfluous(part, i, b.widths) {
+			last = sid
+			break
+		}
+	}
+	full, away := b.answering(part), 0
+	for i, sid := range part.Replicas {
+		if sid != last && !(b.s.full(part, i) && b.alive(sid)) {
+			away++
+		}
+	}
+	next := task{class: uneven, full: full, change: PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: PlaceLeave, From: last}}
+	others := len(part.Replicas) - 1
+	switch {
+	case part.Leaving && others-away < Majority(others):
+		next.class, next.change.Kind = unwanted, PlaceStay
+	case part.Leaving || away > 0 || !b.alive(last) && !b.s.retired(last) || part.Moving != nil:
+		b.plan.Long = append(b.plan.Long, p)
+		return false
+	}
+	b.urgent = append(b.urgent, next)
+	return true
+}
+
+// partition plans the change of p that comes first.
+func (b *balance) partition(p int, part *Partition) {
+	first, again := task{class: later}, false
+	for i := range b.lists[p] {
+		st := &b.lists[p][i]
+		if st.at == st.was && part.Moving == nil {
+			continue
+		}
+		next := b.next(p, i, st)
+		switch next.class {
+		case rests:
+		case moving:
+			b.plan.Moving++
+		case stuck:
+			b.plan.Stuck++
+		default:
+			b.plan.Later++
+		}
+		if next.class < first.class {
+			first, again = next, next.class == unwanted && st.at != st.was
+		}
+	}
+	if first.class == later {
+		return
+	}
+	if !again { // else it moves elsewhere afterwards
+		b.plan.Later--
+	}
+	c := &first.change
+	c.Partition, c.Epoch = uint32(p), part.PlanEpoch()
+	if c.Kind == "" {
+		b.plan.Grow = append(b.plan.Grow, Place{Partition: c.Partition, Epoch: c.Epoch, SID: c.To})
+		return
+	}
+	first.full = b.answering(part)
+	b.urgent = append(b.urgent, first)
+}
+
+// answering counts the owners that are full and alive.
+func (b *balance) answering(part *Partition) (n int) {
+	for i, sid := range part.Replicas {
+		if b.s.full(part, i) && b.alive(sid) {
+			n++
+		}
+	}
+	return n
+}
+
+// next says what is to be done about place i of partition p.
+func (b *balance) next(p, i int, st *seat) task {
+	part := &b.s.Partitions[p]
+	var to SID
+	now := false
+	if st.at != nobody {
+		to, now = b.stores[st.at].sid, b.ready(p, st.at)
+	}
+	if st.was == nobody {
+		switch {
+		case st.at == nobody:
+			return task{class: rests} // there is nobody to grow by
+		case !now || part.Moving != nil || len(part.Building) > 0:
+			return task{class: later}
+		}
+		return task{class: endangered, change: PlaceChange{To: to}}
+	}
+	from := part.Replicas[i]
+	if b.rebuilt(from) && st.at != nobody {
+		if !now || !b.mayRebuild(part, i) {
+			return task{class: later}
+		}
+		return task{class: endangered, change: PlaceChange{Kind: PlaceRebuild, From: from, To: to}}
+	}
+	if m := part.Moving; m != nil && m.From == from {
+		if st.at == st.way && st.at != nobody && !b.stalls(part) {
+			return task{class: moving}
+		}
+		return task{class: unwanted, change: PlaceChange{Kind: PlaceAbort, From: m.From, To: m.To}}
+	}
+	switch {
+	case st.at == st.was:
+		return task{class: rests}
+	case st.at == nobody:
+		return task{class: stuck}
+	}
+	return b.copy(part, i, PlaceChange{Kind: PlaceCopy, From: from, To: to}, now)
+}
+
+// copy begins a move between two live stores. While it is joint, its place needs both, so a
+// move for the sake of the load waits until all owners are well, and no move begins in a
+// partition that is without a majority.
+func (b *balance) copy(part *Partition, i int, c PlaceChange, now bool) task {
+	full, why := b.answering(part), uneven
+	at, _ := b.s.find(c.From)
+	if b.s.Stores[at].State == StoreDraining {
+		why = drained
+	}
+	switch {
+	case !now, part.Moving != nil, part.Leaving, !b.s.full(part, i), !b.alive(c.From), full < Majority(len(part.Replicas)),
+		why == uneven && (full < len(part.Replicas) || b.s.Fewer != 0): // lists that get shorter change the loads
+		return task{class: later}
+	}
+	return task{class: why, change: c}
+}
+
+// rebuilt tells whether others build what the store had, rather than get it from it.
+func (b *balance) rebuilt(sid SID) bool {
+	i, _ := b.s.find(sid)
+	return b.s.Stores[i].State == StoreRetired || b.gone[sid]
+}
+
+// mayRebuild holds V13: one at a time, and where nobody has retired the store, only while
+// the others that answer are a majority of the list, so never in a list of two.
+func (b *balance) mayRebuild(part *Partition, i int) bool {
+	for _, sid := range part.Building {
+		if sid != part.Replicas[i] {
+			return false
+		}
+	}
+	need := 1
+	if b.gone[part.Replicas[i]] && !plant.Is(plant.PlanPairs) {
+		need = Majority(len(part.Replicas))
+	}
+	_, alone := b.s.alone(part, i, b.widths)
+	return !alone && b.answering(part) >= need
+}
+
+// stalls tells whether the moving place keeps part from a majority: it needs both its
+// stores, and the new one does not answer.
+func (b *balance) stalls(part *Partition) bool {
+	m := part.Moving
+	if !m.Joint || b.alive(m.To) || plant.Is(plant.PlanAbortsNever) {
+		return false
+	}
+	others := b.answering(part)
+	if b.alive(m.From) {
+		others--
+	}
+	return others < Majority(len(part.Replicas))
+}

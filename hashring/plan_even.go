@@ -1,0 +1,259 @@
+package hashring
+
+import (
+	"cmp"
+	"slices"
+)
+
+// price is the scale of up and down: two unequal quotients of loads and weights differ by
+// 1/MaxCapacity² at least, and stay unequal.
+const price = 1 << 30
+
+// up is what one more place adds to load²/weight, down what one less takes off. A place
+// goes from s to t if that makes the loads more even: t.up() < s.down().
+func (m *member) up() int64   { return (2*m.load + 1) * price / m.weight }
+func (m *member) down() int64 { return (2*m.load - 1) * price / m.weight }
+
+// even passes places on until the loads are as even as they can be, with as few moves as
+// that takes. Most of it is done by single moves; loops finish it.
+func (l *layout) even() {
+	if !l.uneven() {
+		return
+	}
+	for i := range l.ways {
+		l.ways[i] = make([]int32, len(l.stores)*len(l.stores))
+	}
+	l.barred = make([]bool, len(l.stores)*len(l.stores))
+	l.held, l.next = make([][]int32, len(l.stores)), make([]int, len(l.stores))
+	for p := range l.lists {
+		for i := range l.lists[p] {
+			if at := l.lists[p][i].at; at != nobody {
+				l.held[at] = append(l.held[at], int32(p))
+			}
+		}
+		l.count(p, 1)
+	}
+	l.direct()
+	for range len(l.barred) + len(l.lists) { // far more than it takes: a plan is wanted in any case
+		loop := l.loop()
+		if loop == nil {
+			break
+		}
+		l.turn(loop)
+	}
+}
+
+// uneven tells whether there may be something to do: places have moved, or the loads
+// differ by more than a place. It saves the rest on a ring that is at rest.
+func (l *layout) uneven() bool {
+	least, most := int64(1)<<62, int64(0)
+	for t := range l.stores {
+		if st := &l.stores[t]; st.takes {
+			least, most = min(least, st.up()), max(most, st.down())
+		}
+	}
+	if least < most {
+		return true
+	}
+	for p := range l.lists {
+		for i := range l.lists[p] {
+			if st := &l.lists[p][i]; st.at != st.was && !st.held {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// count adds list p to the ways, or takes it off.
+func (l *layout) count(p int, by int32) {
+	for i := range l.lists[p] {
+		st := &l.lists[p][i]
+		if st.at == nobody || st.held {
+			continue
+		}
+		for t := range l.stores {
+			if _, cost, ok := l.exchange(p, i, t); ok {
+				l.ways[cost+1][st.at*len(l.stores)+t] += by
+			}
+		}
+	}
+}
+
+// way gives the least cost of moving some place from u to v.
+func (l *layout) way(u, v int) (cost int, ok bool) {
+	at := u*len(l.stores) + v
+	if l.barred[at] {
+		return 0, false
+	}
+	for c := range l.ways {
+		if l.ways[c][at] > 0 {
+			return c - 1, true
+		}
+	}
+	return 0, false
+}
+
+// enough places are looked at before one is taken: the best of them by position.
+const enough = 32
+
+// pick finds a place that may go from u to v at the given cost: one at a position of which
+// u has many and v few, so that buckets with a smaller n are shared too. p is nobody if
+// there is none.
+func (l *layout) pick(u, v, cost int) (p, i int) {
+	lists, from, seen, key := l.held[u], l.next[u], 0, 0
+	p = nobody
+	for k := range lists {
+		at := (from + k) % len(lists)
+		q := int(lists[at])
+		j := slices.IndexFunc(l.lists[q], func(st seat) bool { return st.at == u })
+		if j < 0 {
+			continue
+		}
+		if _, c, ok := l.exchange(q, j, v); !ok || c != cost {
+			continue
+		}
+		if p == nobody {
+			l.next[u] = at // what comes before it is gone, or of no use to many
+		}
+		if k := l.cross[j][u] - l.cross[j][v]; p == nobody || k > key {
+			p, i, key = q, j, k
+		}
+		if seen++; seen == enough {
+			break
+		}
+	}
+	return p, i
+}
+
+// direct moves single places from the busiest stores to the least busy ones.
+func (l *layout) direct() {
+	from, to := make([]int, len(l.stores)), make([]int, len(l.stores))
+	for x := range from {
+		from[x], to[x] = x, x
+	}
+	for again := true; again; {
+		slices.SortFunc(from, func(a, b int) int {
+			return cmp.Or(cmp.Compare(l.stores[b].down(), l.stores[a].down()), a-b)
+		})
+		slices.SortFunc(to, func(a, b int) int { return cmp.Or(cmp.Compare(l.stores[a].up(), l.stores[b].up()), a-b) })
+		again = l.step(from, to)
+	}
+}
+
+func (l *layout) step(from, to []int) bool {
+	for _, u := range from {
+		for _, v := range to {
+			if l.stores[v].up() >= l.stores[u].down() {
+				break
+			}
+			cost, ok := l.way(u, v)
+			if !ok {
+				continue
+			}
+			if p, i := l.pick(u, v, cost); p != nobody {
+				l.put(p, i, v)
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// loop finds stores between which places can be passed on so that the whole gets better:
+// more even, or as even with fewer moves. It is a cycle of negative cost in the graph of
+// the ways (Bellman and Ford), in which one more node, the last, stands for "this store
+// ends with a place more, that one with a place less". nil: there is none, which proves
+// that the loads are as even as single passes of places can make them.
+func (l *layout) loop() []int {
+	n := len(l.stores)
+	dist, prev := make([]int64, n+1), make([]int, n+1)
+	for x := range prev {
+		prev[x] = nobody
+	}
+	for range n + 2 {
+		changed := false
+		relax := func(u, v int, cost int64) {
+			if dist[u]+cost < dist[v] {
+				dist[v], prev[v], changed = dist[u]+cost, u, true
+			}
+		}
+		for u := range n {
+			if !l.stores[u].takes {
+				continue
+			}
+			relax(u, n, l.stores[u].up()<<12)
+			for v := range n {
+				if cost, ok := l.way(u, v); ok {
+					relax(u, v, int64(cost))
+				}
+			}
+		}
+		for u := range n {
+			if l.stores[u].takes {
+				relax(n, u, -(l.stores[u].down() << 12))
+			}
+		}
+		if !changed {
+			return nil
+		}
+		if loop := cycleOf(prev); loop != nil {
+			return loop
+		}
+	}
+	return nil
+}
+
+// cycleOf finds a cycle among predecessors and gives it forwards.
+func cycleOf(prev []int) []int {
+	met := make([]int, len(prev)) // by which walk, from 1
+	for from := range prev {
+		x := from
+		for x != nobody && met[x] == 0 {
+			met[x] = from + 1
+			x = prev[x]
+		}
+		if x == nobody || met[x] != from+1 {
+			continue
+		}
+		loop := []int{x}
+		for y := prev[x]; y != x; y = prev[y] {
+			loop = append(loop, y)
+		}
+		slices.Reverse(loop)
+		return loop
+	}
+	return nil
+}
+
+// turn passes places on along a loop, all or none: two ways may be of one list, and then
+// each of them alone is open. Such a one is barred until the whole has got better.
+func (l *layout) turn(loop []int) {
+	type link struct {
+		p   int
+		was [2]seated
+	}
+	costs := make([]int, len(loop))
+	for k, u := range loop {
+		if v := loop[(k+1)%len(loop)]; u < len(l.stores) && v < len(l.stores) {
+			costs[k], _ = l.way(u, v)
+		}
+	}
+	var done []link
+	for k, u := range loop {
+		v := loop[(k+1)%len(loop)]
+		if u == len(l.stores) || v == len(l.stores) {
+			continue
+		}
+		p, i := l.pick(u, v, costs[k])
+		if p == nobody {
+			l.barred[u*len(l.stores)+v] = true
+			for _, d := range slices.Backward(done) {
+				l.back(d.p, d.was)
+			}
+			return
+		}
+		done = append(done, link{p, l.put(p, i, v)})
+	}
+	clear(l.barred)
+}

@@ -1,0 +1,201 @@
+package hashring
+
+import "slices"
+
+// Disks is what a forecast has to know about the data.
+type Disks struct {
+	Bytes func(partition uint32) int64        // of one replica
+	Free  func(SID) (bytes int64, known bool) // on the store's disk
+}
+
+// Forecast is what a ring comes to by its plans if nothing else happens. To ask what a
+// command would bring, a drain for example, apply it to the state and forecast the result.
+type Forecast struct {
+	Version uint64  `json:"ring_version"`
+	Moves   []Shift `json:"moves"` // places that get another store, or a first one
+	Bytes   int64   `json:"bytes"` // what that copies
+	Stores  []StoreForecast
+	// FewerZones are partitions that end in fewer zones than they are in.
+	FewerZones []uint32 `json:"fewer_zones,omitempty"`
+	// Exposed are partitions that end without a majority if one more store is lost. On the
+	// way there are no others: a place that moves is held by both its stores.
+	Exposed []uint32 `json:"exposed,omitempty"`
+	// End is the plan of the last ring: what waits for stores that are silent, and what has
+	// nowhere to go.
+	End Plan `json:"end"`
+	// Refusals say why this should not be done, with numbers. All are ErrNoRoom; the one
+	// about zones comes last.
+	Refusals []*Refusal `json:"refusals,omitempty"`
+}
+
+// Shift is one place that gets another store; no From: the list grows by To.
+type Shift struct {
+	Partition uint32 `json:"partition"`
+	From      SID    `json:"from,omitzero"`
+	To        SID    `json:"to"`
+}
+
+// StoreForecast is the part of one store.
+type StoreForecast struct {
+	SID    SID   `json:"sid"`
+	Before int   `json:"places_before"`
+	After  int   `json:"places_after"`
+	In     int64 `json:"bytes_in"`
+	Out    int64 `json:"bytes_out"`
+	// Free is what its disk has left at the worst moment: all that comes is there, and
+	// nothing of what leaves is deleted yet. Nil: unknown.
+	Free *int64 `json:"bytes_free_least,omitempty"`
+}
+
+// ForecastBalance carries out PlanBalance to the end, on paper.
+func ForecastBalance(s *State, aims Aims, disks Disks) Forecast {
+	f := Forecast{Version: s.Version}
+	traffic := make(map[SID]*StoreForecast, len(s.Stores))
+	for i := range s.Stores {
+		traffic[s.Stores[i].SID] = &StoreForecast{SID: s.Stores[i].SID}
+	}
+	moved := func(p uint32, from, to SID) {
+		size := disks.Bytes(p)
+		f.Moves = append(f.Moves, Shift{p, from, to})
+		f.Bytes += size
+		traffic[to].In += size
+		if !from.IsZero() {
+			traffic[from].Out += size
+		}
+	}
+	end := s.dropped()
+	for range 4 * MaxReplicas { // a place moves once, rarely twice, and a partition one place at a time
+		f.End = PlanBalance(end, aims)
+		if f.End.Empty() && f.End.Moving == 0 && !slices.ContainsFunc(end.Partitions, func(p Partition) bool { return p.Leaving }) {
+			break
+		}
+		end = end.after(&f.End, moved)
+	}
+	f.compare(s, end, aims)
+	before, after := s.loads(), end.loads()
+	for i := range s.Stores {
+		st := traffic[s.Stores[i].SID]
+		st.Before, st.After = before[st.SID], after[st.SID]
+		if free, known := disks.Free(st.SID); known {
+			free -= st.In
+			st.Free = &free
+		}
+		if st.Before+st.After > 0 || s.Stores[i].State != StoreRetired {
+			f.Stores = append(f.Stores, *st)
+		}
+	}
+	f.refuse(end)
+	return f
+}
+
+// dropped is the ring once stores have dropped what they held of partitions that they left:
+// until then they get no place there, and after that they can.
+func (s *State) dropped() *State {
+	next := *s
+	next.editPartitions()
+	for p := range next.Partitions {
+		next.Partitions[p].Left = nil
+	}
+	return &next
+}
+
+// after is the ring once a plan, the moves under way and the fills have come to their end,
+// without the stages between. moved hears of each place that another store has got.
+func (s *State) after(plan *Plan, moved func(p uint32, from, to SID)) *State {
+	next := *s
+	next.editPartitions()
+	give := func(p uint32, from, to SID) {
+		next.Partitions[p].Moving = nil
+		next.Partitions[p].give(from, to)
+		moved(p, from, to)
+	}
+	for _, c := range plan.Changes {
+		switch part := &next.Partitions[c.Partition]; c.Kind {
+		case PlaceAbort:
+			part.Moving = nil
+		case PlaceStay:
+			part.Leaving = false
+		case PlaceLeave:
+			part.Replicas = less(part.Replicas, c.From)
+		default:
+			give(c.Partition, c.From, c.To)
+		}
+	}
+	for _, pl := range plan.Grow {
+		part := &next.Partitions[pl.Partition]
+		part.Replicas = append(slices.Clone(part.Replicas), pl.SID)
+		moved(pl.Partition, SID{}, pl.SID)
+	}
+	for p := range next.Partitions {
+		part := &next.Partitions[p]
+		if m := part.Moving; m != nil {
+			give(uint32(p), m.From, m.To)
+		}
+		if part.Leaving {
+			part.Replicas, part.Leaving = part.Replicas[:len(part.Replicas)-1], false
+		}
+		part.Building, part.Session = nil, 0
+	}
+	next.shorten()
+	return &next
+}
+
+// loads counts the places of each store.
+func (s *State) loads() map[SID]int {
+	loads := make(map[SID]int, len(s.Stores))
+	for p := range s.Partitions {
+		for _, sid := range s.Partitions[p].Replicas {
+			loads[sid]++
+		}
+	}
+	return loads
+}
+
+// compare looks for what the partitions lose.
+func (f *Forecast) compare(s, end *State, aims Aims) {
+	for p := range end.Partitions {
+		if end.zonesOf(p) < s.zonesOf(p) {
+			f.FewerZones = append(f.FewerZones, uint32(p))
+		}
+		part, left := &end.Partitions[p], -1 // one more is lost
+		for i, sid := range part.Replicas {
+			if end.full(part, i) && (aims.Alive == nil || aims.Alive(sid)) {
+				left++
+			}
+		}
+		if left < Majority(len(part.Replicas)) {
+			f.Exposed = append(f.Exposed, uint32(p))
+		}
+	}
+}
+
+func (s *State) zonesOf(p int) int {
+	var zones []string
+	for _, sid := range s.Partitions[p].Replicas {
+		if i, ok := s.find(sid); ok && !slices.Contains(zones, s.Stores[i].Zone) {
+			zones = append(zones, s.Stores[i].Zone)
+		}
+	}
+	return len(zones)
+}
+
+func (f *Forecast) refuse(end *State) {
+	no := func(format string, args ...any) { f.Refusals = append(f.Refusals, refuse(ErrNoRoom, format, args...)) }
+	if f.End.Stuck > 0 {
+		stay := 0
+		for i := range end.Stores {
+			if end.Stores[i].takesData() {
+				stay++
+			}
+		}
+		no("%d places leave their stores and no other store can have them: %d stores stay, lists have %d places", f.End.Stuck, stay, end.Replicas)
+	}
+	for i := range f.Stores {
+		if st := &f.Stores[i]; st.Free != nil && *st.Free < 0 && st.In > 0 {
+			no("node %s would get %d bytes and has room for %d", end.nodeName(st.SID), st.In, *st.Free+st.In)
+		}
+	}
+	if n := len(f.FewerZones); n > 0 {
+		no("%d partitions would be in fewer zones than they are, such as %d", n, f.FewerZones[0])
+	}
+}

@@ -1,0 +1,329 @@
+package hashring
+
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// layout is the replica lists as they are to become. It starts as they are, without the
+// places of stores that leave, and ends with
+//
+//  1. every place taken, as far as there are stores;
+//  2. in each list as many zones as there can be;
+//  3. the loads as even as they can be: the sum of load²/weight over all stores is the
+//     least that is possible, which is the Sainte-Laguë rule for dividing seats;
+//  4. as few places moved as 1 to 3 ask.
+//
+// The aim depends only on who takes part, not on how the lists came to be, and a layout
+// that is partly carried out has the rest as its layout. So plans do not oscillate.
+type layout struct {
+	s      *State
+	stores []member
+	number []int // of State.Stores: index into stores, or nobody
+	lists  [][]seat
+	cross  [][]int   // [position][store]: places it has there
+	held   [][]int32 // [store]: the lists it is in, and some that it was in; nil until it is needed
+	next   []int     // [store]: where to go on looking in held
+	// ways counts the places that may go from one store to another, by what that costs:
+	// [cost+1][from*len(stores)+to].
+	ways   [3][]int32
+	barred []bool // ways that exist one at a time, not together with others
+}
+
+// member is a store that has places or may get some.
+type member struct {
+	sid    SID
+	zone   int
+	weight int64
+	load   int64
+	takes  bool // it may have places
+	now    bool // and can be given one at present
+}
+
+// seat is one place of a list. The stores are indices into layout.stores, or nobody.
+type seat struct {
+	was  int  // who has it
+	home int  // the same, if it may stay there
+	way  int  // who is getting it by a move that has begun
+	at   int  // who is to have it
+	held bool // it stays
+}
+
+type seated struct{ i, at int }
+
+const nobody = -1
+
+// cost counts moves: none to stay, none to finish what has begun.
+func (st *seat) cost(at int) int {
+	if at == st.home || at == st.way {
+		return 0
+	}
+	return 1
+}
+
+// newLayout asks role for each store whether it may have places, and be given one now.
+func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
+	l := &layout{s: s, number: make([]int, len(s.Stores)), lists: make([][]seat, len(s.Partitions))}
+	zones, _ := zoneNumbers(s.Stores)
+	owns := s.owning()
+	for i := range s.Stores {
+		st := &s.Stores[i]
+		takes, now := role(st)
+		if l.number[i] = nobody; takes || owns[i] {
+			l.number[i] = len(l.stores)
+			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.weight(), takes: takes, now: takes && now})
+		}
+	}
+	l.cross = make([][]int, MaxReplicas)
+	for i := range l.cross {
+		l.cross[i] = make([]int, len(l.stores))
+	}
+	n := s.Replicas
+	seats := make([]seat, n*len(s.Partitions)) // one piece of memory for all lists
+	for p := range s.Partitions {
+		l.lists[p] = seats[p*n : p*n : (p+1)*n]
+		l.read(p)
+	}
+	return l
+}
+
+// owning tells which of the stores are in some list or are getting a place of one.
+func (s *State) owning() []bool {
+	owns := make([]bool, len(s.Stores))
+	mark := func(sid SID) {
+		if i, ok := s.find(sid); ok {
+			owns[i] = true
+		}
+	}
+	for p := range s.Partitions {
+		for _, sid := range s.Partitions[p].Replicas {
+			mark(sid)
+		}
+		if m := s.Partitions[p].Moving; m != nil {
+			mark(m.To)
+		}
+	}
+	return owns
+}
+
+func (l *layout) member(sid SID) int {
+	i, ok := l.s.find(sid)
+	if !ok {
+		return nobody
+	}
+	return l.number[i]
+}
+
+// read takes over list p as it is. A place that moves counts as moved.
+func (l *layout) read(p int) {
+	part := &l.s.Partitions[p]
+	for i, sid := range part.Replicas[:min(len(part.Replicas), l.s.Replicas)] {
+		x := l.member(sid)
+		st := seat{was: x, home: x, way: nobody, at: nobody}
+		if !l.stores[x].takes {
+			st.home = nobody
+		}
+		to := st.home
+		if m := part.Moving; m != nil && m.From == sid && !plant.Is(plant.PlanForgetsMoves) {
+			if y := l.member(m.To); l.stores[y].takes {
+				st.way, to = y, y
+			}
+		}
+		l.lists[p] = append(l.lists[p], st)
+		l.sit(p, i, to)
+	}
+}
+
+// sit gives a place to another store, or to nobody.
+func (l *layout) sit(p, i, to int) {
+	st := &l.lists[p][i]
+	if st.at != nobody {
+		l.stores[st.at].load--
+		l.cross[i][st.at]--
+	}
+	if st.at = to; to != nobody {
+		l.stores[to].load++
+		l.cross[i][to]++
+		if l.held != nil {
+			l.held[to] = append(l.held[to], int32(p))
+		}
+	}
+}
+
+// give makes an exchange. It gives what place i and k had.
+func (l *layout) give(p, i, t int) (was [2]seated) {
+	k, _, _ := l.exchange(p, i, t)
+	was = [2]seated{{i, l.lists[p][i].at}, {k, nobody}}
+	if k != nobody {
+		was[1].at = l.lists[p][k].at
+		l.sit(p, i, nobody)
+		l.sit(p, k, t)
+		t = was[1].at
+	}
+	l.sit(p, i, t)
+	return was
+}
+
+// put is give once the ways are counted.
+func (l *layout) put(p, i, t int) [2]seated {
+	l.count(p, -1)
+	defer l.count(p, 1)
+	return l.give(p, i, t)
+}
+
+// back takes a put back.
+func (l *layout) back(p int, was [2]seated) {
+	l.count(p, -1)
+	for _, w := range was {
+		if w.i != nobody {
+			l.sit(p, w.i, w.at)
+		}
+	}
+	l.count(p, 1)
+}
+
+// exchange tells whether store t may be in list p instead of the store of place i, and what
+// that costs, from -1 to 1. The list may not end with a zone less. Where t had place k, or was
+// getting it, and was to lose it, it keeps that, and i goes to the store that was to get k;
+// else k is nobody.
+func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
+	list, to := l.lists[p], &l.stores[t]
+	st := &list[i]
+	if !to.takes || st.held || st.at == t {
+		return nobody, 0, false
+	}
+	k = nobody
+	fresh, lone := true, true // t's zone is in no other place, and the old store's neither
+	for j := range list {
+		o := &list[j]
+		if j == i {
+			continue
+		}
+		if o.at == t {
+			return nobody, 0, false
+		}
+		if o.home == t || o.way == t {
+			k = j
+		}
+		if o.at != nobody {
+			zone := l.stores[o.at].zone
+			fresh = fresh && zone != to.zone
+			lone = lone && (st.at == nobody || zone != l.stores[st.at].zone)
+		}
+	}
+	if st.at != nobody && lone && !fresh {
+		return nobody, 0, false
+	}
+	get := t
+	if k != nobody {
+		get, cost = list[k].at, -list[k].cost(list[k].at)
+	}
+	if get == nobody || st.home == nobody && st.way != get && !l.ready(p, get) {
+		return nobody, 0, false // who has to go does not wait
+	}
+	return k, max(-1, cost+st.cost(get)-st.cost(st.at)), true
+}
+
+// ready tells whether store t can be given a place of list p now.
+func (l *layout) ready(p, t int) bool {
+	return l.stores[t].now && l.s.Partitions[p].mayReturn(uint32(p), l.stores[t].sid) == nil
+}
+
+// fresh tells whether no place of list p but i is in the zone of t.
+func (l *layout) fresh(p, i, t int) bool {
+	for j := range l.lists[p] {
+		if at := l.lists[p][j].at; j != i && at != nobody && l.stores[at].zone == l.stores[t].zone {
+			return false
+		}
+	}
+	return true
+}
+
+// seatAll finds a store for each place that has none.
+func (l *layout) seatAll() {
+	for p := range l.lists {
+		for i := range l.lists[p] {
+			if l.lists[p][i].at != nobody {
+				continue
+			}
+			best, fresh := nobody, false
+			for t := range l.stores {
+				if _, _, ok := l.exchange(p, i, t); !ok {
+					continue
+				}
+				f := l.fresh(p, i, t)
+				if best == nobody || f && !fresh || f == fresh && l.lighter(i, t, best) {
+					best, fresh = t, f
+				}
+			}
+			if best != nobody {
+				l.give(p, i, best)
+			}
+		}
+	}
+}
+
+// lighter: less load for its weight, then fewer places at this position.
+func (l *layout) lighter(i, t, than int) bool {
+	if a, b := l.stores[t].up(), l.stores[than].up(); a != b {
+		return a < b
+	}
+	return l.cross[i][t] < l.cross[i][than]
+}
+
+// spreadZones gives a place to a zone that a list lacks while it has another one twice.
+func (l *layout) spreadZones() {
+	zones := map[int]bool{}
+	for t := range l.stores {
+		if l.stores[t].takes {
+			zones[l.stores[t].zone] = true
+		}
+	}
+	for p := range l.lists {
+		for l.distinct(p) < min(len(l.lists[p]), len(zones)) && l.spreadOne(p) {
+		}
+	}
+}
+
+func (l *layout) distinct(p int) (zones int) {
+	for i := range l.lists[p] {
+		at := l.lists[p][i].at
+		if at == nobody {
+			continue
+		}
+		zones++
+		for _, o := range l.lists[p][:i] {
+			if o.at != nobody && l.stores[o.at].zone == l.stores[at].zone {
+				zones--
+				break
+			}
+		}
+	}
+	return zones
+}
+
+func (l *layout) spreadOne(p int) bool {
+	best, to := nobody, nobody
+	var least [3]int64
+	for i := range l.lists[p] {
+		st := &l.lists[p][i]
+		if st.at == nobody || l.fresh(p, i, st.at) {
+			continue
+		}
+		for t := range l.stores {
+			_, cost, ok := l.exchange(p, i, t)
+			if !ok || !l.fresh(p, i, t) {
+				continue
+			}
+			key := [3]int64{int64(cost), l.stores[t].up() - l.stores[st.at].down(), int64(l.cross[i][t] - l.cross[i][st.at])}
+			if best == nobody || slices.Compare(key[:], least[:]) < 0 {
+				best, to, least = i, t, key
+			}
+		}
+	}
+	if best != nobody {
+		l.give(p, best, to)
+	}
+	return best != nobody
+}

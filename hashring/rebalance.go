@@ -1,0 +1,76 @@
+package hashring
+
+import "slices"
+
+// Rebalance is what an operator says of all moves. Members that are nil stay as they are.
+type Rebalance struct {
+	Paused   *bool `json:"paused,omitempty"`
+	Accepted *bool `json:"accepted,omitempty"`
+}
+
+func (s *State) rebalance(c *Rebalance) error {
+	if s.Feature < FeatureMoves {
+		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindRebalance, FeatureMoves, s.Feature)
+	}
+	paused, accepted := s.Paused, s.Accepted
+	set(&s.Paused, c.Paused)
+	set(&s.Accepted, c.Accepted)
+	if paused == s.Paused && accepted == s.Accepted {
+		return refuse(ErrSame, "moves are paused %v, accepted %v", paused, accepted)
+	}
+	return nil
+}
+
+// mayDrain refuses to empty a store whose places the other ones could not all take. It is
+// asked when the command is applied, so that of two drains at once the second one counts
+// the first.
+func (s *State) mayDrain(sid SID) error {
+	longest, left := 0, 0
+	for p := range s.Partitions {
+		longest = max(longest, min(len(s.Partitions[p].Replicas), s.aim()))
+	}
+	for i := range s.Stores {
+		if st := &s.Stores[i]; st.SID != sid && st.standsIn() {
+			left++
+		}
+	}
+	if left < max(longest, 1) {
+		return refuse(ErrNoRoom, "without store %s there are %d stores that take data, and partitions have %d replicas", sid.Short(), left, longest)
+	}
+	return nil
+}
+
+// Holding is what a store has to do with partitions.
+type Holding struct {
+	Places  int // in replica lists
+	Coming  int // places that are moving to it
+	Members int // in sets of strong partitions, or among their learners
+	Absent  int // partitions that wait for what it may hold
+	Counted int // partitions that count on it in one of the first three ways
+}
+
+// Drained tells whether the store holds nothing that is still needed.
+func (h Holding) Drained() bool { return h.Places+h.Coming+h.Members+h.Absent == 0 }
+
+// Holding counts what the store sid has.
+func (s *State) Holding(sid SID) (h Holding) {
+	for p := range s.Partitions {
+		part, before := &s.Partitions[p], h
+		if slices.Contains(part.Replicas, sid) {
+			h.Places++
+		}
+		if part.Moving != nil && part.Moving.To == sid {
+			h.Coming++
+		}
+		if c := part.Strong; c != nil && (c.IsMember(sid) || slices.Contains(c.Learners, sid)) {
+			h.Members++
+		}
+		if h != before {
+			h.Counted++
+		}
+		if slices.Contains(part.Absent, sid) {
+			h.Absent++
+		}
+	}
+	return h
+}

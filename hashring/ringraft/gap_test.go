@@ -1,0 +1,66 @@
+package ringraft
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/syndtr/goleveldb/leveldb"
+)
+
+// A follower that was away takes a snapshot in place of what it missed. Its log then goes
+// on far behind where it had ended, and it must be able to start again with that.
+func TestAFollowerRestartsAfterASnapshotFilledAGap(t *testing.T) {
+	g := newGroup(t, 3, func(c *Config) { c.SnapshotEvery = 64 })
+	g.bootstrap()
+	g.reconcile(1, 2, 3)
+	away := g.nodes[2]
+	if g.leader() == away {
+		away = g.nodes[1]
+	}
+	away.stop()
+	for i := range 200 {
+		g.propose(bucket("b" + string(rune('a'+i/20)) + string(rune('a'+i%20))))
+	}
+	away.open()
+	s := g.propose(bucket("last"))
+	eventually(t, "it caught up", func() bool { return away.State().Version >= s.Version })
+	away.stop()
+	away.open()
+	eventually(t, "it follows again", func() bool { return away.State().Version >= s.Version })
+}
+
+// Earlier builds left the gap in the log, and called it damage at the next start.
+func TestAGapOnDiskIsDamageOnlyWithoutItsSnapshot(t *testing.T) {
+	d := testDisk(t)
+	if err := d.StoreLogs(entries(1, 7)); err != nil {
+		t.Fatal(err)
+	}
+	var b leveldb.Batch
+	for _, l := range entries(200, 203) {
+		b.Put(logKey(l.Index), appendEntry(nil, l))
+	}
+	if err := d.write(&b); err != nil {
+		t.Fatal(err)
+	}
+	snapshot := func(index uint64) {
+		t.Helper()
+		s, err := snapshots{d}.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, nil)
+		if err == nil {
+			err = s.Close()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	snapshot(198)
+	if _, err := openDisk(d.db, d.bound, d.fatal); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("entry 199 is nowhere, and opening says %v", err)
+	}
+	snapshot(199)
+	again, err := openDisk(d.db, d.bound, d.fatal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again.check(t, 200, 203)
+}

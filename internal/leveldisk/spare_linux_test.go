@@ -1,0 +1,66 @@
+package leveldisk
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/syndtr/goleveldb/leveldb/storage"
+)
+
+// A copy with holes, as cp makes them, holds nothing and is made again.
+func TestSpareWithHoles(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "spare")
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 2*sparePiece)); err != nil {
+		t.Fatal(err)
+	}
+	s := OpenSpare(path)
+	if s.Held() != 0 {
+		t.Fatalf("%d bytes of holes count", s.Held())
+	}
+	if err := s.Keep(2*sparePiece, 1<<40); err != nil || s.Held() != 2*sparePiece || OpenSpare(path).Held() != s.Held() {
+		t.Errorf("%d bytes, %v", s.Held(), err)
+	}
+}
+
+// fullOnce finds no space for its first write.
+type fullOnce struct {
+	*os.File
+	wrote bool
+}
+
+func (f *fullOnce) Write(p []byte) (int, error) {
+	if !f.wrote {
+		f.wrote = true
+		return 0, syscall.ENOSPC
+	}
+	return f.File.Write(p)
+}
+
+// What a write frees is the file's before others can take it, and what the file has not used
+// of it is free again once it is closed.
+func TestSpareIsClaimed(t *testing.T) {
+	dir := t.TempDir()
+	s := OpenSpare(filepath.Join(dir, "spare"))
+	f, err := os.Create(filepath.Join(dir, "table"))
+	if err = errors.Join(err, s.Keep(2*sparePiece, 1<<40)); err != nil {
+		t.Fatal(err)
+	}
+	claims := fallocate(f, keepSize, 0, 1) == nil // not every file system does
+	taken := func() int64 {
+		info, err := os.Stat(f.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Sys().(*syscall.Stat_t).Blocks * 512
+	}
+	w := &writer{Writer: &fullOnce{File: f}, s: &Storage{spare: s}, fd: storage.FileDesc{Type: storage.TypeTable}}
+	if n, err := w.Write([]byte("a record")); n != 8 || err != nil || taken() >= sparePiece != claims {
+		t.Errorf("%d bytes written, %v, %d taken", n, err, taken())
+	}
+	if err := w.Close(); err != nil || taken() >= sparePiece {
+		t.Errorf("%v, %d bytes taken by a closed file", err, taken())
+	}
+}

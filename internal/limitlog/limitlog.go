@@ -1,0 +1,84 @@
+// Package limitlog logs what others can cause at will, such as stray connections, at a
+// bounded rate: one line for each topic in half a minute, with the number left out.
+package limitlog
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	// every is how often one topic is logged.
+	every = 30 * time.Second
+	// maxTopics bounds the table. Topics may hold names that strangers choose: those that
+	// find it full share one topic for each message.
+	maxTopics = 512
+)
+
+// Logger logs each topic at most once in half a minute. It is safe for concurrent use.
+type Logger struct {
+	to     *slog.Logger
+	mu     sync.Mutex
+	topics map[string]*topic
+}
+
+type topic struct {
+	next time.Time
+	left int // lines not logged since the last one
+}
+
+// New logs to l.
+func New(l *slog.Logger) *Logger { return &Logger{to: l, topics: map[string]*topic{}} }
+
+// Warn logs a warning unless the topic has been logged lately.
+func (l *Logger) Warn(topic, msg string, args ...any) {
+	if more, ok := l.due(topic, msg); ok {
+		l.to.Warn(msg, append(args, more...)...)
+	}
+}
+
+// Info is Warn on the level of information.
+func (l *Logger) Info(topic, msg string, args ...any) {
+	if more, ok := l.due(topic, msg); ok {
+		l.to.Info(msg, append(args, more...)...)
+	}
+}
+
+func (l *Logger) due(name, msg string) (more []any, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	x := l.find(name, msg, now)
+	if now.Before(x.next) {
+		x.left++
+		return nil, false
+	}
+	if x.left > 0 {
+		more = []any{"not_logged", x.left}
+	}
+	x.next, x.left = now.Add(every), 0
+	return more, true
+}
+
+// find returns the topic of a name, or the message's own when the table is full.
+func (l *Logger) find(name, msg string, now time.Time) *topic {
+	if x := l.topics[name]; x != nil {
+		return x
+	}
+	if len(l.topics) >= maxTopics {
+		for old, x := range l.topics {
+			if now.After(x.next) {
+				delete(l.topics, old)
+			}
+		}
+	}
+	if len(l.topics) >= maxTopics {
+		if name = "full: " + msg; l.topics[name] != nil {
+			return l.topics[name]
+		}
+	}
+	x := &topic{}
+	l.topics[name] = x
+	return x
+}

@@ -1,0 +1,71 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// Clients that are willing to wait for partitions without a majority hold few places and
+// little memory: those that have waited longest give way, whether the primary is gone or
+// only alone, and partitions that can serve go on.
+func TestLongWaitsGiveWay(t *testing.T) {
+	for _, of := range []struct {
+		what        string
+		count, size int
+	}{{"places", 4, 1}, {"memory", 1000, 1000}} {
+		t.Run(of.what, func(t *testing.T) {
+			w := newStrongWorld(t, "abcde", 16)
+			w.active()
+			a := w.node("a")
+			a.core.cfg.WaitCount, a.core.cfg.WaitBytes = of.count, 4000
+			w.crash(w.node("b"), true)
+			w.crash(w.node("c"), true)
+			w.view("a", "ade")
+			dead := func(key string) bool {
+				gone := 0
+				for _, s := range w.ring.Partitions[w.partition("s", key)].Replicas {
+					if n := w.bySID(s); n.name == "b" || n.name == "c" {
+						gone++
+					}
+				}
+				return gone == 2
+			}
+			waits := func(r *Request) { r.Timeout = MaxDeadline }
+			var calls []*call
+			alone, live := 0, ""
+			for i := 0; len(calls) < 40; i++ {
+				key := fmt.Sprint("k", i)
+				switch {
+				case !dead(key):
+					live = key
+					continue
+				case w.primary(w.partition("s", key)) == a:
+					alone++
+				}
+				calls = append(calls, w.startPut("a", "s", key, string(make([]byte, of.size)), waits), w.startGet("a", "s", key, waits))
+			}
+			if alone == 0 || live == "" {
+				t.Fatal("this world shows nothing: ", alone, live)
+			}
+			w.run(yieldAfter + 2*tickEvery)
+			left := 0
+			for _, c := range calls {
+				switch {
+				case c.reply == nil:
+					left++
+				case c.reply.Code != PrimaryUnavailable && c.reply.Code != WriteTimeout && c.reply.Code != ReadTimeout:
+					t.Error(c.reply)
+				}
+			}
+			if left == 0 || of.what == "places" && left > of.count || a.core.strong.queue.bytes > 4000 {
+				t.Errorf("%d requests wait, with %d bytes", left, a.core.strong.queue.bytes)
+			}
+			w.expect("a partition with its majority", strongShow(w.put("a", "s", live, "v", func(r *Request) { r.Timeout = 10 * time.Second })), "applied")
+			w.run(MaxDeadline)
+			if q := a.core.strong.queue; q != (strongQueue{}) {
+				t.Errorf("at rest: %+v", q)
+			}
+		})
+	}
+}

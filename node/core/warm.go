@@ -1,0 +1,20 @@
+package core
+
+// rowCost in bytes is what the pacer is asked for each record that is read, merged or
+// dropped in the background, beside its own bytes: with a small one that is as much work as
+// reading and shipping so many more.
+const rowCost = 1 << 10
+
+// maxWarmed bounds the bytes of one slice to be merged; what comes is far smaller.
+const maxWarmed = 1 << 30
+
+// warm has the store read the records of rows beside the shard, and then calls then, which
+// merges them: one after the other, a hundred reads of tables would let clients wait for ten
+// milliseconds. It promises nothing: the merge reads what is the newest by itself.
+func (c *Core) warm(p uint32, rows []Row, then func()) {
+	if len(rows) == 0 || len(c.loads) >= MaxLoads {
+		then()
+		return
+	}
+	c.load(Load{Kind: LoadObjects, Partition: p, Keys: rows, MaxRows: len(rows), MaxBytes: maxWarmed, Brief: true}, func(*Loaded) { then() })
+}

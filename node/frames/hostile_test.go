@@ -1,0 +1,317 @@
+package frames
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/wire"
+)
+
+// pipes is a listener in memory, so that the tests below run in virtual time.
+type pipes struct {
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func (p *pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *pipes) Close() error {
+	select {
+	case <-p.closed:
+	default:
+		close(p.closed)
+	}
+	return nil
+}
+
+func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+
+// inBubble runs f with a server on pipes.
+func inBubble(t *testing.T, cfg Config, f func(t *testing.T, b *bubble)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &bubble{t: t, ln: &pipes{make(chan net.Conn), make(chan struct{})}, f: newFake(t)}
+		cfg.Backend, cfg.Self = b.f, func() api.Self { return api.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} }
+		var err error
+		if b.s, err = Serve(b.ln, cfg); err != nil {
+			t.Fatal(err)
+		}
+		defer func() {
+			b.s.Close()
+			if s, in, out := b.s.Stats(), b.s.Requests.Stats().Used, b.s.Answers.Stats().Used; s.InFlight != 0 || in != 0 || out != 0 {
+				t.Errorf("closed with %d requests, %d bytes of them and %d of replies counted", s.InFlight, in, out)
+			}
+		}()
+		f(t, b)
+	})
+}
+
+type bubble struct {
+	t  *testing.T
+	ln *pipes
+	f  *fake
+	s  *Server
+}
+
+// peer is a client that does only what it is told.
+type peer struct {
+	net.Conn
+	t   *testing.T
+	buf []byte
+}
+
+func (b *bubble) dial() *peer {
+	near, far := net.Pipe()
+	b.ln.conns <- far
+	b.t.Cleanup(func() { _ = near.Close() })
+	if _, _, err := (&DialConfig{}).greet(b.t.Context(), near); err != nil {
+		b.t.Fatal(err)
+	}
+	return &peer{Conn: near, t: b.t}
+}
+
+func (p *peer) send(kind byte, id uint32, payload []byte) {
+	p.t.Helper()
+	if _, err := p.Write(appendFrame(nil, kind, id, payload)); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *peer) request(id uint32, q wire.ClientRequest) {
+	p.t.Helper()
+	p.send(frameMessage, id, wire.AppendClientRequest(nil, &q))
+}
+
+// announce begins a large request and sends its first bytes.
+func (p *peer) announce(id uint32, total int, first []byte) {
+	p.t.Helper()
+	p.send(frameFirst, id, append(binary.BigEndian.AppendUint32(nil, uint32(total)), first...))
+}
+
+// reply reads the next reply that fits into one frame.
+func (p *peer) reply() (id uint32, rep wire.ClientReply) {
+	p.t.Helper()
+	for {
+		f, size, err := parseFrame(p.buf)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		if size <= len(p.buf) {
+			if p.buf = p.buf[size:]; f.kind != frameMessage {
+				continue
+			}
+			if err := wire.DecodeClientReply(f.payload, &rep); err != nil {
+				p.t.Fatal(err)
+			}
+			return f.id, rep
+		}
+		room := make([]byte, maxPayload)
+		n, err := p.Read(room)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		p.buf = append(p.buf, room[:n]...)
+	}
+}
+
+// large sends a whole request in chunks.
+func (p *peer) large(id uint32, q wire.ClientRequest) {
+	p.t.Helper()
+	var out chunker
+	out.add(id, wire.AppendClientRequest(nil, &q))
+	for len(out.queue) > 0 {
+		if _, err := p.Write(out.appendRound(nil)); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+}
+
+// TestAnnouncedRequestsCostNothing: six clients that each announce sixteen requests of
+// 4 MiB, and send one byte of each, take nothing from others, and are cut off.
+func TestAnnouncedRequestsCostNothing(t *testing.T) {
+	inBubble(t, Config{MaxValue: core.MaxValue}, func(t *testing.T, b *bubble) {
+		for range 6 {
+			p := b.dial()
+			for id := range uint32(maxParts) {
+				p.announce(id, 4<<20, []byte{1})
+			}
+		}
+		if held := b.s.Requests.Stats(); held.Used > 6*maxParts*maxPayload {
+			t.Errorf("%+v are held for %d bytes", held, 6*maxParts)
+		}
+		c := b.dial()
+		for id := range uint32(20) {
+			c.large(id, put("k", make([]byte, core.MaxValue)))
+			if _, rep := c.reply(); rep.Status != 204 {
+				t.Fatalf("%+v", rep)
+			}
+		}
+		time.Sleep(11 * time.Second)
+		if s, held := b.s.Stats(), b.s.Requests.Stats(); s.Conns != 1 || s.Cut != 6 || held.Used != 0 {
+			t.Errorf("later: %+v, %+v", s, held)
+		}
+	})
+}
+
+// TestHalfRequestsGiveWay: when half-received requests fill the memory, those that stand
+// still give way to one that comes. They are refused as not applied, and what else
+// their clients ask for is served.
+func TestHalfRequestsGiveWay(t *testing.T) {
+	inBubble(t, Config{MaxValue: core.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
+		slow := b.dial()
+		q := put("slow", make([]byte, 1<<20))
+		whole := wire.AppendClientRequest(nil, &q)
+		const half = 512 << 10
+		for id := range uint32(8) {
+			slow.announce(id, len(whole), whole[:maxPayload-chunkHead])
+			for at := maxPayload - chunkHead; at < half; at += maxPayload {
+				slow.send(frameNext, id, whole[at:at+maxPayload])
+			}
+		}
+		if used := b.s.Requests.Stats().Used; used < 7<<20 {
+			t.Fatalf("only %d bytes are held", used)
+		}
+		time.Sleep(3 * time.Second)
+		c := b.dial()
+		c.large(1, put("k", make([]byte, core.MaxValue)))
+		if _, rep := c.reply(); rep.Status != 204 {
+			t.Fatalf("%+v", rep)
+		}
+		slow.request(100, get("k2"))
+		if id, rep := slow.reply(); id != 100 || rep.Status != 404 {
+			t.Errorf("a small request beside the large ones: %d, %+v", id, rep)
+		}
+		refused := 0
+		for id := range uint32(8) {
+			for at := half + maxPayload - chunkHead; at < len(whole); at += maxPayload {
+				slow.send(frameNext, id, whole[at:min(at+maxPayload, len(whole))])
+			}
+			got, rep := slow.reply()
+			switch {
+			case got == id && rep.Code == "overloaded" && rep.Outcome == core.NotApplied && rep.Retryable:
+				refused++
+			case got != id || rep.Status != 204:
+				t.Errorf("request %d: %d, %+v", id, got, rep)
+			}
+		}
+		if refused < 4 || uint64(refused) != b.s.Requests.Stats().GaveWay {
+			t.Errorf("%d refused, %+v", refused, b.s.Requests.Stats())
+		}
+	})
+}
+
+// TestUntakenRepliesHoldNoPlace: clients that do not read their replies stop themselves
+// alone, and what waits for them is bounded.
+func TestUntakenRepliesHoldNoPlace(t *testing.T) {
+	const places = 64
+	answers := intake.New(6<<20, nil)
+	inBubble(t, Config{MaxValue: core.MaxValue, MaxTotal: places, Answers: answers}, func(t *testing.T, b *bubble) {
+		c := b.dial()
+		c.large(1, put("big", make([]byte, 1<<20)))
+		if _, rep := c.reply(); rep.Status != 204 {
+			t.Fatalf("%+v", rep)
+		}
+		for range 4 {
+			mute := b.dial()
+			for id := range uint32(places) {
+				mute.request(id, get("big"))
+				if mute := answers.Stats(); mute.Used > mute.Limit {
+					t.Fatalf("%+v", mute)
+				}
+			}
+		}
+		synctest.Wait()
+		if s := b.s.Stats(); s.InFlight != 0 {
+			t.Errorf("%d places are held by replies", s.InFlight)
+		}
+		c.request(2, get("none"))
+		if _, rep := c.reply(); rep.Status != 404 {
+			t.Errorf("%+v", rep)
+		}
+		time.Sleep(DefaultStall + time.Second)
+		if s := b.s.Stats(); s.Conns != 1 || s.Cut != 4 || answers.Stats().Used != 0 {
+			t.Errorf("later: %+v, %+v", s, answers.Stats())
+		}
+	})
+}
+
+// TestWritesAreAnsweredWithoutRoom: when there is no memory for more replies, reads are refused.
+// A write has been carried out by then, and refused as overloaded it would count as not
+// applied (S14).
+func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
+	inBubble(t, Config{MaxValue: core.MaxValue, Answers: intake.New(1, nil)}, func(t *testing.T, b *bubble) {
+		c := b.dial()
+		c.large(1, put("big", make([]byte, freeOwed-1024)))
+		if _, rep := c.reply(); rep.Status != 204 {
+			t.Fatalf("%+v", rep)
+		}
+		for id := range uint32(8) {
+			c.request(id, get("big")) // takes all that a connection may owe
+		}
+		c.request(8, put("k", nil))
+		synctest.Wait()
+		refused := 0
+		for {
+			id, rep := c.reply()
+			if id == 8 {
+				if rep.Status != 204 || refused == 0 {
+					t.Errorf("after %d refusals: %+v", refused, rep)
+				}
+				return
+			}
+			if rep.Code != "overloaded" {
+				t.Errorf("read %d: %+v", id, rep)
+			}
+			refused++
+		}
+	})
+}
+
+// TestIdleClientsMakeRoom: clients that only ping do not keep others out.
+func TestIdleClientsMakeRoom(t *testing.T) {
+	inBubble(t, Config{MaxConns: 4}, func(t *testing.T, b *bubble) {
+		var idle []*peer
+		for range 4 {
+			idle = append(idle, b.dial())
+		}
+		for range 3 {
+			time.Sleep(time.Second)
+			for _, p := range idle {
+				p.send(framePing, 1, nil)
+				if _, err := io.ReadFull(p, make([]byte, frameHead)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			idle[0].request(1, get("k")) // this one works
+			idle[0].reply()
+		}
+		for _, p := range idle[1:] {
+			go func() { _, _ = io.Copy(io.Discard, p) }()
+		}
+		for range 3 {
+			c := b.dial()
+			c.request(1, wire.ClientRequest{Op: wire.ClientGet, Bucket: hashring.DefaultBucket, Key: []byte("k")})
+			c.reply()
+			time.Sleep(time.Second)
+		}
+		idle[0].request(1, get("k"))
+		idle[0].reply()
+		if s := b.s.Stats(); s.Conns != 4 {
+			t.Errorf("%+v", s)
+		}
+	})
+}

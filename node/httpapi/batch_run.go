@@ -1,0 +1,256 @@
+package httpapi
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"time"
+
+	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+const (
+	// batchWidth is how many operations of one request run at a time: enough to
+	// share syncs, few enough that one batch is no flood.
+	batchWidth = 32
+	// batchPart bounds the values that a :get holds at a time, those that are being read
+	// included. The client takes them before more are read. One value may be larger.
+	batchPart = 8 << 20
+	// batchGuess is how large a value is taken to be before one has been read.
+	batchGuess = DefaultMaxValue
+)
+
+// batchRun carries out the operations of one request.
+type batchRun struct {
+	c        *call
+	base     core.Request // all but key and value
+	results  []batchResult
+	deadline time.Time // of the node's work; the time that the client takes does not count
+	largest  int       // bytes of the largest value so far, 0: none has been read
+	values   int       // bytes of values in the answer
+	refused  *fault    // why nothing more is begun
+
+	// Of operations whose key has another one before or behind them: closed when that, or
+	// this, is done.
+	before, behind map[int]chan struct{}
+}
+
+// maker makes the request of the i-th operation.
+type maker func(i int) (*core.Request, *fault)
+
+// begin makes room for the results of n operations and sets their deadline.
+func (b *batchRun) begin(n int) {
+	b.results = make([]batchResult, n)
+	budget := b.base.Timeout
+	if budget == 0 {
+		budget = core.DefaultDeadline
+	}
+	b.deadline = b.c.start.Add(budget)
+}
+
+// inTurn has operations on one key carried out in the order in which they stand: who writes
+// a key twice means the second to last.
+func (b *batchRun) inTurn(ops []batchOperation) {
+	b.before, b.behind = map[int]chan struct{}{}, map[int]chan struct{}{}
+	last := make(map[string]int, len(ops))
+	for i := range ops {
+		key, f := jsonKey(ops[i].Key, ops[i].Key64)
+		if f != nil {
+			continue // it will not be carried out
+		}
+		if j, twice := last[string(key)]; twice {
+			done := make(chan struct{})
+			b.behind[j], b.before[i] = done, done
+		}
+		last[string(key)] = i
+	}
+}
+
+// run carries out operations in order, several at a time, until all are done or their
+// values fill one part of the answer. It returns the first that it has not begun, and the
+// bytes of the values.
+func (b *batchRun) run(from int, make1 maker) (next, held int) {
+	type task struct {
+		i       int
+		refused *fault
+	}
+	todo, done := make(chan task, batchWidth), make(chan int, batchWidth)
+	defer close(todo)
+	ctx, cancel := context.WithTimeout(b.c.ctx, b.deadline.Sub(b.c.a.Now())+time.Second) // the core ends its requests first
+	defer cancel()
+	work := func() { // a new goroutine for each operation would grow its stack each time
+		for t := range todo {
+			b.one(ctx, t.i, make1, t.refused)
+			done <- t.i
+		}
+	}
+	next = from
+	for running, workers := 0, 0; ; running-- {
+		for next < len(b.results) && b.hasRoom(held, running) {
+			if b.refused == nil && b.values > batchAnswer {
+				b.refused = refuse(codeOverloaded, "the answer holds its "+strconv.Itoa(batchAnswer>>20)+" MiB; ask for this key again")
+			}
+			todo <- task{next, b.refused}
+			next++
+			if running++; running > workers {
+				workers++
+				go work()
+			}
+		}
+		if running == 0 {
+			return next, held
+		}
+		res := &b.results[<-done]
+		n := res.size()
+		held += n
+		b.values += n
+		if res.Status < http.StatusInternalServerError { // else it says nothing about the others
+			b.largest = max(b.largest, n, 1)
+		}
+	}
+}
+
+// hasRoom tells whether one more operation may begin, if its value and those that are being
+// read are as large as the largest so far.
+func (b *batchRun) hasRoom(held, running int) bool {
+	size := b.largest
+	if size == 0 {
+		size = batchGuess
+	}
+	return running < batchWidth && (held+running == 0 || held+(running+1)*size <= batchPart)
+}
+
+// one carries out one operation, unless it is refused.
+func (b *batchRun) one(ctx context.Context, i int, make1 maker, refused *fault) {
+	if done := b.before[i]; done != nil {
+		<-done // it was begun earlier
+	}
+	if done := b.behind[i]; done != nil {
+		defer close(done)
+	}
+	req, f := make1(i)
+	if f == nil {
+		f = refused
+	}
+	if f == nil {
+		f = b.limit(req)
+	}
+	if f != nil {
+		b.fail(&b.results[i], f)
+		return
+	}
+	b.do(ctx, &b.results[i], req)
+}
+
+// limit gives a request what is left of the time; nothing left means that it was
+// not begun.
+func (b *batchRun) limit(req *core.Request) *fault {
+	if req.Timeout = b.deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
+		return refuse(codeOverloaded, "the deadline of the batch passed before this one was begun")
+	}
+	return nil
+}
+
+// do carries out one request and writes its result down.
+func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) {
+	rep := b.c.a.b.Do(ctx, req)
+	switch {
+	case rep.Code != core.OK:
+		b.fail(res, fromReply(rep))
+	case b.c.strong():
+		res.Receipt = rep.Receipt.String()
+		b.showStrong(res, req, rep)
+	case req.Op == core.OpGet:
+		b.show(res, rep)
+	default:
+		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, etag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
+	}
+	if n := res.size(); n > 0 {
+		if f := b.c.owe(n); f != nil {
+			*res = batchResult{Key: res.Key, Key64: res.Key64}
+			b.fail(res, f)
+		}
+	}
+}
+
+func (b *batchRun) show(res *batchResult, rep *core.Reply) {
+	var room rules.Room
+	v, f := rules.Look(rep, rep.AtMS, "", b.c.p.newest, &room)
+	if f != nil {
+		b.c.damage(f, rep)
+		b.fail(res, asFault(f))
+		return
+	}
+	res.Status, res.ETag, res.Context, res.Receipt = http.StatusOK, etag(v.Hash), rep.Context.Token(), rep.Receipt.String()
+	if v.Siblings > 1 {
+		res.Count = v.Siblings
+	}
+	if res.ContentType, res.Value = rules.KindOf(v.Value), v.Value.Value; res.Value == nil {
+		res.Value = []byte{}
+	}
+}
+
+func (b *batchRun) fail(res *batchResult, f *fault) {
+	p := b.c.problem(f)
+	res.Status, res.Problem, res.ETag, res.Context = p.Status, p, f.etag, p.Context
+	res.Siblings, p.Siblings = p.Siblings, nil
+	if len(f.siblings) > 0 {
+		res.Count, res.Receipt = len(f.siblings), f.reply.Receipt.String()
+	}
+}
+
+func (r *batchResult) size() int {
+	n := len(r.Value)
+	for i := range r.Siblings {
+		n += len(r.Siblings[i].Value)
+	}
+	return n
+}
+
+// answer reads keys and answers them part by part.
+func (b *batchRun) answer(make1 maker) {
+	c := b.c
+	c.holdAnswer()
+	for from := 0; from < len(b.results); {
+		next, held := b.run(from, make1)
+		began := c.a.Now()
+		if !b.deliver(from, next, held) {
+			return // the client is gone
+		}
+		b.deadline = b.deadline.Add(c.a.Now().Sub(began))
+		from = next
+		b.refused = c.resume()
+	}
+}
+
+// deliver writes the results of a part; false when the client is gone.
+func (b *batchRun) deliver(from, to, held int) (ok bool) {
+	c := b.c
+	c.deliver(held, func() {
+		out := bufio.NewWriterSize(c, answerBuffer)
+		if from == 0 {
+			c.openJSON(typeJSON)
+			_, _ = out.WriteString(`{"results":[`)
+		}
+		enc := json.NewEncoder(out)
+		for i := from; i < to; i++ {
+			if i > 0 {
+				_ = out.WriteByte(',')
+			}
+			if enc.Encode(&b.results[i]) != nil {
+				return
+			}
+			b.results[i] = batchResult{} // lets go of the value
+		}
+		if to == len(b.results) {
+			_, _ = out.WriteString("]}\n")
+		}
+		if ok = out.Flush() == nil; ok && to < len(b.results) {
+			ok = http.NewResponseController(c.w).Flush() == nil
+		}
+	})
+	return ok
+}

@@ -1,0 +1,96 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+const multiGetHead = "POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nQuorate-Timeout: 60s\r\nContent-Length: %d\r\n\r\n%s"
+
+// bigValues answers each read with a value of n bytes and counts them.
+func (r *rig) bigValues(n int) {
+	rep := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", n))))
+	r.b.mu.Lock()
+	defer r.b.mu.Unlock()
+	r.b.reply = func(*core.Request) *core.Reply { return rep }
+}
+
+func keysBody(n int) string {
+	b, _ := json.Marshal(multiGetBody{Keys: strings.Fields(strings.Repeat("k ", n)), Keys64: []string{}})
+	return string(b)
+}
+
+// A node holds one part of the answer to a :get, whatever was asked for: it reads on once
+// the client has taken it. Meanwhile the request has no place among those in flight.
+func TestMultiGetHoldsOnePart(t *testing.T) {
+	const size, keys = 1 << 20, 24
+	r := newRig(t, func(o *Options) { o.MaxInFlight = 1 })
+	r.bigValues(size)
+	a := r.h.(*api)
+	c, in := dial(t, r.serve(t))
+	body := keysBody(keys)
+	fmt.Fprintf(c, multiGetHead, len(body), body)
+	if head, err := in.Peek(12); err != nil || string(head) != "HTTP/1.1 200" {
+		t.Fatal(string(head), err)
+	}
+	await(t, "the request has left its place", func() bool { return a.inFlight.Load() == 0 && a.Answers.Stats().Used > 0 })
+	if held, n := a.Answers.Stats().Used, len(r.b.requests()); held > batchPart || n*size > 2*batchPart { // sockets hold some as well
+		t.Errorf("%d bytes are charged, %d values were read", held, n)
+	}
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+	results := decodeInto[batchReply](t, readAnswer(t, in, "POST")).Results
+	for i, x := range results {
+		if x.Status != 200 || len(x.Value) != size {
+			t.Errorf("result %d: %d with %d bytes", i, x.Status, len(x.Value))
+		}
+	}
+	if len(results) != keys {
+		t.Errorf("%d results", len(results))
+	}
+	await(t, "nothing is held", func() bool { return a.Answers.Stats().Used == 0 })
+}
+
+// The memory for answers is nearly full: a :get gets the values that find room, and is told
+// to ask again for the others.
+func TestMultiGetWithoutRoom(t *testing.T) {
+	const size = 1 << 20
+	r := newRig(t, func(o *Options) { o.Answers = intake.New(5*size, nil) })
+	r.bigValues(size)
+	a := r.h.(*api)
+	busy := a.Answers.Open(func() { t.Error("it is being worked on, and had to give way") })
+	defer busy.Close()
+	busy.Complete()
+	if err := busy.Grow(3 * size); err != nil {
+		t.Fatal(err)
+	}
+	got := r.raw("POST", "/v1/kv/default:get", keysBody(12))
+	ok, full := 0, 0
+	for _, x := range decodeInto[batchReply](t, got).Results {
+		if x.Status == 200 {
+			ok++
+		} else if x.Status == 503 && x.Problem.Retryable {
+			full++
+		}
+	}
+	if ok < 2 || full == 0 || ok+full != 12 {
+		t.Errorf("%d values, %d refused", ok, full)
+	}
+}
+
+// When the operations were carried out and there is no memory for the answer, the client
+// must not be told that nothing was written (S14).
+func TestBatchWithoutRoomForItsAnswer(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.Answers = intake.New(1, nil) })
+	const puts = 200
+	body := `{"operations":[` + strings.Repeat(`{"op":"put","key":"k","value":""},`, puts-1) + `{"op":"put","key":"k","value":""}]}`
+	a := r.want(500, "internal", "POST", "/v1/kv/default:batch", body)
+	if n := len(r.b.requests()); n != puts || a.problem(t).Outcome != "unknown" {
+		t.Errorf("%d writes reached the backend: %s", n, a.body)
+	}
+}

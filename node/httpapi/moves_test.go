@@ -1,0 +1,266 @@
+package httpapi
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// movingRig is the cluster of testState with stores that can move places; n4 owns nothing yet.
+func movingRig(t *testing.T) *rig {
+	r := newRig(t)
+	s := *testState(t)
+	s.Feature = hashring.FeatureMoves
+	s.Stores = slices.Clone(s.Stores)
+	for i := range s.Stores {
+		s.Stores[i].FeatureMax = hashring.FeatureMoves
+	}
+	if err := s.Check(); err != nil {
+		t.Fatal(err)
+	}
+	r.b.ring = hashring.NewRing(&s)
+	return r
+}
+
+// settle carries out what the ring's plan asks for, as the leader and the nodes would.
+func (r *rig) settle() {
+	r.t.Helper()
+	for range 30 {
+		plan := hashring.PlanBalance(r.b.ring.State, hashring.Aims{})
+		if len(plan.Changes) == 0 {
+			return
+		}
+		for _, c := range plan.Changes {
+			for _, kind := range []hashring.PlaceKind{c.Kind, hashring.PlaceJoint, hashring.PlaceGone} {
+				part := &r.b.ring.Partitions[c.Partition]
+				if c.Kind, c.Epoch, c.Session = kind, part.PlanEpoch(), part.Session; kind == hashring.PlaceCopy {
+					c.Session = 0
+				}
+				if _, err := r.b.Propose(r.t.Context(), hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{c}}}); err != nil {
+					r.t.Fatal(err)
+				}
+			}
+		}
+	}
+	r.t.Fatal("the plans do not end")
+}
+
+func TestDrainAndRemoveANode(t *testing.T) {
+	r := movingRig(t)
+	if a := r.want(404, "not_found", "POST", "/v1/nodes/n9:drain", ""); !strings.Contains(a.problem(t).Detail, "it has 4: n1, n2, n3, n4") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(404, "not_found", "POST", "/v1/nodes/n1:stop", "")
+	r.want(409, "conflict", "POST", "/v1/nodes/n1:undrain", "")
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it: drain it first") {
+		t.Errorf("%s", a.body)
+	}
+	if n := NodesFromRing(r.b.ring, func(sid hashring.SID) Sight { return Sight{Alive: sid != testSID(4)} })[3]; n.State != NodeDown || !strings.Contains(n.Note, "quorate node remove n4") {
+		t.Errorf("a dead newcomer: %+v", n)
+	}
+	got := decodeInto[nodeChanged](t, r.want(202, "", "POST", "/v1/nodes/n1:drain", ""))
+	if got.Node != "n1" || got.State != "draining" || got.Places != 8 || got.Operation != "drain-n1" {
+		t.Errorf("%+v", got)
+	}
+	r.want(202, "", "POST", "/v1/nodes/n1:drain", "{}") // again
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it: wait until it is drained") {
+		t.Errorf("%s", a.body)
+	}
+	version := r.b.ring.Version
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:drain", ""); !strings.Contains(a.problem(t).Detail, "2 stores stay, lists have 3 places") || r.b.ring.Version != version {
+		t.Errorf("%s", a.body)
+	}
+	all := decodeInto[operationsJSON](t, r.want(200, "", "GET", "/v1/operations", ""))
+	if len(all.Operations) != 2 || all.Operations[1].ID != "drain-n1" || all.Operations[1].Left != 8 || all.Operations[1].State != "running" {
+		t.Errorf("%+v", all)
+	}
+	r.settle()
+	if n := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })[0]; n.State != NodeDraining || !strings.Contains(n.Note, "quorate node remove n1") {
+		t.Errorf("%+v", n)
+	}
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/drain-n1", "")); o.State != "done" || o.Left != 0 {
+		t.Errorf("%+v", o)
+	}
+	if got := decodeInto[nodeChanged](t, r.want(200, "", "POST", "/v1/nodes/n1:decommission", "")); got.State != "retired" {
+		t.Errorf("%+v", got)
+	}
+	r.want(404, "not_found", "POST", "/v1/nodes/n1:undrain", "")
+	if a := r.want(404, "not_found", "GET", "/v1/operations/drain-n1", ""); !strings.Contains(a.problem(t).Detail, "does not drain, or not any more") {
+		t.Errorf("who waits for a drain that is taken back is told: %s", a.body)
+	}
+}
+
+// What only a lost node has is named, and given up by who says so.
+func TestRemoveALostNode(t *testing.T) {
+	r := movingRig(t)
+	r.b.dead[testSID(2)] = true
+	s := *r.b.ring.State
+	s.Partitions = slices.Clone(s.Partitions)
+	s.Partitions[2].Strong = strongRing(t).Partitions[2].Strong // a partition that needs it twice counts once
+	r.b.ring = hashring.NewRing(&s)
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it") {
+		t.Errorf("%s", a.body)
+	}
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); !strings.Contains(o.Note, "1 nodes with data do not serve") {
+		t.Errorf("nothing moves, and it does not say why: %+v", o)
+	}
+	r.want(200, "", "POST", "/v1/nodes/n2:decommission", `{"accept_loss":true}`)
+}
+
+func TestPauseAndCancelMoves(t *testing.T) {
+	r := movingRig(t)
+	part := &r.b.ring.Partitions[3]
+	if _, err := r.b.Propose(t.Context(), hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{
+		{Partition: 3, Epoch: part.PlanEpoch(), Kind: hashring.PlaceCopy, From: part.Replicas[0], To: testSID(4)}}}}); err != nil {
+		t.Fatal(err)
+	}
+	got := decodeInto[operationsJSON](t, r.want(200, "", "POST", "/v1/operations/moves:pause", ""))
+	if !got.Paused || got.Operations[0].State != "paused" || got.Operations[0].Moving != 1 || fmt.Sprintf("%d %s %s", got.Moves[0].Partition, got.Moves[0].To, got.Moves[0].Stage) != "3 n4 copy" {
+		t.Errorf("%+v", got)
+	}
+	r.want(200, "", "POST", "/v1/operations/moves:pause", "")
+	if note := got.Operations[0].Note; !strings.Contains(note, "quorate ring resume") {
+		t.Errorf("it does not say how to go on: %q", note)
+	}
+	if got = decodeInto[operationsJSON](t, r.want(200, "", "POST", "/v1/operations/moves:resume", "")); got.Paused || got.Operations[0].Note != "" {
+		t.Errorf("%+v", got)
+	}
+	if got = decodeInto[operationsJSON](t, r.want(200, "", "POST", "/v1/operations/moves:cancel", "")); !got.Paused || len(got.Moves) != 0 {
+		t.Errorf("%+v", got)
+	}
+	r.want(404, "not_found", "GET", "/v1/operations/7", "")
+	r.want(404, "not_found", "POST", "/v1/operations/7:pause", "")
+	r.want(404, "not_found", "POST", "/v1/operations/moves", "")
+}
+
+func TestPlans(t *testing.T) {
+	r := movingRig(t)
+	r.b.manual = true
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); o.State != "paused" || !strings.Contains(o.Note, "quorate ring apply") {
+		t.Errorf("nothing moves before a plan is applied: %+v", o)
+	}
+	plan := decodeInto[planJSON](t, r.want(200, "", "POST", "/v1/cluster/plans", ""))
+	if len(plan.Moves) != 6 || plan.Refused != nil || plan.Nodes[3].PlacesThen != 6 || plan.Exposed != 0 {
+		t.Errorf("%+v", plan)
+	}
+	match := fmt.Sprint("If-Match: ", plan.RingVersion)
+	r.want(400, "invalid_argument", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "")
+	r.want(412, "precondition_failed", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", "If-Match: 7")
+	r.want(404, "not_found", "POST", "/v1/cluster/plans/7:apply", "", match)
+	r.want(202, "", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", match)
+	if !r.b.ring.Accepted {
+		t.Error("it is not accepted")
+	}
+	r.settle()
+	if a := r.want(412, "precondition_failed", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", match); !strings.Contains(a.problem(t).Detail, "plan again") {
+		t.Errorf("%s", a.body)
+	}
+	plan = decodeInto[planJSON](t, r.want(200, "", "POST", "/v1/cluster/plans", `{"drain":["n1","n2"]}`))
+	if plan.Refused == nil {
+		t.Errorf("%+v", plan)
+	}
+	r.want(409, "conflict", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", fmt.Sprint("If-Match: ", plan.RingVersion))
+	r.want(404, "not_found", "POST", "/v1/cluster/plans", `{"drain":["n9"]}`)
+}
+
+// A request of several steps that is refused on the way has changed something: it may not say
+// that it was not applied (S14).
+func TestStepsThatWereCarriedOut(t *testing.T) {
+	r := movingRig(t)
+	refused := &hashring.Refusal{Code: "invalid", Detail: "somebody was faster"}
+	r.b.propose = refused
+	if p := r.want(409, "conflict", "POST", "/v1/operations/moves:cancel", "").problem(t); p.Outcome != "not_applied" {
+		t.Errorf("nothing was done: %+v", p)
+	}
+	plan := decodeInto[planJSON](t, r.want(200, "", "POST", "/v1/cluster/plans", `{"drain":["n1"]}`))
+	r.b.taken = 1
+	p := r.want(409, "conflict", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", fmt.Sprint("If-Match: ", plan.RingVersion)).problem(t)
+	if p.Outcome != "unknown" || !strings.Contains(p.Detail, "a part of it was carried out") {
+		t.Errorf("n1 drains: %+v", p)
+	}
+}
+
+// An orchestrator goes on to the next node once this one holds everything again.
+func TestReadyInSync(t *testing.T) {
+	r := movingRig(t)
+	r.want(200, "", "GET", "/readyz?sync", "")
+	s := *r.b.ring.State
+	s.Partitions = slices.Clone(s.Partitions)
+	s.Partitions[2].Building = []hashring.SID{testSID(1)}
+	r.b.ring = hashring.NewRing(&s)
+	r.want(200, "", "GET", "/readyz", "")
+	if a := r.want(503, "starting", "GET", "/readyz?sync", ""); !strings.Contains(a.problem(t).Detail, "1 of its 8 partitions are not full yet") {
+		t.Errorf("%s", a.body)
+	}
+}
+
+func TestSafeToStop(t *testing.T) {
+	r := movingRig(t)
+	got := decodeInto[safeJSON](t, r.want(200, "", "GET", "/v1/cluster/safe-to-stop?nodes=n1,n4", ""))
+	if !got.Safe || got.Suffer != 0 {
+		t.Errorf("%+v", got)
+	}
+	r.b.dead[testSID(2)] = true
+	got = decodeInto[safeJSON](t, r.want(200, "", "GET", "/v1/cluster/safe-to-stop?nodes=n1", ""))
+	if got.Safe || got.Suffer != 8 || !slices.Equal(got.Until, []string{"n2"}) || got.Partitions[0].Why != "too few of its replicas would be left for a quorum" {
+		t.Errorf("%+v", got)
+	}
+	r.want(404, "not_found", "GET", "/v1/cluster/safe-to-stop?nodes=n9", "")
+	r.want(400, "invalid_argument", "GET", "/v1/cluster/safe-to-stop?nodes=", "")
+}
+
+// A disk that could not hold what would come to it, and zones that would be missing, are
+// reasons not to begin.
+func TestDrainsThatDoNotFit(t *testing.T) {
+	r := movingRig(t)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	room := int64(1000)
+	for i := range nodes {
+		nodes[i].Room, nodes[i].Disk = &room, 8000 // of 24 replicas
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:drain", ""); !strings.Contains(a.problem(t).Detail, "node n4 would get 10664 bytes and has room for 1000") {
+		t.Errorf("%s", a.body)
+	}
+	r.b.status = ClusterStatus{}
+	s := *r.b.ring.State
+	for i := range s.Stores {
+		s.Stores[i].Zone = []string{"a", "b", "c", "c"}[i]
+	}
+	r.b.ring = hashring.NewRing(&s)
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:drain", ""); !strings.Contains(a.problem(t).Detail, "8 partitions would be in fewer zones than they are") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(202, "", "POST", "/v1/nodes/n1:drain", `{"fewer_zones":true}`)
+}
+
+func TestSetReplicas(t *testing.T) {
+	r := movingRig(t)
+	if got := decodeInto[replicasJSON](t, r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)); got.Replicas != 4 || got.Becomes != 0 {
+		t.Errorf("%+v", got)
+	}
+	r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)
+	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":5}`); !strings.Contains(a.problem(t).Detail, "there are 4") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(400, "invalid_argument", "POST", "/v1/cluster/replicas", `{"replicas":0}`)
+	r.want(400, "invalid_argument", "POST", "/v1/cluster/replicas", ``)
+	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":2}`); !strings.Contains(a.problem(t).Detail, "w=3") {
+		t.Errorf("%s", a.body)
+	}
+	if got := decodeInto[replicasJSON](t, r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":3}`)); got.Replicas != 3 || got.Becomes != 0 { // no list has grown yet
+		t.Errorf("%+v", got)
+	}
+	s := *r.b.ring.State
+	s.Replicas, s.Fewer, s.Partitions = 4, 3, slices.Clone(s.Partitions)
+	for p := range 2 {
+		s.Partitions[p].Replicas = []hashring.SID{testSID(1), testSID(2), testSID(3), testSID(4)}
+	}
+	r.b.ring = hashring.NewRing(&s)
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); o.State != "running" || o.Left < 2 {
+		t.Errorf("lists are too long, and nothing is left to do: %+v", o)
+	}
+}

@@ -1,0 +1,194 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/gorilla/mux"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// nodeBody is what POST /v1/nodes/{name}:{action} takes.
+type nodeBody struct {
+	// FewerZones: a drain may leave partitions in fewer zones.
+	FewerZones bool `json:"fewer_zones"`
+	// AcceptLoss: a lost node is removed though it may hold what nobody else has.
+	AcceptLoss bool `json:"accept_loss"`
+}
+
+// nodeChanged is the answer: how the node stands in the ring, and what goes on now.
+type nodeChanged struct {
+	Node      string `json:"node"`
+	SID       string `json:"sid"`
+	State     string `json:"state"`
+	Places    int    `json:"places"` // replicas that it still has
+	Operation string `json:"operation,omitempty"`
+}
+
+// idAction splits "id:action", the last colon counts.
+func idAction(r *http.Request) (id, action string) {
+	text := mux.Vars(r)["id"]
+	if plain, err := url.PathUnescape(text); err == nil {
+		text = plain
+	}
+	if i := strings.LastIndexByte(text, ':'); i >= 0 {
+		return text[:i], text[i+1:]
+	}
+	return text, ""
+}
+
+// changeNode drains a node, takes that back, or removes the node.
+func (c *call) changeNode() {
+	name, action := idAction(c.r)
+	var body nodeBody
+	f := c.decodeMaybe(&body, maxControlBody)
+	if f == nil {
+		c.a.b.RefreshRing(c.ctx)
+		f = c.checkMoves()
+	}
+	var st *hashring.Store
+	if f == nil {
+		st, f = findNode(c.a.b.Ring(), name)
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	switch action {
+	case "drain":
+		f = c.drain(st, body.FewerZones)
+	case "undrain":
+		f = c.undrain(st)
+	case "decommission":
+		f = c.remove(st, body.AcceptLoss)
+	default:
+		f = refuse(codeNotFound, "no such action; nodes have :drain, :undrain and :decommission")
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	r := c.a.b.Ring()
+	out := nodeChanged{Node: name, SID: st.SID.String(), State: string(st.State), Places: r.Holding(st.SID).Places}
+	if now, ok := r.Store(st.SID); ok {
+		out.State = string(now.State)
+	}
+	status := http.StatusOK
+	if out.State == string(hashring.StoreDraining) {
+		status, out.Operation = http.StatusAccepted, drainID(name)
+	}
+	c.json(status, out)
+}
+
+// checkMoves refuses what needs moves while some node does not know them.
+func (c *call) checkMoves() *fault {
+	r := c.a.b.Ring()
+	if r == nil || !r.HasRing() {
+		return refuse(codeStarting, "the cluster has not been made yet")
+	}
+	if r.Feature < hashring.FeatureMoves {
+		return refuse(codeNotSupported, fmt.Sprintf("replicas move once every node is of a version that can move them: the cluster is at feature level %d of %d", r.Feature, hashring.FeatureMoves))
+	}
+	return nil
+}
+
+func findNode(r *hashring.Ring, name string) (*hashring.Store, *fault) {
+	if st, ok := r.StoreByNode(name); ok {
+		return st, nil
+	}
+	var names []string
+	for i := range r.Stores {
+		if r.Stores[i].State != hashring.StoreRetired {
+			names = append(names, r.Stores[i].Node)
+		}
+	}
+	slices.Sort(names)
+	const most = 20
+	text := strings.Join(names[:min(most, len(names))], ", ")
+	if len(names) > most {
+		text += ", ..."
+	}
+	return nil, refuse(codeNotFound, fmt.Sprintf("no node %s in the ring; it has %d: %s", quoteShort(name), len(names), text))
+}
+
+// withDraining is s as if those nodes drained.
+func withDraining(s *hashring.State, sids ...hashring.SID) *hashring.State {
+	next := *s
+	next.Stores = slices.Clone(next.Stores)
+	for i := range next.Stores {
+		if slices.Contains(sids, next.Stores[i].SID) {
+			next.Stores[i].State = hashring.StoreDraining
+		}
+	}
+	return &next
+}
+
+func (c *call) drain(st *hashring.Store, fewerZones bool) *fault {
+	if st.State == hashring.StoreDraining {
+		return nil
+	}
+	ahead := c.a.forecast(withDraining(c.a.b.Ring().State, st.SID), c.clusterNodes())
+	if why := ahead.objection(fewerZones); why != "" {
+		return refuse(codeConflict, "node "+st.Node+" cannot be drained: "+why)
+	}
+	return c.setStore(st, hashring.StoreDraining)
+}
+
+func (c *call) undrain(st *hashring.Store) *fault {
+	if st.State != hashring.StoreDraining {
+		return refuse(codeConflict, "node "+st.Node+" is not draining, it is "+string(st.State))
+	}
+	return c.setStore(st, hashring.StoreUp)
+}
+
+// remove retires a store that holds nothing any more, or one that is lost.
+func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
+	h := c.a.b.Ring().Holding(st.SID)
+	if !h.Drained() {
+		if c.a.b.Alive(st.SID) {
+			what := "drain it first"
+			if st.State == hashring.StoreDraining {
+				what = "wait until it is drained"
+			}
+			return refuse(codeConflict, fmt.Sprintf("node %s runs, or did seconds ago, and %d partitions count on it: %s", st.Node, h.Counted, what))
+		}
+		if !acceptLoss {
+			return refuse(codeConflict, fmt.Sprintf("node %s does not answer and was not drained: %d partitions count on it, and %d that others have rebuilt wait for what it may hold. "+
+				"Acknowledged writes that only it has would be lost, and hints that it keeps for others; accept that with accept_loss (node remove --yes)", st.Node, h.Counted, h.Absent))
+		}
+	}
+	return c.setStore(st, hashring.StoreRetired)
+}
+
+// setStore has the ring take over a store's state; that it has it already is as good.
+func (c *call) setStore(st *hashring.Store, state hashring.StoreState) *fault {
+	_, err := c.propose(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state, Boot: st.Boot}})
+	return movesFault(err)
+}
+
+// movesFault is proposeFault for what operators ask of nodes and moves: what the ring refuses
+// stands against its present state.
+func movesFault(err error) *fault {
+	var refusal *hashring.Refusal
+	switch {
+	case err == nil, errors.Is(err, hashring.ErrSame):
+		return nil
+	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster):
+	case errors.As(err, &refusal):
+		return refuse(codeConflict, refusal.Error())
+	}
+	return proposeFault(err)
+}
+
+// clusterNodes are the nodes with what they say of themselves.
+func (c *call) clusterNodes() []NodeStatus {
+	if nodes := c.a.b.Cluster(c.ctx).Nodes; nodes != nil {
+		return nodes
+	}
+	return NodesFromRing(c.a.b.Ring(), func(sid hashring.SID) Sight { return Sight{Alive: c.a.b.Alive(sid)} })
+}

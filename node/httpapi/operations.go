@@ -1,0 +1,225 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// Operations are what the ring shows to be under way: there is one for each node that drains,
+// and one, "moves", for all moves together. They are read off the ring state, so every node
+// answers alike, and nothing is lost with a node.
+
+const movesID = "moves"
+
+func drainID(node string) string { return "drain-" + node }
+
+type operationJSON struct {
+	ID    string `json:"id"`
+	Kind  string `json:"kind"`  // drain or moves
+	State string `json:"state"` // running, paused, done
+	Node  string `json:"node,omitempty"`
+	// Left are places that still move, Moving those of them that are on their way.
+	Left      int    `json:"left"`
+	Moving    int    `json:"moving"`
+	BytesLeft int64  `json:"bytes_left"`
+	RateBytes int64  `json:"rate_bytes"`       // that a node may use for it now
+	ETAMS     *int64 `json:"eta_ms,omitempty"` // at that rate
+	Note      string `json:"note,omitempty"`
+}
+
+type moveJSON struct {
+	Partition uint32 `json:"partition"`
+	From      string `json:"from,omitempty"`
+	To        string `json:"to"`
+	Stage     string `json:"stage"` // copy, joint or build
+}
+
+type operationsJSON struct {
+	RingVersion uint64          `json:"ring_version"`
+	Paused      bool            `json:"paused"`
+	Operations  []operationJSON `json:"operations"`
+	Moves       []moveJSON      `json:"moves"` // on their way now
+}
+
+// operations lists them all.
+func (c *call) operations() {
+	out, f := c.underWay()
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.json(http.StatusOK, out)
+}
+
+func (c *call) underWay() (out operationsJSON, f *fault) {
+	r := c.a.b.Ring()
+	if r == nil || !r.HasRing() {
+		return out, refuse(codeStarting, "the cluster has not been made yet")
+	}
+	ahead := c.a.forecast(r.State, c.clusterNodes())
+	out = operationsJSON{RingVersion: r.Version, Paused: r.Paused, Operations: []operationJSON{ahead.moves()}, Moves: []moveJSON{}}
+	for i := range r.Stores {
+		if r.Stores[i].State == hashring.StoreDraining {
+			out.Operations = append(out.Operations, ahead.drain(&r.Stores[i]))
+		}
+	}
+	for p := range r.Partitions {
+		part := &r.Partitions[p]
+		if m := part.Moving; m != nil {
+			stage := "copy"
+			if m.Joint {
+				stage = "joint"
+			}
+			out.Moves = append(out.Moves, moveJSON{uint32(p), c.a.nodeName(r, m.From), c.a.nodeName(r, m.To), stage})
+		}
+		for _, sid := range part.Building {
+			out.Moves = append(out.Moves, moveJSON{Partition: uint32(p), To: c.a.nodeName(r, sid), Stage: "build"})
+		}
+	}
+	slices.SortFunc(out.Operations[1:], func(a, b operationJSON) int { return cmp.Compare(a.ID, b.ID) })
+	return out, nil
+}
+
+// moves is the operation of everything that moves.
+func (f *forecast) moves() operationJSON {
+	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.place}
+	for p := range f.r.Partitions {
+		if part := &f.r.Partitions[p]; part.Moving != nil || part.Leaving {
+			o.Moving++
+		}
+	}
+	left, known := f.takes()
+	o = f.progress(o, left, known)
+	switch {
+	case f.r.Paused:
+		o.Note = `no moves begin, and nothing lost is rebuilt, until "quorate ring resume"`
+	case f.manual && !f.r.Accepted && o.Left > 0 && o.Moving == 0 && !slices.ContainsFunc(f.r.Stores, func(s hashring.Store) bool { return s.State == hashring.StoreDraining }):
+		o.State, o.Note = "paused", `with --rebalance manual they wait for "quorate ring apply"; "quorate ring plan" shows what would move`
+	case f.silent > 0:
+		o.Note = fmt.Sprintf("%d nodes with data do not serve: others rebuild it after --replace-after, unless so many are silent that it may be the network", f.silent)
+	}
+	return o
+}
+
+func (f *forecast) drain(st *hashring.Store) operationJSON {
+	h := f.r.Holding(st.SID)
+	o := operationJSON{ID: drainID(st.Node), Kind: "drain", Node: st.Node, Left: h.Places, BytesLeft: int64(h.Places) * f.place}
+	if o.Left == 0 && !h.Drained() {
+		o.Left, o.Note = h.Members+h.Absent, "its replicas have moved; partitions with strong buckets still count it among their members"
+	}
+	for p := range f.r.Partitions {
+		if m := f.r.Partitions[p].Moving; m != nil && m.From == st.SID {
+			o.Moving++
+		}
+	}
+	left, known := f.lasts(o.BytesLeft)
+	return f.progress(o, left, known)
+}
+
+// progress says how an operation stands, and how long it still takes.
+func (f *forecast) progress(o operationJSON, left time.Duration, known bool) operationJSON {
+	o.RateBytes = f.rate
+	if known && o.Left > 0 {
+		ms := left.Milliseconds()
+		o.ETAMS = &ms
+	}
+	switch {
+	case o.Left == 0:
+		o.State = "done"
+	case f.r.Paused:
+		o.State = "paused"
+	default:
+		o.State = "running"
+	}
+	return o
+}
+
+// operation shows one of them.
+func (c *call) operation() {
+	id, action := idAction(c.r)
+	if action != "" {
+		id += ":" + action
+	}
+	out, f := c.underWay()
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	for i := range out.Operations {
+		if out.Operations[i].ID == id {
+			c.json(http.StatusOK, out.Operations[i])
+			return
+		}
+	}
+	why := "no such operation is under way"
+	if node, drains := strings.CutPrefix(id, drainID("")); drains {
+		why = "node " + quoteShort(node) + " does not drain, or not any more: a drain can be taken back, and ends when the node is removed"
+	}
+	c.fail(refuse(codeNotFound, why+"; /v1/operations lists what is under way"))
+}
+
+// changeOperation pauses or resumes all moves, or ends an operation: a drain is taken back,
+// and moves that are on their way are given up and no new ones begun.
+func (c *call) changeOperation() {
+	id, action := idAction(c.r)
+	f := c.checkMoves()
+	if f == nil {
+		node, drains := strings.CutPrefix(id, drainID(""))
+		switch {
+		case drains && action == "cancel":
+			var st *hashring.Store
+			if st, f = findNode(c.a.b.Ring(), node); f == nil {
+				f = c.undrain(st)
+			}
+		case drains && (action == "pause" || action == "resume"):
+			f = refuse(codeConflict, "a drain is not paused by itself; all moves are: POST /v1/operations/moves:"+action)
+		case id != movesID:
+			f = refuse(codeNotFound, "no such operation; there are moves and drain-NODE")
+		case action == "pause", action == "resume":
+			f = c.pause(action == "pause")
+		case action == "cancel":
+			if f = c.pause(true); f == nil {
+				f = c.abortMoves()
+			}
+		default:
+			f = refuse(codeNotFound, "no such action; operations have :pause, :resume and :cancel")
+		}
+	}
+	var out operationsJSON
+	if f == nil {
+		out, f = c.underWay()
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.json(http.StatusOK, out)
+}
+
+func (c *call) pause(paused bool) *fault {
+	_, err := c.propose(hashring.Command{Kind: hashring.KindRebalance, Rebalance: &hashring.Rebalance{Paused: &paused}})
+	return movesFault(err)
+}
+
+// abortMoves gives up what is on its way: the places stay where they are.
+func (c *call) abortMoves() *fault {
+	r := c.a.b.Ring()
+	var changes []hashring.PlaceChange
+	for p := range r.Partitions {
+		if m := r.Partitions[p].Moving; m != nil {
+			changes = append(changes, hashring.PlaceChange{Partition: uint32(p), Epoch: r.Partitions[p].PlanEpoch(), Kind: hashring.PlaceAbort, From: m.From, To: m.To})
+		}
+	}
+	for some := range slices.Chunk(changes, hashring.MaxMoved) {
+		if _, err := c.propose(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: some}}); err != nil {
+			return movesFault(err)
+		}
+	}
+	return nil
+}

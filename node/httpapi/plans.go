@@ -1,0 +1,183 @@
+package httpapi
+
+import (
+	"encoding/hex"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quoratedb/quorate/hashring"
+	rules "github.com/quoratedb/quorate/node/api"
+)
+
+// A plan is not kept anywhere: its id says of which ring it was made, which nodes it drains
+// and what it moves, and any node makes it again to carry it out.
+
+// planBody is what POST /v1/cluster/plans takes; nothing at all is the plan for the ring as
+// it is.
+type planBody struct {
+	Drain      []string `json:"drain"` // node names
+	FewerZones bool     `json:"fewer_zones"`
+}
+
+type planJSON struct {
+	ID          string         `json:"id"`
+	RingVersion uint64         `json:"ring_version"`
+	Moves       []plannedJSON  `json:"moves"`
+	Bytes       int64          `json:"bytes"`
+	RateBytes   int64          `json:"rate_bytes"`
+	TakesMS     *int64         `json:"takes_ms,omitempty"` // at that rate
+	Nodes       []nodeForecast `json:"nodes"`
+	// FewerZones counts partitions that end in fewer zones; Exposed those that end without a
+	// quorum if one more node is lost. While a place moves both its stores hold it, so there
+	// are no others on the way.
+	FewerZones int     `json:"fewer_zones"`
+	Exposed    int     `json:"exposed"`
+	Refused    *string `json:"refused"` // why it cannot be carried out; null: it can
+}
+
+type plannedJSON struct {
+	Partition uint32 `json:"partition"`
+	From      string `json:"from,omitempty"`
+	To        string `json:"to"`
+}
+
+// makePlan shows what would move.
+func (c *call) makePlan() {
+	var body planBody
+	f := c.decodeMaybe(&body, maxControlBody)
+	if f == nil {
+		f = c.checkMoves()
+	}
+	var out *planJSON
+	if f == nil {
+		out, _, f = c.plan(body.Drain, body.FewerZones)
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.json(http.StatusOK, out)
+}
+
+func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Store, *fault) {
+	r := c.a.b.Ring()
+	var stores []*hashring.Store
+	var sids []hashring.SID
+	for _, name := range drain {
+		st, f := findNode(r, name)
+		if f != nil {
+			return nil, nil, f
+		}
+		if !slices.Contains(sids, st.SID) {
+			stores, sids = append(stores, st), append(sids, st.SID)
+		}
+	}
+	ahead := c.a.forecast(withDraining(r.State, sids...), c.clusterNodes())
+	out := &planJSON{RingVersion: r.Version, Moves: []plannedJSON{}, Bytes: ahead.Bytes, RateBytes: ahead.rate, Nodes: ahead.nodes, FewerZones: len(ahead.FewerZones), Exposed: len(ahead.Exposed)}
+	for _, s := range ahead.Moves {
+		m := plannedJSON{Partition: s.Partition, To: c.a.nodeName(r, s.To)}
+		if !s.From.IsZero() {
+			m.From = c.a.nodeName(r, s.From)
+		}
+		out.Moves = append(out.Moves, m)
+	}
+	if d, known := ahead.takes(); known {
+		ms := d.Milliseconds()
+		out.TakesMS = &ms
+	}
+	if why := ahead.objection(fewerZones); why != "" {
+		out.Refused = &why
+	}
+	out.ID = planID(out, drain, fewerZones)
+	return out, stores, nil
+}
+
+// planID is VERSION.DIGEST, then what was asked for.
+func planID(p *planJSON, drain []string, fewerZones bool) string {
+	h := fnv.New64a()
+	for _, m := range p.Moves {
+		fmt.Fprintln(h, m.Partition, m.From, m.To)
+	}
+	zones := ""
+	if fewerZones {
+		zones = "z"
+	}
+	return fmt.Sprintf("%d.%s.%s.%s", p.RingVersion, hex.EncodeToString(h.Sum(nil)), zones, strings.Join(drain, ","))
+}
+
+// applyPlan carries a plan out if it is still the same one.
+func (c *call) applyPlan() {
+	id, action := idAction(c.r)
+	f := c.checkMoves()
+	if f == nil && action != "apply" {
+		f = refuse(codeNotFound, "no such action; plans have :apply")
+	}
+	parts := strings.SplitN(id, ".", 4)
+	if f == nil && len(parts) != 4 {
+		f = refuse(codeNotFound, "that is no id of a plan; POST /v1/cluster/plans makes one")
+	}
+	var made uint64
+	if f == nil {
+		var err error
+		if made, err = strconv.ParseUint(parts[0], 10, 64); err != nil {
+			f = refuse(codeNotFound, "that is no id of a plan; POST /v1/cluster/plans makes one")
+		}
+	}
+	if f == nil {
+		f = c.madeFor(made)
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.a.b.RefreshRing(c.ctx)
+	var drain []string
+	if parts[3] != "" {
+		drain = strings.Split(parts[3], ",")
+	}
+	now, stores, f := c.plan(drain, parts[2] == "z")
+	switch {
+	case f != nil:
+	case strings.SplitN(now.ID, ".", 3)[1] != parts[1]:
+		f = refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d, and for the present one, %d, it would be another: plan again", made, now.RingVersion))
+	case now.Refused != nil:
+		f = refuse(codeConflict, "the plan cannot be carried out: "+*now.Refused)
+	}
+	for _, st := range stores {
+		if f == nil && st.State != hashring.StoreDraining {
+			f = c.setStore(st, hashring.StoreDraining)
+		}
+	}
+	if f == nil {
+		accepted, paused := true, false
+		_, err := c.propose(hashring.Command{Kind: hashring.KindRebalance, Rebalance: &hashring.Rebalance{Accepted: &accepted, Paused: &paused}})
+		f = movesFault(err)
+	}
+	var out operationsJSON
+	if f == nil {
+		out, f = c.underWay()
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.json(http.StatusAccepted, out)
+}
+
+// madeFor holds If-Match, which must be there, to the ring version of the plan.
+func (c *call) madeFor(version uint64) *fault {
+	v, given, f := one(c.h, hdrIfMatch)
+	switch {
+	case f != nil:
+		return f
+	case !given:
+		return refuse(codeInvalidArgument, "If-Match with the plan's ring_version is needed")
+	case v != rules.RingETag(version) && v != strconv.FormatUint(version, 10):
+		return refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// replicasJSON is what POST /v1/cluster/replicas takes, and answers.
+type replicasJSON struct {
+	Replicas int `json:"replicas"`
+	// Becomes is in the answer, while lists are still longer.
+	Becomes int `json:"becomes,omitempty"`
+}
+
+// setReplicas changes how many replicas a partition has.
+func (c *call) setReplicas() {
+	var body struct {
+		Replicas int `json:"replicas"`
+	}
+	f := c.decode(&body, maxControlBody)
+	if f == nil {
+		c.a.b.RefreshRing(c.ctx)
+		f = c.checkMoves()
+	}
+	if f == nil {
+		f = mayHold(c.a.b.Ring(), body.Replicas)
+	}
+	if f == nil {
+		_, err := c.propose(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: body.Replicas}})
+		f = movesFault(err)
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	r := c.a.b.Ring()
+	c.json(http.StatusOK, replicasJSON{r.Replicas, r.Fewer})
+}
+
+// mayHold refuses what no cluster may have, and more replicas than there are stores.
+func mayHold(r *hashring.Ring, replicas int) *fault {
+	stores := 0
+	for i := range r.Stores {
+		if st := r.Stores[i].State; st == hashring.StoreUp || st == hashring.StoreDown {
+			stores++
+		}
+	}
+	switch {
+	case replicas < 1 || replicas > hashring.MaxReplicas:
+		return refuse(codeInvalidArgument, fmt.Sprintf("replicas is %d, not 1 to %d", replicas, hashring.MaxReplicas))
+	case replicas > stores && replicas > r.Replicas:
+		return refuse(codeConflict, fmt.Sprintf("%d replicas need as many nodes, there are %d that do not drain: add nodes first", replicas, stores))
+	}
+	return nil
+}

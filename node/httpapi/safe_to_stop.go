@@ -1,0 +1,102 @@
+package httpapi
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+type safeJSON struct {
+	Safe        bool        `json:"safe"`
+	RingVersion uint64      `json:"ring_version"`
+	Nodes       []string    `json:"nodes"`
+	Suffer      int         `json:"suffer"`     // partitions that could not be read or written
+	Partitions  []sufferRow `json:"partitions"` // the first of them
+	Why         []string    `json:"why"`        // what else speaks against it
+	// Until names the nodes that have to serve in full before it is safe; none: it is safe, or
+	// there are too few nodes whatever becomes of them.
+	Until []string `json:"until"`
+}
+
+type sufferRow struct {
+	Partition uint32 `json:"partition"`
+	Why       string `json:"why"`
+}
+
+// sufferShown bounds the rows.
+const sufferShown = 100
+
+// safeToStop says whether the cluster serves everything while those nodes are stopped.
+func (c *call) safeToStop() {
+	text, _ := c.q.get(paramNodes)
+	r := c.a.b.Ring()
+	if r == nil || !r.HasRing() {
+		c.fail(refuse(codeStarting, "the cluster has not been made yet"))
+		return
+	}
+	var stop []hashring.SID
+	out := safeJSON{RingVersion: r.Version, Nodes: []string{}, Partitions: []sufferRow{}, Why: []string{}, Until: []string{}}
+	for _, name := range strings.Split(text, ",") {
+		if name = strings.TrimSpace(name); name == "" {
+			c.fail(refuse(codeInvalidArgument, "nodes is a list of node names with commas between them"))
+			return
+		}
+		st, f := findNode(r, name)
+		if f != nil {
+			c.fail(f)
+			return
+		}
+		if !slices.Contains(stop, st.SID) {
+			stop, out.Nodes = append(stop, st.SID), append(out.Nodes, name)
+		}
+	}
+	nodes := c.clusterNodes()
+	out.check(r.StopCheck(Serving(nodes), stop))
+	out.voters(nodes, out.Nodes)
+	out.Safe = out.Suffer == 0 && len(out.Why) == 0
+	for i := range nodes {
+		if n := &nodes[i]; !out.Safe && (!n.State.Serves() || n.State == NodeBuilding) && !slices.Contains(out.Nodes, n.Name) {
+			out.Until = append(out.Until, n.Name)
+		}
+	}
+	c.json(http.StatusOK, out)
+}
+
+// check adds the partitions without a quorum.
+func (out *safeJSON) check(found hashring.StopCheck) {
+	why := map[uint32]string{}
+	for _, p := range found.Strong {
+		why[p] = "too few of its members would be left for strong buckets"
+	}
+	for _, p := range found.Eventual {
+		why[p] = "too few of its replicas would be left for a quorum"
+	}
+	for _, p := range found.Already {
+		why[p] += ", as there are now"
+	}
+	out.Suffer = len(why)
+	for _, p := range slices.Sorted(maps.Keys(why)) {
+		if len(out.Partitions) < sufferShown {
+			out.Partitions = append(out.Partitions, sufferRow{p, why[p]})
+		}
+	}
+}
+
+// voters says what becomes of the Raft group.
+func (out *safeJSON) voters(nodes []NodeStatus, stop []string) {
+	all, left := 0, 0
+	for i := range nodes {
+		if nodes[i].Voter {
+			if all++; nodes[i].Alive && !slices.Contains(stop, nodes[i].Name) {
+				left++
+			}
+		}
+	}
+	if need := hashring.Majority(all); all > 0 && left < need {
+		out.Why = append(out.Why, fmt.Sprintf("%d of the Raft group's %d voters would be left, it needs %d: no primary could be replaced, and no bucket made", left, all, need))
+	}
+}

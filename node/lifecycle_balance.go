@@ -1,0 +1,131 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/gossip"
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// movesAtOnce is how many places a store gives or takes at a time. All share the stores'
+// pacers, so more would make each of them slower, and while one is joint its writes need
+// both stores. Fewer would leave small partitions waiting for ring changes.
+const movesAtOnce = 8
+
+// rooms is what was last heard of the disks.
+type rooms struct {
+	looked time.Time
+	full   map[hashring.SID]bool
+}
+
+// rest is the last time that there was nothing to begin. Planning costs some time on a large
+// ring, so it is done again only when something has changed, or after Room: who is silent
+// for long, and full disks, show in neither.
+type rest struct {
+	version uint64
+	view    *gossip.View
+	at      time.Time
+}
+
+// balance is a duty of the Raft leader: it compares the replica lists with what they should
+// be, once no new node has appeared for Quiet, and begins the most urgent changes. How a
+// move goes on is up to the store that gives the place away. Nothing is remembered: a new
+// leader plans the rest.
+func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) error {
+	if !l.cfg.Rebuild || time.Since(t.changed) < l.cfg.Times.Quiet {
+		return nil
+	}
+	view := l.parts.Load().gossip.View()
+	if st.Feature < hashring.FeatureMoves {
+		return l.growLists(ctx, hashring.PlanGrow(st, view.Alive))
+	}
+	if t.rest.version == st.Version && t.rest.view == view && time.Since(t.rest.at) < l.cfg.Times.Room {
+		return nil
+	}
+	aims := hashring.Aims{Alive: view.Alive, Gone: func(sid hashring.SID) bool { return l.gone(t, view, st, sid) }, Full: func(sid hashring.SID) bool { return t.rooms.full[sid] }}
+	plan := hashring.PlanBalance(st, aims)
+	if plan.Held {
+		l.say(slog.LevelError, "so many nodes are silent that it may be the network: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
+			"silent_for_good", len(plan.Silent))
+	}
+	if !st.Paused && !plan.Empty() && l.cfg.Full != nil && time.Since(t.rooms.looked) >= l.cfg.Times.Room {
+		t.rooms = rooms{time.Now(), l.cfg.Full(ctx, st)}
+		plan = hashring.PlanBalance(st, aims)
+	}
+	changes, grow := begin(st, &plan, l.cfg.Manual)
+	if len(changes)+len(grow) == 0 {
+		t.rest = rest{st.Version, view, time.Now()}
+		return l.endAccepted(ctx, st, &plan)
+	}
+	err := l.growLists(ctx, grow)
+	if len(changes) > 0 {
+		err = errors.Join(err, l.decree(ctx, hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: changes}}))
+	}
+	if err == nil {
+		l.log.Info("places of replica lists move", "begun", len(changes)+len(grow), "on_their_way", plan.Moving, "later", len(plan.Changes)+plan.Later-len(changes))
+	}
+	return err
+}
+
+// begin takes of a plan what may begin now: the most urgent first, and no more than
+// movesAtOnce for a store; while moves are paused, only what gives one up. Changes of one
+// command are sorted by partition.
+func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
+	busy := map[hashring.SID]int{}
+	for p := range st.Partitions {
+		part := &st.Partitions[p]
+		for _, sid := range part.Building {
+			busy[sid]++
+		}
+		if m := part.Moving; m != nil {
+			busy[m.From]++
+			busy[m.To]++
+		}
+		if part.Leaving {
+			busy[part.Replicas[len(part.Replicas)-1]]++
+		}
+	}
+	for _, c := range plan.Changes {
+		switch {
+		case len(changes) == hashring.MaxMoved:
+		case c.Kind == hashring.PlaceAbort, c.Kind == hashring.PlaceStay:
+			changes = append(changes, c)
+		case st.Paused:
+		case manual && !st.Accepted && c.Kind == hashring.PlaceCopy && !draining(st, c.From):
+		case busy[c.To] >= movesAtOnce, c.Kind != hashring.PlaceRebuild && busy[c.From] >= movesAtOnce:
+		default:
+			busy[c.From]++
+			if !c.To.IsZero() { // else the list gets shorter
+				busy[c.To]++
+			}
+			changes = append(changes, c)
+		}
+	}
+	slices.SortFunc(changes, func(a, b hashring.PlaceChange) int { return cmp.Compare(a.Partition, b.Partition) })
+	for _, pl := range plan.Grow {
+		if !st.Paused && busy[pl.SID] < movesAtOnce {
+			busy[pl.SID]++
+			grow = append(grow, pl)
+		}
+	}
+	return changes, grow
+}
+
+func draining(st *hashring.State, sid hashring.SID) bool {
+	i := slices.IndexFunc(st.Stores, func(s hashring.Store) bool { return s.SID == sid })
+	return i >= 0 && st.Stores[i].State == hashring.StoreDraining
+}
+
+// endAccepted takes back what an operator has accepted once it is done.
+func (l *lifecycle) endAccepted(ctx context.Context, st *hashring.State, plan *hashring.Plan) error {
+	if !st.Accepted || !plan.Empty() || plan.Moving+plan.Later > 0 {
+		return nil
+	}
+	over := false
+	return l.decree(ctx, hashring.Command{Kind: hashring.KindRebalance, Rebalance: &hashring.Rebalance{Accepted: &over}})
+}

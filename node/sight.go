@@ -1,0 +1,233 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quoratedb/quorate/gossip"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/buildinfo"
+	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/peer"
+)
+
+// How the stores of the ring stand, for people. Gossip tells which processes run, and a
+// process that runs may serve nothing. So every node is asked over the peer port, which is
+// the way of data too: who is refused there is of no use, whatever gossip says.
+
+// absence is a store that gossip has lost.
+type absence struct {
+	SID     hashring.SID `json:"sid"`
+	Since   time.Time    `json:"-"`
+	AgoMS   int64        `json:"ago_ms"`            // the same for other nodes, whose clocks differ
+	Stopped bool         `json:"stopped,omitempty"` // it had said that it stops
+}
+
+// absencesMax bounds what is remembered; the oldest goes first.
+const absencesMax = 1024
+
+// absences remembers since when stores are away: gossip forgets its dead after an hour.
+type absences struct {
+	mu   sync.Mutex
+	list []absence // by Since
+}
+
+func (a *absences) look(v *gossip.View) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i := range v.Members {
+		m := &v.Members[i]
+		at := slices.IndexFunc(a.list, func(x absence) bool { return x.SID == m.SID })
+		if at >= 0 && m.State != gossip.Alive && a.list[at].Since.Equal(m.Since) {
+			continue
+		}
+		if at >= 0 {
+			a.list = slices.Delete(a.list, at, at+1)
+		}
+		if m.State != gossip.Alive {
+			a.list = append(a.list, absence{SID: m.SID, Since: m.Since, Stopped: m.State == gossip.Left})
+		}
+	}
+	slices.SortStableFunc(a.list, func(x, y absence) int { return x.Since.Compare(y.Since) })
+	a.list = a.list[max(0, len(a.list)-absencesMax):]
+}
+
+func (a *absences) all() []absence {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	out := slices.Clone(a.list)
+	for i := range out {
+		out[i].AgoMS = time.Since(out[i].Since).Milliseconds()
+	}
+	return out
+}
+
+// seen is one node's answer about itself.
+type seen struct {
+	sight  httpapi.Sight
+	report *nodeReport // nil: none came
+}
+
+// seeAll looks at every store of the ring that is not retired, all at once; bounded in time.
+func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SID]*seen {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	view := n.view.Load()
+	out := map[hashring.SID]*seen{}
+	var all sync.WaitGroup
+	for i := range ring.Stores {
+		st := &ring.Stores[i]
+		if st.State == hashring.StoreRetired {
+			continue
+		}
+		s := &seen{}
+		out[st.SID] = s
+		if st.SID == n.self {
+			r := n.report()
+			s.sight, s.report = httpapi.Sight{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
+			continue
+		}
+		m, alive := view.Member(st.SID)
+		if alive = alive && m.State == gossip.Alive; alive {
+			s.sight.Alive = true
+			all.Go(func() { n.see(ctx, s, st.SID, n.life.peerAddr(st.SID)) })
+		} else if other, ok := underName(view, ring, st.Node); ok {
+			all.Go(func() { n.seeOther(ctx, s, &other) })
+		} else if connected, _ := n.peers.Reach(st.SID); connected {
+			all.Go(func() { // it may only be that gossip has a wrong address
+				var r seen
+				n.see(ctx, &r, st.SID, n.life.peerAddr(st.SID))
+				s.sight.OneWay = r.sight.OneWay
+			})
+		}
+	}
+	all.Wait()
+	addAbsences(out, time.Now())
+	return out
+}
+
+// addAbsences says since when those are away that do not run, by whoever lost them last.
+func addAbsences(out map[hashring.SID]*seen, now time.Time) {
+	for _, by := range out {
+		if by.report == nil {
+			continue
+		}
+		for _, a := range by.report.Away {
+			since := now.Add(-time.Duration(a.AgoMS) * time.Millisecond)
+			if s := out[a.SID]; s != nil && !s.sight.Alive && since.After(s.sight.Since) {
+				s.sight.Since, s.sight.Stopped = since, a.Stopped
+			}
+		}
+	}
+}
+
+// see asks the node of a store that gossip sees alive.
+func (n *Node) see(ctx context.Context, s *seen, sid hashring.SID, addr string) {
+	r, err := n.askStatus(ctx, addr)
+	var no *peer.RefusedError
+	var unreached *peer.UnreachedError
+	switch connected, _ := n.peers.Reach(sid); {
+	case err == nil:
+		s.report, s.sight.Starting, s.sight.Unfit = r, r.Starting, r.Unfit
+	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
+		s.sight.Refused = no.Reason
+	case !connected: // else it is only slow
+		s.sight.Silent = err.Error()
+	case errors.As(err, &unreached):
+		s.sight.OneWay = addr
+	}
+}
+
+// underName finds the live node that has a store's name and another store: a new one that
+// is to take its place, or one that must not serve and shows itself under a guise.
+func underName(v *gossip.View, ring *hashring.State, name string) (gossip.Member, bool) {
+	if v == nil {
+		return gossip.Member{}, false
+	}
+	for _, m := range v.Members {
+		if m.Node != name || m.State != gossip.Alive {
+			continue
+		}
+		if st, known := ring.Store(m.SID); !known || st.State == hashring.StoreRetired {
+			return m, true
+		}
+	}
+	return gossip.Member{}, false
+}
+
+// seeOther asks that node what it is.
+func (n *Node) seeOther(ctx context.Context, s *seen, m *gossip.Member) {
+	r, err := n.askStatus(ctx, m.Peer)
+	var no *peer.RefusedError
+	switch {
+	case err == nil && r.Unfit != "":
+		s.sight.Unfit = r.Unfit
+	case err == nil:
+		s.sight.Starting = "its node runs with a new store, which is to take this one's place"
+	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
+		s.sight.Refused = no.Reason
+	}
+}
+
+func (n *Node) askStatus(ctx context.Context, addr string) (*nodeReport, error) {
+	b, err := n.peers.Call(ctx, addr, methodStatus, nil)
+	if err != nil {
+		return nil, err
+	}
+	r := new(nodeReport)
+	return r, json.Unmarshal(b, r)
+}
+
+// refused is why this node is of no use to its cluster: more of the other nodes refuse its
+// store than take it. "": it is not so.
+func (n *Node) refused(ring *hashring.State) string {
+	taken := 0
+	var why []string
+	for i := range ring.Stores {
+		st := &ring.Stores[i]
+		if st.SID == n.self || st.State == hashring.StoreRetired {
+			continue
+		}
+		connected, no := n.peers.Reach(st.SID)
+		if connected {
+			no = n.life.declined(st.SID)
+		}
+		switch {
+		case no != "":
+			why = append(why, st.Node+": "+no)
+		case connected:
+			taken++
+		}
+	}
+	if len(why) <= taken {
+		return ""
+	}
+	slices.SortFunc(why, func(a, b string) int { return cmp.Compare(a, b) })
+	return strings.Join(why[:min(len(why), refusalsShown)], "; ")
+}
+
+// refusalsShown bounds the reasons that a person is shown; they are mostly the same.
+const refusalsShown = 3
+
+// notConfirmed is what a node says of itself until its start is known to the cluster.
+const notConfirmed = "this start is not registered yet: the node coordinates and does not answer as an owner"
+
+// report is what this node says of itself.
+func (n *Node) report() nodeReport {
+	t := n.totals()
+	r := nodeReport{Version: buildinfo.Version, Keys: t.Keys, Bytes: t.Bytes, Hints: t.Hints, HintBytes: t.HintBytes, DebtKeys: t.Repair.DebtKeys, Testing: n.testing.on(), Foreign: n.foreign.list(),
+		Away: n.away.all(), Full: n.space.low.Load(), Disk: max(n.store.Stats().TableBytes, int64(t.Bytes)), Rate: t.Repair.Rate, Room: n.space.room.Load()}
+	for _, l := range n.hintsReport(-1, 0).Targets {
+		r.Dirty = httpapi.Union(r.Dirty, l.Dirty)
+	}
+	if !n.life.confirmed.Load() {
+		r.Starting = notConfirmed
+	}
+	return r
+}

@@ -1,0 +1,204 @@
+package node
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	_ "testing/synctest" // sleeps are virtual
+	"time"
+
+	"github.com/quoratedb/quorate/gossip"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/httpapi"
+)
+
+// cluster is what a node shows of its cluster.
+func (n *bubbleNode) cluster() (nodes map[string]httpapi.NodeStatus, health httpapi.PartitionHealth) {
+	n.b.t.Helper()
+	status, body := n.ask("GET", "/v1/cluster", "")
+	var doc httpapi.ClusterStatus
+	if err := json.Unmarshal([]byte(body), &doc); err != nil || status != http.StatusOK {
+		n.b.t.Fatalf("%d %s: %v", status, body, err)
+	}
+	nodes = map[string]httpapi.NodeStatus{}
+	for _, x := range doc.Nodes {
+		nodes[x.Name] = x
+	}
+	return nodes, doc.Partitions
+}
+
+// A node that does not run is down, or stopped, since when; whoever is asked, and whether
+// that one has seen it or not.
+func TestBubbleDownSince(t *testing.T) {
+	inBubble(t, 4, func(b *bubble) {
+		b.startAll()
+		// One of the two that go has no vote: the Raft group must live on to register a start.
+		standing, _ := b.nodes[0].cluster()
+		slices.SortFunc(b.nodes, func(x, y *bubbleNode) int {
+			return cmp.Compare(fmt.Sprint(!standing[x.name].Voter), fmt.Sprint(!standing[y.name].Voter))
+		})
+		stopped, killed, late := b.nodes[2], b.nodes[3], b.nodes[1]
+		at := map[string]time.Time{stopped.name: time.Now()}
+		stopped.stop()
+		time.Sleep(time.Hour) // if it had a vote in the Raft group, another node has it now
+		at[killed.name] = time.Now()
+		killed.kill()
+		time.Sleep(2 * time.Hour) // gossip has forgotten both
+		late.stop()
+		late.start()
+		b.within(30*time.Second, "registered again", func() bool {
+			nodes, _ := late.cluster()
+			return late.ready() && nodes[late.name].State == httpapi.NodeUp
+		})
+		for _, via := range b.nodes[:2] {
+			nodes, health := via.cluster()
+			for name, want := range map[string]httpapi.NodeState{stopped.name: httpapi.NodeStopped, killed.name: httpapi.NodeDown} {
+				x := nodes[name]
+				if x.State != want || x.DownSince == nil || x.DownSince.Sub(at[name]).Abs() > 30*time.Second {
+					t.Errorf("%s says that %s is %s since %v; it went at %v", via.name, name, x.State, x.DownSince, at[name])
+				}
+			}
+			if nodes[via.name].State != httpapi.NodeUp || nodes[via.name].DownSince != nil || health.OK == health.Total {
+				t.Errorf("%+v %+v", nodes[via.name], health)
+			}
+		}
+	})
+}
+
+// A node that the others refuse serves nothing: it is not ready, is called refused by
+// everybody, and the partitions lack it.
+func TestBubbleRefused(t *testing.T) {
+	inBubble(t, 3, func(b *bubble) {
+		b.startAll()
+		odd := b.nodes[2]
+		sid := odd.node.self
+		odd.stop()
+		for _, nd := range b.nodes[:2] { // they have seen a later start of its store
+			l := nd.node.life
+			l.mu.Lock()
+			l.seen[sid] = sighting{boot: 99, run: randomSID()}
+			l.mu.Unlock()
+		}
+		odd.start()
+		time.Sleep(2 * readyWait)
+		if status, body := odd.ask("GET", "/readyz", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "refuse") {
+			t.Errorf("readyz: %d %s", status, body)
+		}
+		if _, body := odd.ask("GET", "/metrics", ""); !strings.Contains(body, "\nquorate_ready 0\n") {
+			t.Error("the metric says that it is ready")
+		}
+		if status, body := odd.ask("PUT", "/keys/k", "v"); status < 500 {
+			t.Errorf("it serves: %d %s", status, body)
+		}
+		for _, via := range b.nodes {
+			nodes, health := via.cluster()
+			if x := nodes[odd.name]; x.State != httpapi.NodeRefused || !strings.Contains(x.Note, "99") {
+				t.Errorf("%s: %+v", via.name, x)
+			}
+			if health.OK != 0 {
+				t.Errorf("%s: %+v", via.name, health)
+			}
+		}
+	})
+}
+
+// A wiped node is building until it is full, and so long its partitions are not ok.
+func TestBubbleBuildingIsNotOK(t *testing.T) {
+	inBubble(t, 3, func(b *bubble) {
+		for _, nd := range b.nodes {
+			nd.conf = func(c *Config) { c.TestingRepairOff = true } // nothing is filled
+		}
+		b.startAll()
+		wiped := b.nodes[2]
+		old := wiped.node.self
+		wiped.kill()
+		if err := os.RemoveAll(wiped.dir); err != nil {
+			t.Fatal(err)
+		}
+		wiped.start()
+		b.within(time.Minute, "the new store has the place", func() bool {
+			sid, _ := b.nodes[0].node.ring.Load().Successor(old)
+			return sid == wiped.node.self && wiped.ready()
+		})
+		for _, via := range b.nodes {
+			nodes, health := via.cluster()
+			if x := nodes[wiped.name]; x.State != httpapi.NodeBuilding || health.OK != 0 || health.Degraded != health.Total {
+				t.Errorf("%s: %+v %+v", via.name, x, health)
+			}
+		}
+		if status, body := wiped.ask("GET", "/readyz?verbose", ""); status != http.StatusOK || !strings.Contains(body, "building: 8 of its 8") {
+			t.Errorf("readyz: %d %s", status, body)
+		}
+	})
+}
+
+// The newest absence of each store is remembered, and no more than there is room for.
+func TestAbsences(t *testing.T) {
+	var a absences
+	began := time.Now().Add(-time.Hour)
+	sid := func(i int) hashring.SID { return hashring.SID{byte(i >> 8), byte(i), 1} }
+	member := func(i int, s gossip.State, at time.Duration) gossip.Member {
+		return gossip.Member{Meta: gossip.Meta{SID: sid(i)}, State: s, Since: began.Add(at)}
+	}
+	for i := range absencesMax + 5 {
+		a.look(gossip.NewView(hashring.SID{}, []gossip.Member{member(i, gossip.Dead, time.Duration(i)*time.Second)}))
+	}
+	a.look(gossip.NewView(hashring.SID{}, []gossip.Member{member(9, gossip.Alive, 0), member(10, gossip.Left, time.Hour)}))
+	all := a.all()
+	if len(all) != absencesMax-1 || all[0].SID != sid(5) || all[len(all)-1].SID != sid(10) || !all[len(all)-1].Stopped || all[0].Stopped || all[0].AgoMS < 3_500_000 {
+		t.Errorf("%d: %+v ... %+v", len(all), all[0], all[len(all)-1])
+	}
+	for _, x := range all {
+		if x.SID == sid(9) {
+			t.Error("a store that is back is still away")
+		}
+	}
+}
+
+// What a dead node misses is shown where there is nobody to keep it as hints: by three nodes
+// with three replicas, which is what most clusters are.
+func TestBubbleMissedIsShown(t *testing.T) {
+	inBubble(t, 3, func(b *bubble) {
+		b.startAll()
+		b.nodes[2].kill()
+		b.within(time.Minute, "found dead", func() bool {
+			nodes, _ := b.nodes[0].cluster()
+			return nodes[b.nodes[2].name].State == httpapi.NodeDown
+		})
+		for i := range 50 {
+			via := b.nodes[i%2]
+			if status, body := via.ask("PUT", fmt.Sprint("/keys/k", i), "v"); status != http.StatusNoContent {
+				t.Fatalf("%d %s", status, body)
+			}
+		}
+		b.within(time.Minute, "marks are shown", func() bool {
+			var doc httpapi.ClusterStatus
+			_, body := b.nodes[0].ask("GET", "/v1/cluster", "")
+			if err := json.Unmarshal([]byte(body), &doc); err != nil {
+				t.Fatal(err)
+			}
+			return doc.Hints.DirtyPartitions == doc.Partitions.Total // each once, though two nodes have marked some
+		})
+	})
+}
+
+// A node that tells the others a wrong address is connected to them, by its own connections,
+// and whoever looks at the cluster is told.
+func TestBubbleWrongAddressIsShown(t *testing.T) {
+	inBubble(t, 3, func(b *bubble) {
+		b.startAll()
+		wrong := b.nodes[2]
+		wrong.stop()
+		wrong.conf = func(c *Config) { c.Advertise = "10.0.0.99" }
+		wrong.start()
+		b.within(time.Minute, "told", func() bool {
+			nodes, _ := b.nodes[0].cluster()
+			return nodes[wrong.name].State == httpapi.NodeUp && strings.Contains(nodes[wrong.name].Note, "cannot reach it at 10.0.0.99:")
+		})
+	})
+}

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A node that has started has its bytes for a full disk, and gives them up when told to. Below
+// the reserve it says so.
+func TestSpareBytesAreKept(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		n := b.nodes[0]
+		for _, reserve := range []int64{8 << 20, 4 << 20, 0} {
+			n.conf = func(c *Config) { c.DiskReserve = reserve }
+			n.start()
+			info, err := os.Stat(filepath.Join(n.dir, "spare"))
+			if reserve == 0 && !errors.Is(err, os.ErrNotExist) || reserve > 0 && (err != nil || info.Size() != reserve/2) {
+				t.Errorf("of a reserve of %d: %v %v", reserve, info, err)
+			}
+			n.kill()
+		}
+		n.conf = func(c *Config) { c.DiskReserve = 1 << 60 }
+		b.startAll()
+		for _, path := range []string{"/readyz?verbose", "/v1/cluster"} {
+			if _, body := n.ask("GET", path, ""); !strings.Contains(body, noteFull) {
+				t.Errorf("%s: %s", path, body)
+			}
+		}
+		if status, body := n.ask("PUT", "/keys/k", "v"); status != 507 {
+			t.Errorf("%d %s", status, body)
+		}
+	})
+}

@@ -1,0 +1,91 @@
+//go:build linux || darwin
+
+package store
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// onWreck opens the directory of a store that must not serve, for f.
+func onWreck(t *testing.T, dir string, f func(*Wreck)) {
+	t.Helper()
+	w, err := OpenWreck(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f(w)
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A rolled-back store comes back only by a ring in which an operator has taken it back: no
+// start of its own, and none of the store that went on where it was copied, lets it out.
+func TestTakeBack(t *testing.T) {
+	dir, id := inCluster(t)
+	s := openAt(t, dir)
+	known := s.Identity().Starts[len(s.Identity().Starts)-1]
+	if err := s.SaveRingState(ringWith(id.SID, 5, known)); err != nil {
+		t.Fatal(err)
+	}
+	var q *QuarantinedError
+	if err := s.SetQuarantine(40); !errors.As(err, &q) {
+		t.Fatal(err)
+	}
+	shut(t, s)
+
+	back := Start{Boot: 41, Nonce: hashring.TakenBack(known.Nonce)}
+	onWreck(t, dir, func(w *Wreck) {
+		h, err := w.Holdings()
+		if err != nil || h.Ring == nil || h.Ring.Version != 5 {
+			t.Fatalf("%+v, %v", h, err)
+		}
+		for _, wrong := range []Start{known, {Boot: 41, Nonce: known.Nonce}, {Boot: 40, Nonce: back.Nonce}, {Boot: 41, Nonce: back.Nonce + 1}} {
+			if err := w.TakeBack(ringWith(id.SID, 7, wrong)); err == nil {
+				t.Fatalf("%+v let the store out", wrong)
+			}
+		}
+	})
+	if _, err := Open(dir, Options{}); !errors.As(err, &q) {
+		t.Fatalf("a look at the store ended its quarantine: %v", err)
+	}
+	onWreck(t, dir, func(w *Wreck) {
+		if err := w.TakeBack(ringWith(id.SID, 7, back)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	s = openAt(t, dir)
+	now := s.Identity()
+	if now.SID != id.SID || now.Boot != 42 || now.Format != FormatMoves || now.Foreign(back.Boot, back.Nonce) {
+		t.Errorf("%+v", now)
+	}
+	if ring, err := s.RingState(); err != nil || ring.Version != 7 {
+		t.Errorf("ring %+v, %v", ring, err)
+	}
+	shut(t, s)
+}
+
+// A damaged store has nothing that it could come back with.
+func TestADamagedStoreIsNotTakenBack(t *testing.T) {
+	dir, id := inCluster(t)
+	s := openAt(t, dir)
+	if err := s.SetDamage(tornTable); err != nil {
+		t.Fatal(err)
+	}
+	now := s.Identity()
+	nonce := now.Nonce()
+	_ = s.SetQuarantine(40) // never nil
+	shut(t, s)
+	onWreck(t, dir, func(w *Wreck) {
+		var d *DamagedError
+		if _, err := w.Holdings(); !errors.As(err, &d) {
+			t.Error(err)
+		}
+		if err := w.TakeBack(ringWith(id.SID, 7, Start{Boot: 41, Nonce: hashring.TakenBack(nonce)})); err == nil {
+			t.Error("it was taken back")
+		}
+	})
+}

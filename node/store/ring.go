@@ -1,0 +1,159 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/util"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// The ring state is one row, and from hashring.FeatureMoves on a row for each change since,
+// in the order of versions: a change is small, the whole may have a megabyte. Both are read
+// together, and the whole is written anew before the changes take more than it does.
+
+// maxRingChanges bounds what a start has to follow.
+const maxRingChanges = 256
+
+// ringRows is what is saved of the ring.
+type ringRows struct {
+	mu sync.Mutex // one save at a time
+	ringSaved
+}
+
+type ringSaved struct {
+	version        uint64 // 0: not known
+	whole, changed int    // bytes of the state's row, and of the changes' rows
+	changes        int
+}
+
+func appendRingChangeKey(dst []byte, version uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendMetaKey(dst, metaRing), version)
+}
+
+// RingState is the last one saved, nil if there is none. Errors: core.ErrCorrupt,
+// or those of hashring.DecodeState and Ring.Follow.
+func (s *Store) RingState() (*hashring.State, error) {
+	if !s.inUse.enter() {
+		return nil, ErrClosed
+	}
+	defer s.inUse.leave()
+	s.ring.mu.Lock()
+	defer s.ring.mu.Unlock()
+	v, err := s.row(appendMetaKey(nil, metaRing))
+	if v == nil || err != nil {
+		return nil, err
+	}
+	body, err := unseal(v)
+	if err != nil {
+		return nil, fmt.Errorf("ring state: %w", err)
+	}
+	st, err := hashring.DecodeState(body)
+	if err != nil {
+		return nil, err
+	}
+	changes, bytes, err := s.ringChanges()
+	if err != nil {
+		return nil, err
+	}
+	if len(changes) > 0 {
+		r, err := hashring.NewRing(st).Follow(changes)
+		if err != nil {
+			return nil, fmt.Errorf("saved after ring %d: %w", st.Version, err)
+		}
+		st = r.State
+	}
+	s.ring.ringSaved = ringSaved{version: st.Version, whole: len(v), changed: bytes, changes: len(changes)}
+	return st, nil
+}
+
+func (s *Store) ringChanges() (changes [][]byte, bytes int, err error) {
+	it := s.db.NewIterator(ringChangeRange(), nil)
+	defer it.Release()
+	for it.Next() {
+		body, err := unseal(it.Value())
+		if err != nil {
+			return nil, 0, fmt.Errorf("ring change: %w", err)
+		}
+		changes, bytes = append(changes, append([]byte(nil), body...)), bytes+len(it.Value())
+	}
+	if err := it.Error(); err != nil {
+		s.met(err)
+		return nil, 0, readError(err)
+	}
+	return changes, bytes, nil
+}
+
+func ringChangeRange() *util.Range {
+	return &util.Range{Start: appendRingChangeKey(nil, 0), Limit: upper(appendMetaKey(nil, metaRing))}
+}
+
+// SaveRingState is durable when it returns, so that a restart needs no Raft quorum.
+func (s *Store) SaveRingState(st *hashring.State) error { return s.SaveRingChange(st, 0, nil) }
+
+// SaveRingChange is SaveRingState for a state of which the change since the version from is
+// known, too (hashring.Ring.Change); nil: it is not.
+func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) error {
+	if !s.inUse.enter() {
+		return ErrClosed
+	}
+	defer s.inUse.leave()
+	if err := s.formatFor(st); err != nil {
+		return err
+	}
+	s.ring.mu.Lock()
+	defer s.ring.mu.Unlock()
+	b, saved, err := s.ringBatch(st, from, change)
+	if err != nil {
+		return err
+	}
+	if err := s.db.Write(b, s.sync); err != nil {
+		err = s.explain("write the ring state", err)
+		s.fail(err)
+		return err
+	}
+	s.ring.ringSaved = saved
+	return nil
+}
+
+// ringBatch appends the change where that is enough, or puts the whole state in the place of
+// all rows there are.
+func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leveldb.Batch, ringSaved, error) {
+	b, saved := &leveldb.Batch{}, s.ring.ringSaved
+	follows := change != nil && from != 0 && from == saved.version
+	saved.version, saved.changed, saved.changes = st.Version, saved.changed+len(change)+sealOverhead, saved.changes+1
+	if follows && saved.changes <= maxRingChanges && saved.changed <= saved.whole {
+		b.Put(appendRingChangeKey(nil, st.Version), sealed(change))
+		return b, saved, nil
+	}
+	body, err := hashring.EncodeState(st)
+	if err != nil {
+		return nil, saved, err
+	}
+	b.Put(appendMetaKey(nil, metaRing), sealed(body))
+	it := s.db.NewIterator(ringChangeRange(), nil)
+	defer it.Release()
+	for it.Next() {
+		b.Delete(it.Key())
+	}
+	return b, ringSaved{version: st.Version, whole: len(body) + sealOverhead}, it.Error()
+}
+
+func sealed(body []byte) []byte {
+	return endSeal(append(beginSeal(make([]byte, 0, len(body)+sealOverhead)), body...), 0)
+}
+
+// formatFor makes older programs say that the directory is newer, before anything is in it
+// that they do not read.
+func (s *Store) formatFor(st *hashring.State) error {
+	if st.Feature < hashring.FeatureMoves || s.Identity().Format >= FormatMoves {
+		return nil
+	}
+	return s.changeIdentity(func(i *Identity) error {
+		i.Format = FormatMoves
+		return nil
+	})
+}

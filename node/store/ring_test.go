@@ -1,0 +1,81 @@
+package store
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// ringWith has the store registered under a start.
+func ringWith(sid hashring.SID, version uint64, at Start) *hashring.State {
+	return &hashring.State{Version: version, Cluster: hashring.ClusterID{9}, Feature: hashring.FeatureMoves, Replicas: 1, Stores: []hashring.Store{{
+		SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMoves}}}
+}
+
+// ringAt changes in one store from version to version, and has much that does not.
+func ringAt(v uint64, level uint16) *hashring.State {
+	st := ringWith(hashring.SID{1}, v, Start{Boot: v, Nonce: 1})
+	st.Feature, st.Stores[0].FeatureMax, st.Buckets = level, level, map[string]hashring.Bucket{}
+	for id := range hashring.BucketID(20) {
+		name := fmt.Sprint("b", id)
+		st.Buckets[name] = hashring.Bucket{ID: id + 1, Name: name, Mode: hashring.Eventual, Conflict: hashring.LWW, N: 1}
+	}
+	return st
+}
+
+// From FeatureMoves on the ring is saved by changes, and whole before they take more than
+// that; a directory with changes in it is a newer one to older programs, and until then not.
+func TestRingIsSavedByChanges(t *testing.T) {
+	dir := t.TempDir()
+	s := openAt(t, dir)
+	format := func() string {
+		b, err := os.ReadFile(filepath.Join(dir, identityName))
+		if err != nil {
+			t.Fatal(err)
+		}
+		head, _, _ := strings.Cut(string(b), "\n")
+		return head
+	}
+	ring := hashring.NewRing(ringAt(100, hashring.FeatureRefound))
+	if err := s.SaveRingState(ring.State); err != nil || format() != fmt.Sprint(identityHead, Format) {
+		t.Fatalf("%q, %v", format(), err)
+	}
+	most := 0
+	for v := uint64(101); v < 150; v++ {
+		next := ring.Next(ringAt(v, hashring.FeatureMoves))
+		change, err := next.Change(ring)
+		if err == nil {
+			err = s.SaveRingChange(next.State, ring.Version, change)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ring = next; v%10 == 0 {
+			shut(t, s)
+			s = openAt(t, dir)
+		}
+		if st, err := s.RingState(); err != nil || !reflect.DeepEqual(st, ring.State) {
+			t.Fatalf("saved %+v, found %+v, %v", ring.State, st, err)
+		}
+		most = max(most, s.ring.changes)
+		if s.ring.changed > s.ring.whole {
+			t.Fatalf("%d bytes of changes beside %d", s.ring.changed, s.ring.whole)
+		}
+	}
+	if most == 0 || format() != fmt.Sprint(identityHead, FormatMoves) {
+		t.Fatalf("at most %d changes, %q", most, format())
+	}
+	// A change that does not follow what is saved comes as a whole.
+	if err := s.SaveRingChange(ringAt(160, hashring.FeatureMoves), 155, []byte("a change")); err != nil || s.ring.changes != 0 {
+		t.Fatal(err, s.ring.changes)
+	}
+	if st, err := s.RingState(); err != nil || st.Version != 160 {
+		t.Fatal(st, err)
+	}
+	shut(t, s)
+}

@@ -1,0 +1,44 @@
+//go:build planted
+
+package quorum
+
+import (
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// A place that two stores share acks and answers with both (E4); one that is given up counts
+// only beside a majority of the others (V12).
+func TestPlantedPlaces(t *testing.T) {
+	defer plant.Set(plant.None)
+	policy := Policy{N: 1, Need: 1, Joint: jointOf("a n")}
+	all := func(hashring.SID) bool { return true }
+	for bug, tooFew := range map[plant.Bug]func() Verdict{
+		plant.JointHalfAcks: func() Verdict {
+			p := NewPut(policy, sids("a n"), []hashring.Role{hashring.Full, hashring.Joining}, nil, all)
+			p.Ack(sid("a"), sid(""))
+			return p.Verdict()
+		},
+		plant.LeavingSuffices: func() Verdict {
+			p := NewPut(Policy{N: 3, Need: 2, Leaving: sid("c")}, sids("a b c"), nil, nil, all)
+			p.Ack(sid("a"), sid(""))
+			p.Ack(sid("c"), sid(""))
+			return p.Verdict()
+		},
+		plant.JointHalfAnswers: func() Verdict {
+			g := NewGet(policy, sids("a"), nil, all, nil, nil)
+			g.Reply(sid("a"), nil)
+			return g.Verdict()
+		},
+	} {
+		for _, b := range []plant.Bug{plant.None, bug} {
+			plant.Set(b)
+			if won := tooFew() == Won; won != (b != plant.None) {
+				t.Errorf("%q with %q: won %v", bug, b, won)
+			}
+		}
+		plant.Set(plant.None)
+	}
+}

@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// moveFaults concern who owns what (PROTOCOLS.md, 2.2). At every stage that a place comes
+// to meanwhile the Raft group may lose its leader.
+var moveFaults = []class{
+	{name: "move", about: "places of replica lists move to other stores, several at a time, and some are given up midway", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.For, f.X = lasting(r, 20*time.Second, time.Minute), float64(1+r.IntN(10))
+	}, begin: func(w *World, f *Fault) {
+		r := f.rand()
+		w.auth.shaken(f)
+		var again func()
+		again = func() {
+			w.auth.movePlace(r, uint32(r.IntN(w.draw.Partitions)))
+			f.later(w, between(r, 10*time.Millisecond, f.For/time.Duration(f.X)), again)
+		}
+		again()
+	}},
+	{name: "rebalance", about: "idle stores get their share, and mostly a store is drained and comes back", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 30*time.Second, 2*time.Minute), float64(r.IntN(4))
+	}, begin: func(w *World, f *Fault) {
+		w.auth.shaken(f)
+		if n := w.nodes[f.nodes[0]]; f.X > 0 {
+			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
+			f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
+		}
+		w.auth.rebalance(f, nil)
+	}},
+	{name: "replicas", about: "partitions are to have more replicas, or fewer, and some of their lists follow", off: true, least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
+	}, begin: func(w *World, f *Fault) {
+		w.auth.shaken(f)
+		if err := w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: int(f.X)}}); err != nil {
+			w.note("%v replicas refused: %v", f.X, err)
+		}
+		f.undone(func() { // nobody goes on with it
+			if s := w.auth.state; s.Fewer != 0 {
+				_ = w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: s.Replicas}})
+			}
+		})
+		w.auth.rebalance(f, nil)
+	}},
+	{name: "silent", about: "a machine dies or is cut off for so long that others take its places, and comes back with what it has", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.nodes, f.For, f.X = some(r, d, 1), between(r, 10*time.Second, 2*time.Minute), float64(r.IntN(2))
+	}, begin: func(w *World, f *Fault) {
+		w.auth.shaken(f)
+		n := w.nodes[f.nodes[0]]
+		if f.X == 0 {
+			n.kill(true)
+			f.undone(n.start)
+		} else {
+			w.cutWhere(f, func(a, b *node) bool { return a == n || b == n })
+		}
+		f.later(w, between(f.rand(), 0, f.For/2), func() { w.auth.rebalance(f, n) })
+	}},
+}
+
+// shaken has the Raft group lose its leader now and then when a stage begins, while the
+// fault lasts.
+func (a *authority) shaken(f *Fault) {
+	a.shaky++
+	f.undone(func() { a.shaky-- })
+}
+
+// shake: a stage of a place has just begun.
+func (a *authority) shake() {
+	if a.shaky == 0 || a.w.ctlRand.IntN(5) > 0 {
+		return
+	}
+	a.w.probe.hit(pShaken)
+	a.depose()
+	a.outage++
+	a.w.do(between(a.w.ctlRand, 0, 5*time.Second), func() { a.outage-- })
+}
+
+// movePlace begins a move to any store, or gives one up.
+func (a *authority) movePlace(r *rand.Rand, p uint32) {
+	part := &a.state.Partitions[p]
+	c := hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceCopy, From: part.Replicas[r.IntN(len(part.Replicas))], To: a.w.nodes[r.IntN(len(a.w.nodes))].sid}
+	if m := part.Moving; m != nil {
+		if r.IntN(3) > 0 {
+			return
+		}
+		c.Kind, c.From, c.To = hashring.PlaceAbort, m.From, m.To
+	}
+	a.place(c)
+}
+
+// place applies changes, if the group has a leader. What the state refuses is left out.
+func (a *authority) place(changes ...hashring.PlaceChange) {
+	if a.outage > 0 || len(changes) == 0 {
+		return
+	}
+	slices.SortFunc(changes, func(x, y hashring.PlaceChange) int { return int(x.Partition) - int(y.Partition) })
+	if err := a.apply(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: changes}}); err != nil {
+		a.w.note("changes of places refused: %v", err)
+	}
+}
+
+// drain has a store give all its places away, or take part again.
+func (a *authority) drain(n *node, from, to hashring.StoreState) {
+	if st, ok := a.ringAt(a.state.Version).Store(n.sid); ok && st.State == from {
+		err := a.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: to}})
+		a.w.probe.hitIf(err == nil && to == hashring.StoreDraining, pDrained) // else the others have no room
+	}
+}
+
+// damaged tells whether some store has a record that fails its checksum.
+func (w *World) damaged() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.eng.damaged() > 0 })
+}
+
+// rebalance does what the planner says while the fault lasts, a few places at a time.
+func (a *authority) rebalance(f *Fault, gone *node) {
+	r := f.rand()
+	aims := hashring.Aims{
+		Alive: func(sid hashring.SID) bool { n := a.w.holder(sid); return n != nil && n != gone && n.up },
+		Gone:  func(sid hashring.SID) bool { return gone != nil && gone.sid == sid },
+	}
+	var again func()
+	again = func() {
+		if gone == nil || !a.w.damaged() { // a copy less beside a damaged one may leave none
+			plan := hashring.PlanBalance(a.state, aims)
+			a.place(plan.Changes[:min(len(plan.Changes), 1+r.IntN(4))]...)
+			if len(plan.Grow) > 0 && a.outage == 0 {
+				err := a.apply(hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: plan.Grow[:1]}})
+				a.w.probe.hitIf(err == nil, pGrown)
+			}
+		}
+		f.later(a.w, between(r, 100*time.Millisecond, 3*time.Second), again)
+	}
+	again()
+}
