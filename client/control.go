@@ -157,7 +157,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	}
 }
 
-// BucketConfig is a bucket's properties. Mode, Conflict and N are fixed when it is
+// BucketConfig is a bucket's properties. Mode and Conflict are fixed when it is
 // created; zero values take the cluster's defaults there.
 type BucketConfig struct {
 	Name     string
@@ -168,10 +168,12 @@ type BucketConfig struct {
 	Sloppy   bool   // stand-ins may count; see Strict
 	Strict   bool   // for Create: Sloppy false, where the default is true
 	TTL      time.Duration
+	Resizing int // partitions in which the bucket does not have N yet; Create ignores it
 }
 
 // BucketChange is what Update changes; nil leaves a property as it is.
 type BucketChange struct {
+	N      *int // of an eventual bucket; the data follows in the background, see BucketConfig.Resizing
 	R, W   *int
 	Sloppy *bool
 	TTL    *time.Duration
@@ -186,10 +188,11 @@ type bucketJSON struct {
 	W        *int   `json:"w,omitempty"`
 	Sloppy   *bool  `json:"sloppy,omitempty"`
 	TTLMS    *int64 `json:"ttl_ms,omitempty"`
+	Resizing int    `json:"resizing,omitempty"`
 }
 
 func (j *bucketJSON) config() *BucketConfig {
-	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy)}
+	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy), Resizing: j.Resizing}
 	b.Strict, b.TTL = !b.Sloppy, msDuration(value(j.TTLMS))
 	return b
 }
@@ -232,7 +235,7 @@ func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, 
 
 // Update changes what can be changed, and gives the properties.
 func (b *Buckets) Update(ctx context.Context, name string, ch BucketChange) (*BucketConfig, error) {
-	ask := bucketJSON{R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
+	ask := bucketJSON{N: ch.N, R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
 	if ch.TTL != nil {
 		ms := ttlMS(*ch.TTL)
 		ask.TTLMS = &ms

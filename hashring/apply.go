@@ -31,6 +31,7 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 		return nil, err
 	}
 	next.shorten()
+	next.endResize()
 	return &next, nil
 }
 
@@ -131,14 +132,24 @@ func (s *State) updateBucket(c *UpdateBucket) error {
 	if !ok {
 		return refuse(ErrUnknownBucket, "bucket %s", c.Name)
 	}
+	old := b
+	set(&b.N, c.N)
 	set(&b.R, c.R)
 	set(&b.W, c.W)
 	set(&b.Sloppy, c.Sloppy)
 	set(&b.TTL, c.TTL)
-	if b == s.Buckets[c.Name] {
+	if b == old {
 		return refuse(ErrSame, "bucket %s", c.Name)
 	}
 	if err := b.check(s.Replicas); err != nil {
+		return err
+	}
+	if b.N != old.N {
+		if err := s.beginResize(old, b.N); err != nil {
+			return err
+		}
+	}
+	if err := s.quorumsFit(&b); err != nil {
 		return err
 	}
 	return s.setBucket(b)

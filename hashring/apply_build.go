@@ -231,6 +231,8 @@ func (s *State) unsettled(part *Partition) (sid SID, how string) {
 		return part.Moving.To, Joining.String()
 	case part.Leaving:
 		return part.Replicas[len(part.Replicas)-1], "leaving"
+	case part.Resize.Stage != "":
+		return part.ResizeStore(), "resizing"
 	case len(part.Absent) > 0 && !plant.Is(plant.PurgeWhileAbsent):
 		return part.Absent[0], "absent"
 	}

@@ -57,6 +57,8 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 		return nil
 	case PlaceRebuild:
 		return s.rebuild(part, c)
+	case PlaceResize, PlaceResized, PlaceCleared:
+		return s.resizeStep(part, c)
 	case PlaceLeave:
 		return s.leave(part, c)
 	case PlaceStay, PlaceShorter:

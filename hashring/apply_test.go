@@ -264,7 +264,7 @@ func TestTheLargestStateIsEncoded(t *testing.T) {
 
 // largest is a state at the bounds of everything but strong mode.
 func largest(replicas int) *State {
-	s := &State{Version: 1 << 60, Cluster: sidOf("c"), Feature: 60000, Replicas: replicas, Buckets: map[string]Bucket{}}
+	s := &State{Version: 1 << 60, Cluster: sidOf("c"), Feature: 60000, Resizing: 1, Replicas: replicas, Buckets: map[string]Bucket{}}
 	long := strings.Repeat("a", MaxAddress)
 	for i := range MaxStores {
 		name := fmt.Sprintf("%063d", i)
@@ -276,7 +276,7 @@ func largest(replicas int) *State {
 		k = append(k, Dot{1<<63 + actor, 1 << 63})
 	}
 	for p := range MaxPartitions {
-		part := Partition{Epoch: 1 << 60}
+		part := Partition{Epoch: 1 << 60, Resize: Resize{replicas - 1, ResizeClear}}
 		for i := range replicas {
 			part.Replicas = append(part.Replicas, s.Stores[(p+i)%MaxStores].SID)
 		}

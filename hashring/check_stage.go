@@ -23,7 +23,7 @@ func (s *State) checkStages() error {
 			return err
 		}
 	}
-	return nil
+	return s.checkResize()
 }
 
 func (part *Partition) checkStage(s *State, p int) error {

@@ -21,7 +21,7 @@ const (
 	MaxCommandBytes = 64 << 10
 	// MaxStateBytes: a state at all its bounds takes less, and in base64 it fits a
 	// control call between nodes (16 MiB).
-	MaxStateBytes = 11 << 20
+	MaxStateBytes = 11<<20 + 256<<10
 )
 
 // EncodeCommand gives the form of a command in the Raft log and in peer RPC.

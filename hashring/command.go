@@ -155,6 +155,7 @@ type FirstRing struct {
 // UpdateBucket changes the members that are set.
 type UpdateBucket struct {
 	Name   string         `json:"name"`
+	N      *int           `json:"n,omitempty"` // from FeatureMoves on; partitions follow one by one (V15)
 	R      *int           `json:"r,omitempty"`
 	W      *int           `json:"w,omitempty"`
 	Sloppy *bool          `json:"sloppy,omitempty"`

@@ -13,6 +13,9 @@ const (
 	PlaceLeave    PlaceKind = "leave"    // From has the last place of a list that is too long: it is being given up (V12)
 	PlaceStay     PlaceKind = "stay"     // From keeps it after all
 	PlaceShorter  PlaceKind = "shorter"  // all have been compared since, and it is gone
+	PlaceResize   PlaceKind = "resize"   // the bucket whose n is being changed begins to get the place of From, or to give it up (V15)
+	PlaceResized  PlaceKind = "resized"  // all have been compared since: it has the place, or has it no more
+	PlaceCleared  PlaceKind = "cleared"  // From holds no records of that bucket
 	PlaceReturned PlaceKind = "returned" // From was absent and has handed over all that it holds
 	PlaceDropped  PlaceKind = "dropped"  // From has left, and has dropped what it held
 )
@@ -59,7 +62,7 @@ func (c *PlaceChange) check() error {
 		proof = true
 	case PlaceShorter:
 		proof, alone = true, true
-	case PlaceLeave, PlaceStay, PlaceReturned, PlaceDropped:
+	case PlaceLeave, PlaceStay, PlaceResize, PlaceResized, PlaceCleared, PlaceReturned, PlaceDropped:
 		alone = true
 	case PlaceCopy, PlaceAbort, PlaceRebuild:
 	default:

@@ -107,7 +107,7 @@ func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int
 			full++
 		}
 		n := at + 1
-		if full == 0 && (n == len(part.Replicas) || n > 1 && widths&(1<<n) != 0) {
+		if full == 0 && (n == len(part.Replicas) || n > 1 && part.hasWidth(widths, n)) {
 			most = n
 		}
 	}

@@ -269,7 +269,11 @@ func TestMovesAnyOrder(t *testing.T) {
 		for range 30 {
 			from, to := rapid.SampledFrom(names).Draw(t, "from"), rapid.SampledFrom(names).Draw(t, "to")
 			var c Command
-			switch n := rapid.IntRange(1, 5).Draw(t, "n"); rapid.IntRange(-5, 9).Draw(t, "what") {
+			switch n := rapid.IntRange(1, 5).Draw(t, "n"); rapid.IntRange(-9, 9).Draw(t, "what") {
+			case -9, -8, -7:
+				c = nextResizeStep(s)
+			case -6:
+				c = resizeCommand(n)
 			case -5:
 				c = replicasCommand(n)
 			case -4:

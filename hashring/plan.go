@@ -22,7 +22,7 @@ type Plan struct {
 	Version uint64 `json:"ring_version"`
 	// Changes are copies, rebuilds and aborts, the most urgent first: moves that are not
 	// wanted any more, then partitions with the fewest full owners, then stores that drain,
-	// then zones and load. Sort what you take by partition for Places.
+	// then a bucket's new n, then zones and load. Sort what you take by partition for Places.
 	Changes []PlaceChange `json:"changes"`
 	// Grow are places with which short lists grow, by partition.
 	Grow []Place `json:"grow,omitempty"`

@@ -15,14 +15,15 @@ func PlanBalance(s *State, aims Aims) Plan {
 	if s.Feature < FeatureMoves || len(s.Partitions) == 0 {
 		return plan
 	}
-	b := &balance{plan: &plan, alive: aims.Alive, widths: s.widths()}
+	resizing, _ := s.ResizingBucket()
+	b := &balance{plan: &plan, alive: aims.Alive, widths: s.widths(), resizeTo: resizing.N}
+	b.room = func(sid SID) bool { return aims.Full == nil || !aims.Full(sid) }
 	if b.alive == nil {
 		b.alive = func(SID) bool { return true }
 	}
 	b.findGone(s, aims)
 	b.layout = newLayout(s, func(st *Store) (takes, now bool) {
-		room := aims.Full == nil || !aims.Full(st.SID)
-		return st.takesData() && !b.gone[st.SID], st.State == StoreUp && b.alive(st.SID) && room
+		return st.takesData() && !b.gone[st.SID], st.State == StoreUp && b.alive(st.SID) && b.room(st.SID)
 	})
 	for p := range s.Partitions {
 		b.lengthen(p, s.aim())

@@ -10,11 +10,13 @@ import (
 // balance turns a layout into the changes that lead there.
 type balance struct {
 	*layout
-	plan   *Plan
-	alive  func(SID) bool
-	gone   map[SID]bool // silent stores that others replace
-	widths uint32
-	urgent []task
+	plan     *Plan
+	alive    func(SID) bool
+	gone     map[SID]bool // silent stores that others replace
+	widths   uint32
+	room     func(SID) bool // on its disk
+	resizeTo int            // the target of the bucket whose n is being changed; 0: none
+	urgent   []task
 }
 
 // class says what is to be done about a place. The first ones are changes for now, the most
@@ -25,6 +27,7 @@ const (
 	unwanted   class = iota // a move to be given up
 	endangered              // a place without a full owner
 	drained
+	resized // a bucket gets a place, or gives one up
 	uneven
 	later // it waits
 	moving
@@ -104,7 +107,7 @@ func (b *balance) partition(p int, part *Partition) {
 			first, again = next, next.class == unwanted && st.at != st.was
 		}
 	}
-	if first.class == later {
+	if first.class > resized && b.resize(uint32(p), part) || first.class == later {
 		return
 	}
 	if !again { // else it moves elsewhere afterwards
@@ -118,6 +121,26 @@ func (b *balance) partition(p int, part *Partition) {
 	}
 	first.full = b.answering(part)
 	b.urgent = append(b.urgent, first)
+}
+
+// resize plans the next step of the bucket whose n is being changed, and tells whether there
+// is one, now or under way. It needs all owners.
+func (b *balance) resize(p uint32, part *Partition) bool {
+	z, list := part.Resize, len(part.Replicas)
+	if z.Stage != "" {
+		return true
+	}
+	if z.N == b.resizeTo || !b.s.mayResize(part) || b.answering(part) < list {
+		return false
+	}
+	store := part.Replicas[min(z.N, list)-1]
+	if z.N < min(b.resizeTo, list) {
+		if store = part.Replicas[z.N]; !b.room(store) {
+			return false
+		}
+	}
+	b.urgent = append(b.urgent, task{class: resized, full: list, change: PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: PlaceResize, From: store}})
+	return true
 }
 
 // answering counts the owners that are full and alive.

@@ -89,12 +89,13 @@ func ForecastBalance(s *State, aims Aims, disks Disks) Forecast {
 }
 
 // dropped is the ring once stores have dropped what they held of partitions that they left:
-// until then they get no place there, and after that they can.
+// until then they get no place there, and after that they can. A bucket's new n counts as reached.
 func (s *State) dropped() *State {
 	next := *s
+	next.Resizing = 0
 	next.editPartitions()
 	for p := range next.Partitions {
-		next.Partitions[p].Left = nil
+		next.Partitions[p].Left, next.Partitions[p].Resize = nil, Resize{}
 	}
 	return &next
 }

@@ -143,11 +143,11 @@ func (s *State) leave(part *Partition, c *PlaceChange) error {
 // no bucket has the place and not the last one, so they hold what it held.
 func (s *State) superfluous(part *Partition, i int, widths uint32) bool {
 	for n := max(i+1, 2); n < len(part.Replicas); n++ {
-		if widths&(1<<n) != 0 {
+		if part.hasWidth(widths, n) {
 			return false
 		}
 	}
-	return s.retired(part.Replicas[i])
+	return s.retired(part.Replicas[i]) && part.Resize.Stage == "" // a stage names its store by place
 }
 
 func (s *State) retired(sid SID) bool {

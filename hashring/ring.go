@@ -6,7 +6,7 @@ import (
 )
 
 // Ring is a State with what lookups need, computed once. It is immutable and safe
-// for any number of readers; no method but PreferenceString and Fallbacks allocates.
+// for any number of readers; no method but PreferenceString, Widths and Fallbacks allocates.
 type Ring struct {
 	*State
 	stores    map[SID]*Store
@@ -18,6 +18,8 @@ type Ring struct {
 	joint     map[uint32][]SID // members, of partitions in a joint configuration
 	since     since
 	sums      *sums // from FeatureMoves on
+
+	fixedWidths uint32 // the n of all buckets but State.Resizing, as a set of bits
 }
 
 // since are the ring versions with which something was last new to this node.
@@ -42,7 +44,8 @@ func (r *Ring) Next(s *State) *Ring {
 	if next.stores, next.nodes = r.stores, r.nodes; r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
 		next.findStores()
 	}
-	if next.buckets, next.ids = r.buckets, r.ids; r.buckets == nil || !maps.Equal(r.Buckets, s.Buckets) {
+	next.buckets, next.ids, next.fixedWidths = r.buckets, r.ids, r.fixedWidths
+	if r.buckets == nil || r.Resizing != s.Resizing || !maps.Equal(r.Buckets, s.Buckets) {
 		next.findBuckets()
 	}
 	next.findPartitions(r)
@@ -65,11 +68,14 @@ func (r *Ring) findStores() {
 }
 
 func (r *Ring) findBuckets() {
-	r.since.buckets = r.Version
+	r.since.buckets, r.fixedWidths = r.Version, 0
 	r.buckets, r.ids = make(map[string]*Bucket, len(r.Buckets)), make(map[BucketID]*Bucket, len(r.Buckets))
 	for name, b := range r.Buckets {
 		r.buckets[name] = &b
 		r.ids[b.ID] = &b
+		if r.Resizing == 0 || b.ID != r.Resizing {
+			r.fixedWidths |= 1 << b.N
+		}
 	}
 }
 
@@ -110,7 +116,7 @@ func (r *Ring) Kept(p uint32, old *Ring) bool {
 // KeptStores tells the same of all stores.
 func (r *Ring) KeptStores(old *Ring) bool { return r.cameOf(old) && r.since.stores <= old.Version }
 
-// KeptBuckets tells the same of all buckets.
+// KeptBuckets tells the same of all buckets, and of whose n is being changed.
 func (r *Ring) KeptBuckets(old *Ring) bool { return r.cameOf(old) && r.since.buckets <= old.Version }
 
 func (r *Ring) cameOf(old *Ring) bool { return old != nil && old.Version < r.Version }
@@ -146,15 +152,6 @@ func (r *Ring) Store(sid SID) (*Store, bool) {
 func (r *Ring) StoreByNode(name string) (*Store, bool) {
 	st, ok := r.nodes[name]
 	return st, ok
-}
-
-// N is the number of owners a key of bucket b has in partition p: the bucket's n,
-// or fewer while there are fewer stores.
-func (r *Ring) N(b *Bucket, p uint32) int {
-	if int(p) >= len(r.Partitions) {
-		return 0
-	}
-	return min(b.N, len(r.Partitions[p].Replicas))
 }
 
 // Owners are the first n stores of p's replica list, whatever their role, and behind them

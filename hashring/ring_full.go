@@ -179,7 +179,7 @@ func (r *Ring) Leaving(p uint32, n int) SID {
 // has one owner, and who is that now was never shown what the one before had (V14). Nil, nearly
 // always: none. Shared: do not write to it.
 func (r *Ring) Missing(p uint32, b *Bucket) []SID {
-	if b.N != 1 || int(p) >= len(r.Partitions) || uint64(b.ID) > r.Partitions[p].Sole {
+	if r.Width(b, p) != 1 || int(p) >= len(r.Partitions) || uint64(b.ID) > r.Partitions[p].Sole {
 		return nil
 	}
 	return r.Partitions[p].Absent

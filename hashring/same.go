@@ -10,7 +10,7 @@ import "slices"
 func (part *Partition) same(as *Partition) bool {
 	return part.Epoch == as.Epoch && part.Primary == as.Primary && part.Session == as.Session && part.Placed == as.Placed && part.Loss == as.Loss &&
 		part.Leaving == as.Leaving && part.Sole == as.Sole && sameList(part.Replicas, as.Replicas) && sameList(part.Building, as.Building) && part.Purge.same(as.Purge) && part.Strong.same(as.Strong) &&
-		part.Moving.same(as.Moving) && sameList(part.Absent, as.Absent) && sameList(part.Left, as.Left)
+		part.Moving.same(as.Moving) && sameList(part.Absent, as.Absent) && sameList(part.Left, as.Left) && part.Resize == as.Resize
 }
 
 func (g *Purge) same(as *Purge) bool {

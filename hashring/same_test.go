@@ -57,7 +57,7 @@ func compareKept(t *rapid.T, old, now *Ring) {
 			t.Fatalf("p%d between %d and %d: same %t, kept %t", p, old.Version, now.Version, same, kept)
 		}
 	}
-	if reflect.DeepEqual(old.Stores, now.Stores) != now.KeptStores(old) || reflect.DeepEqual(old.Buckets, now.Buckets) != now.KeptBuckets(old) {
+	if reflect.DeepEqual(old.Stores, now.Stores) != now.KeptStores(old) || (reflect.DeepEqual(old.Buckets, now.Buckets) && old.Resizing == now.Resizing) != now.KeptBuckets(old) {
 		t.Fatalf("between %d and %d: stores kept %t, buckets kept %t", old.Version, now.Version, now.KeptStores(old), now.KeptBuckets(old))
 	}
 }
@@ -117,7 +117,9 @@ func fillIn(v reflect.Value) {
 		v.SetBool(true)
 	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
 		v.SetUint(7)
-	case reflect.Int64:
+	case reflect.String:
+		v.SetString("x")
+	case reflect.Int, reflect.Int64:
 		v.SetInt(7)
 	default:
 		panic("a kind that no partition had: " + v.Kind().String())

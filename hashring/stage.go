@@ -23,6 +23,7 @@ func (s *State) editPartitions() { s.Partitions = slices.Clone(s.Partitions) }
 func (s *State) newStage(p int) {
 	part := &s.Partitions[p]
 	s.endMove(part)
+	s.yieldResize(part)
 	if part.Moving == nil || !plant.Is(plant.MoveKeepsEpoch) {
 		part.Epoch++
 	}
@@ -82,7 +83,7 @@ func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool)
 			full++
 		}
 		n := at + 1
-		asked := n == list || n > 1 && widths&(1<<n) != 0
+		asked := n == list || n > 1 && part.hasWidth(widths, n)
 		if asked && i < n && full == 0 {
 			return n, true
 		}
@@ -90,14 +91,20 @@ func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool)
 	return 0, false
 }
 
-// widths are the numbers of owners that buckets have, as a set of bits.
+// widths are the numbers of owners that buckets have, as a set of bits. A bucket whose n is
+// being changed is left out: hasWidth adds it for each partition.
 func (s *State) widths() (set uint32) {
 	for name := range s.Buckets {
-		if s.Buckets[name].Mode != Strong {
-			set |= 1 << s.Buckets[name].N
+		if b := s.Buckets[name]; b.Mode != Strong && b.ID != s.Resizing {
+			set |= 1 << b.N
 		}
 	}
 	return set
+}
+
+// hasWidth tells whether some eventual bucket counts on just the first n places of part.
+func (part *Partition) hasWidth(widths uint32, n int) bool {
+	return widths&(1<<n) != 0 || n == part.Resize.N
 }
 
 // LastFull gives the error with which the ring would refuse to replace or retire the

@@ -46,12 +46,15 @@ func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 	list := len(r.Partitions[p].Replicas)
 	for n := 1; n <= list; n++ {
-		if n < list && (n == 1 || widths&(1<<n) == 0) {
+		if n < list && (n == 1 || !r.Partitions[p].hasWidth(widths, n)) {
 			continue
 		}
 		have, staying := 0, 0
 		from, to := r.Joint(p, n)
 		leaving := r.Leaving(p, n)
+		if part := &r.Partitions[p]; part.Resize == (Resize{n, ResizeLeave}) {
+			leaving = part.ResizeStore()
+		}
 		for _, sid := range r.Full(p, n) {
 			if answers(sid) && (sid != from || answers(to)) { // a joint place answers with both
 				have++

@@ -140,6 +140,8 @@ type Partition struct {
 	// what they hold of the partition. None gets a place before it has: it may hold what
 	// was purged since. Ordered by SID.
 	Left []SID `json:"left,omitempty"`
+	// Resize is zero unless a bucket's n is being changed (V15).
+	Resize Resize `json:"resize,omitzero"`
 }
 
 // Moving is one place on its way. From is in the list, To is not yet. Shared between
@@ -220,4 +222,6 @@ type State struct {
 	// Accepted: an operator has accepted that places move until the lists are even, where
 	// that is not done by itself. It ends when they are, and when a store joins.
 	Accepted bool `json:"accepted,omitempty"`
+	// Resizing is the bucket whose n is being changed (V15); 0: none. From FeatureMoves on.
+	Resizing BucketID `json:"resizing,omitempty"`
 }

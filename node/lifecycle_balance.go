@@ -86,6 +86,9 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 			busy[m.From]++
 			busy[m.To]++
 		}
+		if part.Resize.Stage != "" {
+			busy[part.ResizeStore()]++
+		}
 		if part.Leaving {
 			busy[part.Replicas[len(part.Replicas)-1]]++
 		}
@@ -100,7 +103,7 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 		case busy[c.To] >= movesAtOnce, c.Kind != hashring.PlaceRebuild && busy[c.From] >= movesAtOnce:
 		default:
 			busy[c.From]++
-			if !c.To.IsZero() { // else the list gets shorter
+			if !c.To.IsZero() { // else one store is concerned
 				busy[c.To]++
 			}
 			changes = append(changes, c)

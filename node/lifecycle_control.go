@@ -228,9 +228,9 @@ func ownPlaces(c *hashring.Places, from hashring.SID, r *hashring.Ring) error {
 	for i := range c.Changes {
 		ch, own := &c.Changes[i], true
 		switch ch.Kind {
-		case hashring.PlaceJoint, hashring.PlaceGone, hashring.PlaceDropped:
+		case hashring.PlaceJoint, hashring.PlaceGone, hashring.PlaceDropped, hashring.PlaceCleared:
 			own = ch.From == from
-		case hashring.PlaceReturned, hashring.PlaceShorter:
+		case hashring.PlaceReturned, hashring.PlaceShorter, hashring.PlaceResized:
 			if r == nil {
 				return errStarting
 			}

@@ -23,6 +23,7 @@ type authority struct {
 	staged  time.Duration  // when an owner was last replaced or filled
 	leaders leaders
 	tame    bool               // judges only activate
+	planned bool               // the planner has had a turn in this run
 	shaky   int                // >0: stages of places begin with the loss of the leader, at times
 	gives   map[uint32]given   // by partition with a shared place
 	purges  map[uint32]purgeOf // by partition: the newest clock, as contexts are

@@ -24,7 +24,7 @@ func (n *node) flip(r *rand.Rand) {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	var keys []recordKey
 	for _, k := range rows.keys() { // the only copy is nobody's to mend
-		if b, ok := ring.BucketByID(k.bucket); ok && ring.N(b, uint32(p)) > 1 {
+		if b, ok := ring.BucketByID(k.bucket); ok && ring.Counted(b, uint32(p)) > 1 {
 			keys = append(keys, k)
 		}
 	}

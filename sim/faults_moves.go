@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -33,18 +34,36 @@ var moveFaults = []class{
 		}
 		w.auth.rebalance(f, nil)
 	}},
-	{name: "replicas", about: "partitions are to have more replicas, or fewer, and some of their lists follow", off: true, least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "replicas", about: "partitions are to have more replicas, or fewer", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
 		if err := w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: int(f.X)}}); err != nil {
 			w.note("%v replicas refused: %v", f.X, err)
 		}
-		f.undone(func() { // nobody goes on with it
-			if s := w.auth.state; s.Fewer != 0 {
-				_ = w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: s.Replicas}})
-			}
-		})
+		w.auth.rebalance(f, nil)
+	}},
+	{name: "resize", about: "an eventual bucket gets another n, also while it is on its way to one", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.For = lasting(r, 30*time.Second, 2*time.Minute)
+	}, begin: func(w *World, f *Fault) {
+		w.auth.shaken(f)
+		r, s := f.rand(), w.auth.state
+		names, n := slices.Sorted(maps.Keys(s.Buckets)), 1+r.IntN(s.Replicas)
+		name := names[r.IntN(len(names))]
+		err := w.auth.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: name, N: &n}})
+		w.note("bucket %s is to have n=%d: %v", name, n, err)
+		w.auth.rebalance(f, nil)
+	}},
+	{name: "remove", about: "a store is removed for good, drained or not, and its machine joins as a new one", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.nodes, f.For, f.X = some(r, d, 1), between(r, 30*time.Second, 2*time.Minute), float64(r.IntN(2))
+	}, begin: func(w *World, f *Fault) {
+		w.auth.shaken(f)
+		n := w.nodes[f.nodes[0]]
+		if f.X > 0 {
+			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
+			f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
+		}
+		f.later(w, f.For/2, func() { w.auth.remove(n) })
 		w.auth.rebalance(f, nil)
 	}},
 	{name: "silent", about: "a machine dies or is cut off for so long that others take its places, and comes back with what it has", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
@@ -112,6 +131,37 @@ func (a *authority) drain(n *node, from, to hashring.StoreState) {
 	}
 }
 
+// remove retires a machine's store, where the fault model has room for its loss.
+func (a *authority) remove(n *node) {
+	a.drain(n, hashring.StoreDraining, hashring.StoreUp) // canLose wants all stores up
+	if a.outage > 0 || !a.w.canLose(n) {
+		return
+	}
+	if a.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreRetired}}) == nil {
+		a.w.probe.hit(pRemoved)
+		n.loseStore("removed")
+		n.start()
+	}
+}
+
+// finishPlans carries on, after the healing, with what the planner has left undone. Only the
+// load may stay uneven.
+func (a *authority) finishPlans() {
+	if !a.planned || a.w.damaged() {
+		return
+	}
+	plan := hashring.PlanBalance(a.state, hashring.Aims{})
+	a.place(slices.DeleteFunc(plan.Changes, func(c hashring.PlaceChange) bool { return c.Kind == hashring.PlaceCopy })...)
+	a.grow(plan.Grow)
+}
+
+func (a *authority) grow(places []hashring.Place) {
+	if len(places) > 0 && a.outage == 0 {
+		err := a.apply(hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: places}})
+		a.w.probe.hitIf(err == nil, pGrown)
+	}
+}
+
 // damaged tells whether some store has a record that fails its checksum.
 func (w *World) damaged() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.eng.damaged() > 0 })
@@ -120,6 +170,7 @@ func (w *World) damaged() bool {
 // rebalance does what the planner says while the fault lasts, a few places at a time.
 func (a *authority) rebalance(f *Fault, gone *node) {
 	r := f.rand()
+	a.planned = true
 	aims := hashring.Aims{
 		Alive: func(sid hashring.SID) bool { n := a.w.holder(sid); return n != nil && n != gone && n.up },
 		Gone:  func(sid hashring.SID) bool { return gone != nil && gone.sid == sid },
@@ -129,10 +180,7 @@ func (a *authority) rebalance(f *Fault, gone *node) {
 		if gone == nil || !a.w.damaged() { // a copy less beside a damaged one may leave none
 			plan := hashring.PlanBalance(a.state, aims)
 			a.place(plan.Changes[:min(len(plan.Changes), 1+r.IntN(4))]...)
-			if len(plan.Grow) > 0 && a.outage == 0 {
-				err := a.apply(hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: plan.Grow[:1]}})
-				a.w.probe.hitIf(err == nil, pGrown)
-			}
+			a.grow(plan.Grow[:min(1, len(plan.Grow))])
 		}
 		f.later(a.w, between(r, 100*time.Millisecond, 3*time.Second), again)
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -348,7 +349,7 @@ func (a *authority) changeBuckets(f *Fault) {
 		return
 	}
 	name := fmt.Sprintf("late%d", len(a.late))
-	a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: name, Sloppy: f.seed&64 == 0, N: 1 + int(f.seed%uint64(a.w.draw.Replicas))}})
+	a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: name, Sloppy: f.seed&64 == 0, N: 1 + int(f.seed%uint64(cmp.Or(a.state.Fewer, a.state.Replicas)))}})
 	a.late = append(a.late, name)
 	a.w.probe.hit(pLateBucket)
 }

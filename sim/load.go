@@ -173,7 +173,7 @@ func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token
 // open1 registers an operation on one key before it is asked for.
 func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
 	req, kt, n := c.req, c.key, c.node
-	owners := ring.N(b, kt.partition)
+	owners := ring.Counted(b, kt.partition)
 	rq, wq := ring.Quorum(kt.partition, owners)
 	full := len(ring.Full(kt.partition, owners))
 	byDefault := wq

@@ -62,9 +62,10 @@ type nemesis struct {
 }
 
 func (d *Draw) drawFaults(o *Options, r *rand.Rand) {
+	always := moveFaults[r.IntN(len(moveFaults))].name // ownership changes in every run
 	for i := range classes {
 		c := &classes[i]
-		on := r.IntN(2) == 0 && !c.off
+		on := r.IntN(2) == 0 && !c.off || c.name == always
 		if o.Faults != nil {
 			on = slices.Contains(o.Faults, c.name)
 		}

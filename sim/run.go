@@ -71,6 +71,7 @@ func (w *World) failed() bool { return len(w.violations) > 0 }
 // settle waits until nothing is pending, within the bound.
 func (w *World) settle() {
 	for end := w.now + settleBound; !w.failed(); {
+		w.auth.finishPlans()
 		w.runUntil(w.now+time.Second, nil)
 		pending := w.pending()
 		if pending == "" {

@@ -61,8 +61,14 @@ func (n *node) takePlace() {
 			old = st
 		}
 	}
-	if old == nil || !a.serves(n) {
+	if !a.serves(n) {
 		again()
+		return
+	}
+	if old == nil { // it was removed
+		a.must(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration()}})
+		n.registered = true
+		n.confirm()
 		return
 	}
 	err := a.apply(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: n.registration()}})

@@ -173,7 +173,7 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 // owns tells whether a store has a place of the key. One that is only getting it has none.
 func (t *truth) owns(ring *hashring.Ring, kt *keyTruth, sid hashring.SID) bool {
 	b, ok := ring.BucketByID(kt.bucket)
-	return ok && slices.Contains(ring.Partitions[kt.partition].Replicas[:ring.N(b, kt.partition)], sid)
+	return ok && slices.Contains(ring.Partitions[kt.partition].Replicas[:ring.Counted(b, kt.partition)], sid)
 }
 
 // keptByOthers tells that every full owner of the key but one has the hint's object on
@@ -184,7 +184,7 @@ func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *vers
 		return true
 	}
 	others := 0
-	for _, s := range n.ring.Full(kt.partition, n.ring.N(bucket, kt.partition)) {
+	for _, s := range n.ring.Full(kt.partition, n.ring.Counted(bucket, kt.partition)) {
 		if o := t.w.holder(s); s != but && o != nil && !o.back {
 			others++
 			if !t.w.auth.has(kt.partition, o.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}], hint) {

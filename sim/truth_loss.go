@@ -131,7 +131,7 @@ func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uin
 		stores |= t.bit(sid) // lost ones too: they acked before they went
 	}
 	b, _ := ring.BucketByID(a.key.bucket)
-	if from, to := ring.Joint(p, ring.N(b, p)); !from.IsZero() {
+	if from, to := ring.Joint(p, ring.Counted(b, p)); !from.IsZero() {
 		joint = t.bit(from) | t.bit(to)
 	}
 	return a.need, stores | joint, joint
@@ -153,7 +153,7 @@ func (t *truth) filled(pl hashring.Place) {
 		if !ok || len(ring.Missing(kt.partition, b)) > 0 { // no strict read is answered
 			continue
 		}
-		n := ring.N(b, kt.partition)
+		n := ring.Counted(b, kt.partition)
 		full := ring.Full(kt.partition, n)
 		read, write := ring.Quorum(kt.partition, n)
 		for _, a := range kt.attempts {
@@ -202,7 +202,7 @@ func (t *truth) ownersHave(kt *keyTruth, ring *hashring.Ring, o *version.Object)
 	if !ok {
 		return true // it went with its bucket
 	}
-	for _, sid := range ring.Full(kt.partition, ring.N(b, kt.partition)) {
+	for _, sid := range ring.Full(kt.partition, ring.Counted(b, kt.partition)) {
 		n := t.w.holder(sid)
 		if n == nil || n.back {
 			continue // lost

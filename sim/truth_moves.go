@@ -74,6 +74,11 @@ func (a *authority) stepped(c *hashring.PlaceChange, before *hashring.State) {
 		a.w.probe.hit(pMoveAborted)
 	case hashring.PlaceShorter:
 		a.w.probe.hit(pShortened)
+		a.w.truth.fewerOwners(c.Partition)
+	case hashring.PlaceResized:
+		a.staged = a.w.now
+		a.w.probe.hit(pResized)
+		a.w.truth.fewerOwners(c.Partition)
 	case hashring.PlaceRebuild:
 		a.staged = a.w.now
 		a.w.probe.hit(pRebuilt)
@@ -105,17 +110,39 @@ func (t *truth) gone(c *hashring.PlaceChange) {
 	}
 }
 
+// fewerOwners: a write is promised no more copies than an operator has left its key.
+func (t *truth) fewerOwners(p uint32) {
+	ring := t.w.auth.ringAt(t.w.auth.state.Version)
+	for _, kt := range t.order {
+		if b, ok := ring.BucketByID(kt.bucket); ok && kt.partition == p {
+			for _, a := range kt.attempts {
+				a.need = min(a.need, ring.Counted(b, p))
+			}
+		}
+	}
+}
+
 // leftovers names what keeps the lists from rest: stores that have left and have not said
 // that they dropped their data, and records where no list has their store.
 func (w *World) leftovers() (out []string) {
+	ring := w.auth.ringAt(w.auth.state.Version)
+	if ring.Resizing != 0 || ring.Fewer != 0 {
+		return []string{fmt.Sprintf("%d partitions that lack a bucket's n, %d places too many", ring.ResizeLeft(), ring.TooLong())}
+	}
 	for p := range w.auth.state.Partitions {
 		part := &w.auth.state.Partitions[p]
 		for _, sid := range part.Left {
 			out = append(out, fmt.Sprintf("p%d: %s has left and has not dropped its data", p, w.name(sid)))
 		}
 		for _, n := range w.nodes {
-			if k := len(n.eng.parts[p].records); k > 0 && !slices.Contains(part.Replicas, n.sid) {
-				out = append(out, fmt.Sprintf("p%d: %s has no place there and keeps %d records", p, n.name, k))
+			kept := 0
+			for k := range n.eng.parts[p].records { // order-free: counted
+				if b, ok := ring.BucketByID(k.bucket); !slices.Contains(part.Replicas, n.sid) || ok && !ring.Owns(uint32(p), b.N, n.sid) {
+					kept++
+				}
+			}
+			if kept > 0 {
+				out = append(out, fmt.Sprintf("p%d: %s keeps %d records that it does not own", p, n.name, kept))
 			}
 		}
 	}

@@ -72,7 +72,7 @@ func (t *truth) purged(c *hashring.PurgeRound) {
 					held, looked = t.anywhere(kt), true
 				}
 				if slices.Contains(held, m) {
-					t.everywhere(kt, m, ring, ring.N(b, kt.partition))
+					t.everywhere(kt, m, ring, ring.Counted(b, kt.partition))
 				}
 			}
 		}
@@ -211,6 +211,9 @@ func (t *truth) dropped(n *node, kt *keyTruth, o *version.Object) {
 		return
 	}
 	if o == nil && slices.Contains(n.ring.Partitions[kt.partition].Left, n.sid) { // V10
+		return
+	}
+	if o == nil && !t.owns(n.ring, kt, n.sid) && n.ring.Resizing == kt.bucket { // V15
 		return
 	}
 	purge := n.ring.Purge(kt.partition)

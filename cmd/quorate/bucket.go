@@ -27,6 +27,7 @@ type bucketRow struct {
 	W        int    `json:"w"`
 	Sloppy   bool   `json:"sloppy"`
 	TTLMS    int64  `json:"ttl_ms"`
+	Resizing int    `json:"resizing"`
 }
 
 func newBucket(a *app) *cobra.Command {
@@ -62,6 +63,9 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		}
 		if b.Mode == "strong" { // nothing conflicts there
 			b.Conflict = "-"
+		}
+		if b.Resizing > 0 {
+			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n", printable(b.Name), b.N, b.Resizing)
 		}
 		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), ttl)
 	}
@@ -100,8 +104,8 @@ func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	if !mutableOnly {
 		fs.String("mode", "", "eventual or strong (linearizable; compare-and-set, counters; no r, w, ttl)")
 		fs.String("conflict", "", "siblings or lww (last write wins; concurrent writes may be lost)")
-		fs.Int("n", 0, "replicas of every key")
 	}
+	fs.Int("n", 0, "replicas of every key")
 	fs.Int("r", 0, "replicas that must answer a read; 0: a majority")
 	fs.Int("w", 0, "replicas that must acknowledge a write; 0: a majority")
 	fs.Bool("sloppy", true, "stand-ins count while owners are away")
@@ -152,10 +156,10 @@ func newBucketCreate(a *app) *cobra.Command {
 }
 
 func newBucketSet(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults or its number of replicas", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		body := bucketBody(c.Flags())
 		if len(body) == 0 {
-			return usagef("nothing to set; give --r, --w, --sloppy or --ttl")
+			return usagef("nothing to set; give --n, --r, --w, --sloppy or --ttl")
 		}
 		r, err := jsonRequest(http.MethodPatch, bucketPath(args[0]), body)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// A bucket loses a replica and gets it back.
 // Three nodes become four and three again, another three, while clients read and write: no
 // request fails, nothing is lost, and no command has to come at the right moment.
 func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
@@ -31,7 +32,7 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 		n.ready()
 	}
 	stay := nodes[1:3]
-	load := exec.Command(binary, "bench", "--addrs", apis(stay), "--duration", "20s", "--keys", "2000", "-c", "4", "--rate", "100", "--verify")
+	load := exec.Command(binary, "bench", "--addrs", apis(stay), "--duration", "30s", "--keys", "2000", "-c", "4", "--rate", "100", "--verify")
 	var said logBuffer
 	load.Stdout, load.Stderr = &said, &said
 	if err := load.Start(); err != nil {
@@ -53,6 +54,10 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
+	for _, n := range []string{"2", "3"} {
+		command(0, "is changing to n="+n, "bucket", "set", "default", "--n", n)
+		command(0, "done", "ring", "moves", "--wait")
+	}
 	command(exitConflict, "no other store can have them", "node", "drain", "n1")
 	nodes[3].start()
 	nodes[3].ready()

@@ -19,10 +19,16 @@ const (
 	MoveKeepsEpoch   Bug = "move-keeps-epoch"   // V4: a stage begins without an epoch: plans of two stages are added
 	AbsentUnlisted   Bug = "absent-unlisted"    // V13: nobody remembers whose places were rebuilt while it was silent
 	LeftoversKept    Bug = "leftovers-kept"     // V9: a newcomer keeps what it had before a purge
+
+	ResizeLeaverSuffices Bug = "resize-leaver-suffices" // V15: the ack of a place that a bucket gives up stands for one that stays
+	ResizeStrips         Bug = "resize-strips"          // V15: a store that is getting a bucket takes old values for purged ones
+	ResizeKeepsTrees     Bug = "resize-keeps-trees"     // V15: the hash trees are not read anew when a bucket goes from one to another
+	ResizeKeepsRecords   Bug = "resize-keeps-records"   // V15: a store keeps the records of a bucket that it has no place of
 )
 
 // Moves lists them.
 func Moves() []Bug {
 	return []Bug{MoveOldSession, MoveSkipsJoint, MoveUnproven, MoveStandsIn, JointHalfAcks, JointHalfAnswers, JointPullsHints, LeavingSuffices, LeavingUnproven, PurgeWhileMoving,
-		PurgeWhileAbsent, AbsentForgotten, LeaverDropsEarly, LeaverKeepsActor, MoveKeepsEpoch, AbsentUnlisted, LeftoversKept}
+		PurgeWhileAbsent, AbsentForgotten, LeaverDropsEarly, LeaverKeepsActor, MoveKeepsEpoch, AbsentUnlisted, LeftoversKept,
+		ResizeLeaverSuffices, ResizeStrips, ResizeKeepsTrees, ResizeKeepsRecords}
 }

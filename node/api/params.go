@@ -236,7 +236,7 @@ func Resolve(req *core.Request, consistency string, b *hashring.Bucket, ring *ha
 		// core counts it in the ring that it plans with.
 		if *count = 0; byDefault != 0 {
 			part := ring.PartitionOf(hashring.Hash(req.Bucket, req.Key))
-			*count = core.Count(hashring.Majority(ring.N(b, part)))
+			*count = core.Count(hashring.Majority(ring.Counted(b, part)))
 		}
 	default:
 		*count = Count(replicas(consistency))

@@ -174,7 +174,7 @@ func (c *Core) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known, s
 			continue
 		}
 		r.Hash = hashring.Hash(bucket.Name, r.Key)
-		sound = sound && bucket.N == pair.N && c.ring.PartitionOf(r.Hash) == pair.Partition
+		sound = sound && c.ring.Width(bucket, pair.Partition) == pair.N && c.ring.PartitionOf(r.Hash) == pair.Partition
 	}
 	return known, sound
 }

@@ -130,7 +130,7 @@ func (c *Core) exchangeApply(pair antientropy.Pair, class antientropy.Class, row
 // or was away, takes them raw: they come from a full owner in its present session (E6b). So
 // does who takes over from the only owner of a key: nobody else has ever held it.
 func (c *Core) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uint64, why antientropy.Reason) {
-	raw := c.lacks(pair.Partition) || pair.N == 1 && isIn(c.ring.Partitions[pair.Partition].Absent, pair.Peer)
+	sole := pair.N == 1 && isIn(c.ring.Partitions[pair.Partition].Absent, pair.Peer)
 	for i := range rows {
 		r := &rows[i]
 		bucket, ok := c.ring.BucketByID(r.Bucket)
@@ -138,7 +138,7 @@ func (c *Core) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uin
 			continue // dropped since
 		}
 		merge := c.mergeRecord
-		if raw {
+		if sole || c.lacks(pair.Partition, bucket) {
 			merge = c.mergeRaw
 		}
 		at, refused := merge(pair.Partition, bucket, r.Key, r.Hash, r.Object)

@@ -78,7 +78,7 @@ func (c *Core) fillRing() {
 	f.todo = f.todo[:0]
 	for p := range c.ring.Partitions {
 		part := &c.ring.Partitions[p]
-		if p%c.cfg.Shards != c.cfg.Shard || len(part.Building)+len(part.Absent) == 0 && part.Moving == nil && !part.Leaving {
+		if p%c.cfg.Shards != c.cfg.Shard || len(part.Building)+len(part.Absent) == 0 && part.Moving == nil && !part.Leaving && !part.Resize.Compares() {
 			continue
 		}
 		if role, ok := c.ring.Role(uint32(p), c.cfg.Self); ok && role == hashring.Full {
@@ -149,6 +149,9 @@ func (c *Core) fillBegin(p uint32) {
 			return
 		}
 	}
+	if place.SID = part.ResizeStore(); part.Resize.Compares() && c.fillOne(place, hashring.PlaceResized) {
+		return
+	}
 	for _, sid := range part.Absent {
 		if place.SID = sid; !plant.Is(plant.AbsentForgotten) && c.fillOne(place, hashring.PlaceReturned) {
 			return
@@ -163,7 +166,8 @@ func (c *Core) fillOne(place hashring.Place, kind hashring.PlaceKind) bool {
 	if c.fill.running == nil {
 		c.fill.running = map[uint32]*fill{}
 	}
-	r := &fill{place: place, kind: kind, began: c.now.Mono, agreed: kind != "" && kind != hashring.PlaceShorter}
+	r := &fill{place: place, kind: kind, began: c.now.Mono}
+	r.agreed = kind != "" && !r.amongAll()
 	c.fill.running[place.Partition] = r
 	c.fillOn(r)
 	return true
@@ -187,12 +191,15 @@ func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 		}
 		return hashring.SID{}
 	}
+	if part.Resize.Compares() && part.ResizeStore() == builder {
+		return part.Replicas[0]
+	}
 	last := part.Leaving && part.Replicas[len(part.Replicas)-1] == builder
 	least, away := len(part.Replicas), isIn(part.Absent, builder)
 	if !away && !isIn(part.Building, builder) && !last {
 		return hashring.SID{}
 	}
-	for _, n := range c.widths() {
+	for _, n := range c.ring.Widths(p) {
 		if n < least && (away || n > 1 && c.ring.Owns(p, n, builder)) {
 			least = n
 		}
@@ -234,7 +241,7 @@ func (c *Core) fillOn(r *fill) {
 			return
 		}
 	}
-	if r.kind == hashring.PlaceShorter && !c.spread(r) {
+	if r.amongAll() && !c.spread(r) {
 		return
 	}
 	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
@@ -243,6 +250,12 @@ func (c *Core) fillOn(r *fill) {
 	c.lastOp++
 	r.token, r.rest = uint64(c.cfg.Shard)<<56|c.lastOp, c.now.Mono+fillLost
 	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
+}
+
+// amongAll tells whether the step changes how many owners keys have. Then every owner must get
+// what any of them holds (V12, V15).
+func (r *fill) amongAll() bool {
+	return r.kind == hashring.PlaceShorter || r.kind == hashring.PlaceResized
 }
 
 func (r *fill) unproven() bool {
@@ -258,7 +271,7 @@ func (r *fill) proposal(self hashring.SID) Proposal {
 		return Proposal{Token: r.token, Filled: &place}
 	case hashring.PlaceReturned:
 		change.From, change.To, change.Session = place.SID, hashring.SID{}, 0
-	case hashring.PlaceShorter:
+	case hashring.PlaceShorter, hashring.PlaceResized:
 		change.From, change.To = place.SID, hashring.SID{}
 	}
 	return Proposal{Token: r.token, Place: change}
@@ -284,10 +297,10 @@ func (c *Core) agreed(r *fill) bool {
 		everybody = false
 		all = all && !c.alive(s)
 	}
-	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.kind == hashring.PlaceShorter {
+	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.amongAll() {
 		return true
 	}
-	if r.kind == hashring.PlaceShorter {
+	if r.amongAll() {
 		return everybody // V12: nobody may be missing
 	}
 	return (all || c.now.Mono >= r.began+fillAccord) && c.readQuorums(r, had)

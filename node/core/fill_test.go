@@ -115,7 +115,7 @@ func (w *fillWorld) replace(name string) {
 
 func (w *fillWorld) settled() bool {
 	return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool {
-		return len(p.Building)+len(p.Left)+len(p.Absent) > 0 || p.Moving != nil || p.Leaving
+		return len(p.Building)+len(p.Left)+len(p.Absent) > 0 || p.Moving != nil || p.Leaving || p.Resize.Stage != ""
 	})
 }
 

@@ -40,7 +40,7 @@ func vectorOf(clock hashring.Clock) version.Vector {
 // replaced, here first and by the next exchange everywhere. So it refuses the whole
 // object: the coordinator keeps a hint, which waits until this store is full and can
 // tell. Nothing is missed by that, since its acks count for nothing (E6b).
-func (c *Core) guard(p uint32, in, local *version.Object) (*version.Object, quorum.Reason) {
+func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*version.Object, quorum.Reason) {
 	clock := c.purgeClock(p)
 	if len(clock) == 0 || plant.Is(plant.NoGuard) {
 		return in, quorum.ReasonNone
@@ -50,15 +50,15 @@ func (c *Core) guard(p uint32, in, local *version.Object) (*version.Object, quor
 		return in, quorum.ReasonNone
 	}
 	c.stats.Guarded++
-	if c.lacks(p) && !plant.Is(plant.BuilderStrips) {
+	if c.lacks(p, b) && !plant.Is(plant.BuilderStrips) {
 		return nil, quorum.ReasonBuilding
 	}
 	return out, quorum.ReasonNone
 }
 
 // lacks tells that it says nothing of a value that this store does not hold it: it is being
-// built, or was away while others went on.
-func (c *Core) lacks(p uint32) bool {
+// built, for all buckets or for b, or was away while others went on.
+func (c *Core) lacks(p uint32, b *hashring.Bucket) bool {
 	_, building := c.ring.Building(p, c.cfg.Self)
-	return building || isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
+	return building || c.ring.Filling(b, p, c.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
 }

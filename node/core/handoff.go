@@ -52,18 +52,20 @@ func (c *Core) offer(p uint32, l *antientropy.HintLine) {
 	case l.Dirty != 0:
 		c.tellMark(p, l)
 	}
-	if role, _ := c.ring.Role(p, heir); l.Hints > 0 && role != hashring.Out && c.reachable(heir) && !c.shared(p, heir) {
+	if role, _ := c.ring.Role(p, heir); l.Hints > 0 && role != hashring.Out && c.reachable(heir) && !c.mayDrop(p, heir) {
 		c.send(&Message{Kind: MsgHintNotice, To: heir, Partition: p})
 	}
 }
 
-// shared tells whether a store shares a place of p with another one, or is getting one (V8).
-// It pulls no hints meanwhile: what it alone had would be lost if the other one keeps the
-// place, for a hint goes once it is delivered. The stages are short, and then the place is one
-// store's.
-func (c *Core) shared(p uint32, s hashring.SID) bool {
-	m := c.ring.Partitions[p].Moving
-	return m != nil && (s == m.To || s == m.From && m.Joint) && !plant.Is(plant.JointPullsHints)
+// mayDrop tells whether a store is getting a place of p or giving one up, so that the next
+// stage may have it drop what it takes now (V8). It is given no hints meanwhile: a hint goes
+// once it is delivered, and may be the only copy of a write.
+func (c *Core) mayDrop(p uint32, s hashring.SID) bool {
+	part := &c.ring.Partitions[p]
+	m := part.Moving
+	moves := m != nil && (s == m.To || s == m.From && m.Joint)
+	resizes := part.Resize.Compares() && s == part.ResizeStore()
+	return (moves || resizes || s == c.ring.Leaving(p, hashring.MaxReplicas)) && !plant.Is(plant.JointPullsHints)
 }
 
 // heir is the owner of now that a target's hints are for: the target itself, or the
@@ -115,7 +117,7 @@ func (c *Core) nextPull() {
 	for c.pulls < maxPulls && len(c.noticed) > 0 {
 		key := c.noticed[0]
 		c.noticed = slices.Delete(c.noticed, 0, 1)
-		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) || c.shared(key.partition, c.cfg.Self) {
+		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) || c.mayDrop(key.partition, c.cfg.Self) {
 			continue
 		}
 		p := &pullOp{pullKey: key}
@@ -257,7 +259,7 @@ func (p *pullOp) onMessage(c *Core, m *Message) {
 }
 
 func (p *pullOp) merge(c *Core, m *Message) {
-	if c.shared(p.partition, c.cfg.Self) {
+	if c.mayDrop(p.partition, c.cfg.Self) {
 		p.end(c)
 		return
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -11,6 +12,8 @@ import (
 // A store that has left a partition drops what it held of it, slice by slice, and then has
 // the ring say so (V10). Until then it gets no place there again: a value that was purged
 // while it had no part would come back with it (V9).
+//
+// A store that has no place of one bucket does the same with that bucket's records (V15).
 //
 // The hints that it keeps for owners stay: they are not its own data.
 const (
@@ -27,12 +30,15 @@ type leaving struct {
 
 // leaveWalk drops one partition.
 type leaveWalk struct {
-	id    uint64
-	part  *part
-	after antientropy.Pos
-	more  bool
-	token uint64        // of the proposal, once all is gone; 0: none
-	wake  time.Duration // when to try again
+	id     uint64
+	part   *part
+	bucket hashring.BucketID // whose records go; 0: all
+	after  antientropy.Pos
+	more   bool
+	token  uint64        // of the proposal, once all is gone; 0: none
+	wake   time.Duration // when to try again
+
+	miscounted bool // a record went that could not be read, so the counters still have it
 }
 
 // leaveRing looks what a newer ring has this store leave.
@@ -40,19 +46,31 @@ func (c *Core) leaveRing() {
 	l := &c.leave
 	l.todo = l.todo[:0]
 	for p := c.cfg.Shard; p < len(c.ring.Partitions); p += c.cfg.Shards {
-		if c.leaves(uint32(p)) {
+		if _, ok := c.toDrop(uint32(p)); ok {
 			l.todo = append(l.todo, uint32(p))
 		}
 	}
-	if l.walk != nil && !c.leaves(l.walk.part.id) {
-		l.walk.end(c)
+	if w := l.walk; w != nil {
+		if bucket, ok := c.toDrop(w.part.id); !ok || bucket != w.bucket {
+			w.end(c)
+		}
 	}
 	c.leaveNext()
 }
 
-func (c *Core) leaves(p uint32) bool {
+// clears tells whether this store is to drop its records of the bucket whose n is being changed.
+func (c *Core) clears(p uint32) bool {
 	part := &c.ring.Partitions[p]
-	return isIn(part.Left, c.cfg.Self) || plant.Is(plant.LeaverDropsEarly) && part.Moving != nil && part.Moving.Joint && part.Moving.From == c.cfg.Self
+	return part.Resize.Stage == hashring.ResizeClear && part.ResizeStore() == c.cfg.Self
+}
+
+// toDrop tells whether this store is to drop records of p: those of one bucket, or all (0).
+func (c *Core) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
+	if c.clears(p) {
+		return c.ring.Resizing, true
+	}
+	part := &c.ring.Partitions[p]
+	return 0, isIn(part.Left, c.cfg.Self) || plant.Is(plant.LeaverDropsEarly) && part.Moving != nil && part.Moving.Joint && part.Moving.From == c.cfg.Self
 }
 
 // leaveNext begins with the next partition.
@@ -62,6 +80,7 @@ func (c *Core) leaveNext() {
 		return
 	}
 	w := &leaveWalk{part: c.part(l.todo[0])}
+	w.bucket, _ = c.toDrop(w.part.id)
 	l.todo = l.todo[1:]
 	l.walk, w.id = w, c.addOp(w)
 	c.whenDurable(c.lastSeq, func() { w.read(c) }) // what is staged is in the rows then
@@ -89,14 +108,42 @@ func (w *leaveWalk) loaded(c *Core, l *Loaded) {
 		w.again(c, leaveAgain)
 		return
 	}
+	w.after, w.more = l.Last, l.More
+	if w.bucket == 0 {
+		w.dropAll(c, l.Rows)
+		return
+	}
+	rows := slices.DeleteFunc(l.Rows, func(r Row) bool { return r.Bucket != w.bucket || plant.Is(plant.ResizeKeepsRecords) })
+	c.warm(w.part.id, rows, func() {
+		if c.leave.walk == w {
+			w.dropBucket(c, rows)
+		}
+	})
+}
+
+// dropBucket reads what it drops, since the partition's counters go on for the other buckets.
+func (w *leaveWalk) dropBucket(c *Core, rows []Row) {
+	bucket, _ := c.ring.BucketByID(w.bucket) // the walk ends with it
+	for i := range rows {
+		key, hash := rows[i].Key, hashring.Hash(bucket.Name, rows[i].Key)
+		old, _, err := c.record(w.part.id, w.bucket, key)
+		w.miscounted = w.miscounted || err != nil
+		c.stageRecord(w.part, w.bucket, key, hash, old, nil)
+	}
+	if w.miscounted && !w.more {
+		c.recount(w.part)
+	}
+	c.awaitSync(c.lastSeq, w.id)
+}
+
+func (w *leaveWalk) dropAll(c *Core, rows []Row) {
 	seq := c.lastSeq
-	for i := range l.Rows {
-		r := &l.Rows[i]
+	for i := range rows {
+		r := &rows[i]
 		if bucket, ok := c.ring.BucketByID(r.Bucket); ok { // what is left of deleted buckets is nobody's
 			seq = c.stageGone(w.part, r.Bucket, r.Key, hashring.Hash(bucket.Name, r.Key))
 		}
 	}
-	w.after, w.more = l.Last, l.More
 	if n := &w.part.counters; !w.more && n.Keys+n.Tombstones+n.Bytes+n.Expiring > 0 {
 		n.Keys, n.Tombstones, n.Bytes, n.Expiring = 0, 0, 0, 0
 		seq = c.open().Seq
@@ -121,8 +168,12 @@ func (w *leaveWalk) propose(c *Core) {
 	c.lastOp++
 	w.token = uint64(c.cfg.Shard)<<56 | c.lastOp
 	w.again(c, leaveLost)
+	kind := hashring.PlaceDropped
+	if w.bucket != 0 {
+		kind = hashring.PlaceCleared
+	}
 	c.ready.Proposals = append(c.ready.Proposals, Proposal{Token: w.token, Place: &hashring.PlaceChange{Partition: w.part.id,
-		Epoch: c.ring.Partitions[w.part.id].PlanEpoch(), Kind: hashring.PlaceDropped, From: c.cfg.Self}})
+		Epoch: c.ring.Partitions[w.part.id].PlanEpoch(), Kind: kind, From: c.cfg.Self}})
 }
 
 // left tells what became of a proposal; false: it was none of these.

@@ -56,7 +56,7 @@ func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
 		if bucket.Mode == hashring.Strong {
 			p.owners = c.strongOwners(uint32(i))
 		} else {
-			p.owners = c.listOrder(c.ring.Full(uint32(i), c.ring.N(bucket, uint32(i))))
+			p.owners = c.listOrder(c.ring.Full(uint32(i), c.ring.Counted(bucket, uint32(i))))
 		}
 		o.complete = o.complete && len(c.ring.Missing(uint32(i), bucket)) == 0
 		p.cursor, p.more = r.List.After, true

@@ -197,7 +197,7 @@ func (o *moveOp) give(c *Core, r *Row) {
 		full := c.keepers(p.id, o.Target)
 		to = slices.DeleteFunc(to, func(s hashring.SID) bool { return !slices.Contains(full, s) })
 	}
-	if len(to) == 0 {
+	if len(to) == 0 || o.sweep && slices.ContainsFunc(to, func(s hashring.SID) bool { return c.mayDrop(p.id, s) }) {
 		o.stays(r)
 		return
 	}

@@ -37,6 +37,13 @@ var moveStories = []struct {
 	{"a key that only an absent store may hold is not \"not found\" (V14)", onlyAway, nil},
 	{"the only owner is lost while its place moves: who was getting it hands over what it has (V7)", onlyCopyMoves, nil},
 	{"a list gets shorter by a store that is lost (V12)", withoutTheLost, []plant.Bug{plant.LeavingUnproven}},
+	{"a bucket goes from one owner to three and back under writes (V15)", resizeUnderWrites, []plant.Bug{plant.ResizeKeepsTrees, plant.ResizeKeepsRecords}},
+	{"a store that is getting a bucket counts for the other buckets only (V15)", fillingDoesNotCount, nil},
+	{"values older than the purge clock reach a bucket's new owner (V15)", resizeAfterPurge, []plant.Bug{plant.ResizeStrips}},
+	{"what only a bucket's leaving owner has goes to the others (V15)", resizeKeepsLoneWrites, []plant.Bug{plant.ResizeLeaverSuffices, plant.LeavingUnproven}},
+	{"a store that has left a bucket mints with other actors (E1)", resizeMintsAnew, []plant.Bug{plant.LeaverKeepsActor}},
+	{"the last store of a list that gets shorter takes no hints (V8)", leaverTakesNoHints, []plant.Bug{plant.JointPullsHints}},
+	{"buckets that come to one n with fewer replicas are all compared (V12)", treesMerge, []plant.Bug{plant.ResizeKeepsTrees}},
 }
 
 func TestMoveStories(t *testing.T) {

@@ -34,15 +34,15 @@ type plan struct {
 func (c *Core) plan(bucket *hashring.Bucket, key []byte) plan {
 	pl := plan{bucket: bucket, hash: hashring.Hash(bucket.Name, key)}
 	pl.partition = c.ring.PartitionOf(pl.hash)
-	n := c.ring.N(bucket, pl.partition)
-	pl.n = n
-	pl.owners, pl.full = c.ring.Owners(pl.partition, n), c.ring.Full(pl.partition, n)
+	pl.n = c.ring.N(bucket, pl.partition)
+	n := c.ring.Counted(bucket, pl.partition)
+	pl.owners, pl.full = c.ring.Owners(pl.partition, pl.n), c.ring.Full(pl.partition, n)
 	if len(pl.full) < len(pl.owners) {
-		pl.roles = c.ring.Roles(pl.partition, n)
+		pl.roles = c.ring.RolesIn(bucket, pl.partition)
 		pl.joint.From, pl.joint.To = c.ring.Joint(pl.partition, n)
 	}
 	pl.read, pl.write = c.ring.Quorum(pl.partition, n)
-	pl.leaving = c.ring.Leaving(pl.partition, n)
+	pl.leaving = c.ring.LeavingIn(bucket, pl.partition)
 	pl.missing = c.ring.Missing(pl.partition, bucket)
 	pl.epoch = c.ring.Partitions[pl.partition].PlanEpoch()
 	return pl

@@ -185,6 +185,7 @@ func (c *Core) purgeRing(old *hashring.Ring) {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		c.roundRing(c.purge.rounds[id], stores)
 	}
+	c.rewalk(old)
 	c.beginWalks(old)
 }
 

@@ -47,6 +47,24 @@ func (c *Core) walkWaits(p *part) bool {
 	return true
 }
 
+// rewalk has partitions walked once more in which this store was being filled with a bucket:
+// its stream may have brought tombstones that the others have dropped since.
+func (c *Core) rewalk(old *hashring.Ring) {
+	if old == nil || old.Resizing == 0 {
+		return
+	}
+	bucket, _ := old.BucketByID(old.Resizing)
+	for id := uint32(c.cfg.Shard); int(id) < len(old.Partitions); id += uint32(c.cfg.Shards) {
+		if !old.Filling(bucket, id, c.cfg.Self) || c.ring.Kept(id, old) {
+			continue
+		}
+		rounds := &c.part(id).rounds
+		if rounds.walked = 0; rounds.walk != nil {
+			rounds.walk.generation = 0 // it may be past them
+		}
+	}
+}
+
 // beginWalks looks at the partitions that the ring has not kept of old; nil: at all of them,
 // as every tick does.
 func (c *Core) beginWalks(old *hashring.Ring) {

@@ -226,22 +226,11 @@ func (c *Core) lapsed(tickets []ticket) bool {
 // sharedWith lists each n of which this store and peer both have objects in p, rising.
 func (c *Core) sharedWith(p uint32, peer hashring.SID) (ns []int) {
 	away := isIn(c.ring.Partitions[p].Absent, peer)
-	for _, n := range c.widths() {
+	for _, n := range c.ring.Widths(p) {
 		if c.ring.Owns(p, n, c.cfg.Self) && (away || c.ring.Owns(p, n, peer)) {
 			ns = append(ns, n)
 		}
 	}
-	return ns
-}
-
-// widths lists each n that a bucket has, rising.
-func (c *Core) widths() (ns []int) {
-	for _, b := range c.ring.Buckets { // order-free: sorted below
-		if !slices.Contains(ns, b.N) {
-			ns = append(ns, b.N)
-		}
-	}
-	slices.Sort(ns)
 	return ns
 }
 

@@ -129,6 +129,7 @@ func (c *Core) mend(d *damaged) {
 	}
 	o := &mendOp{d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
 	o.hash = hashring.Hash(bucket.Name, o.key)
+	n = c.ring.Counted(bucket, d.name.part)
 	for _, s := range c.ring.Full(d.name.part, n) {
 		if s == c.cfg.Self {
 			continue

@@ -36,7 +36,7 @@ func (c *Core) treeFor(p *part, b hashring.BucketID) *antientropy.Tree {
 	if !ok {
 		return nil
 	}
-	return p.treeOf(bucket.N)
+	return p.treeOf(c.ring.Width(bucket, p.id))
 }
 
 // treeOf is the tree of the buckets with n owners, nil if this store has none.
@@ -50,10 +50,10 @@ func (p *part) treeOf(n int) *antientropy.Tree {
 }
 
 // ownTrees gives each partition a tree for each n of which this store is a full or
-// building owner, and tells whether a partition of its own is not as old had it. When a
-// bucket was dropped, its rows are no longer part of any tree: those of its n are read anew.
+// building owner, and tells whether a partition of its own is not as old had it. A tree that
+// has lost a bucket, or got one that has rows, is read anew.
 func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
-	widths, anew := c.widths(), c.droppedWidths(old)
+	buckets := c.changedBuckets(old)
 	kept, owned := c.ring.KeptBuckets(old), true
 	for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
 		if kept && c.ring.Kept(uint32(id), old) {
@@ -61,7 +61,8 @@ func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
 		}
 		p := c.part(uint32(id))
 		var trees []treeOf
-		for _, n := range widths {
+		anew := c.staleWidths(p.id, old, buckets)
+		for _, n := range c.ring.Widths(p.id) {
 			role, owns := c.place(p.id, n)
 			if !owns || role == hashring.Out {
 				continue
@@ -96,14 +97,28 @@ func (c *Core) newTree(p *part, n int) treeOf {
 	return treeOf{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
 }
 
-// droppedWidths lists the n of buckets that the older ring had.
-func (c *Core) droppedWidths(old *hashring.Ring) (ns []int) {
+// changedBuckets lists the buckets of the older ring that are deleted now, or may have another width.
+func (c *Core) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
 	if old == nil {
 		return nil
 	}
-	for _, b := range old.Buckets { // order-free: a set
-		if _, ok := c.ring.BucketByID(b.ID); !ok {
-			ns = append(ns, b.N)
+	for _, was := range old.Buckets { // order-free: a set
+		if is, ok := c.ring.BucketByID(was.ID); !ok || is.N != was.N || was.ID == old.Resizing || was.ID == c.ring.Resizing {
+			changed = append(changed, was)
+		}
+	}
+	return changed
+}
+
+// staleWidths lists the trees of partition p that have lost one of these buckets, or got one.
+func (c *Core) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
+	for i := range changed {
+		was, is := old.Width(&changed[i], p), 0
+		if b, ok := c.ring.BucketByID(changed[i].ID); ok {
+			is = c.ring.Width(b, p)
+		}
+		if was != is && (is == 0 || !plant.Is(plant.ResizeKeepsTrees)) {
+			ns = append(ns, was, is)
 		}
 	}
 	return ns
@@ -238,7 +253,7 @@ func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, siz
 	for i := range rows {
 		bucket, ok := c.ring.BucketByID(rows[i].Bucket)
 		size += int64(leafRowBytes + len(rows[i].Key))
-		if !ok || bucket.N != n {
+		if !ok || c.ring.Width(bucket, p) != n {
 			continue
 		}
 		r := antientropy.Row{Bucket: bucket.ID, Key: rows[i].Key, Hash: hashring.Hash(bucket.Name, rows[i].Key), Version: rows[i].Version}

@@ -69,7 +69,7 @@ func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 		return quorum.ReasonNotOwner
 	case role == hashring.Out:
 		return quorum.ReasonSuspect
-	case role == hashring.Building && !plant.Is(plant.BuildingAnswers):
+	case (role == hashring.Building || c.ring.Filling(b, p, c.cfg.Self)) && !plant.Is(plant.BuildingAnswers):
 		return quorum.ReasonBuilding
 	case !c.confirmed && !plant.Is(plant.UnconfirmedOwner):
 		return quorum.ReasonStarting
@@ -109,7 +109,7 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 		return 0, quorum.ReasonCorrupt
 	}
 	if guarded {
-		if in, why = c.guard(p, in, local); why != quorum.ReasonNone || in == nil {
+		if in, why = c.guard(p, b, in, local); why != quorum.ReasonNone || in == nil {
 			return seq, why
 		}
 	}

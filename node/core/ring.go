@@ -59,7 +59,7 @@ func (c *Core) forgetRoles(old *hashring.Ring) {
 			continue
 		}
 		was, is := slices.Index(old.Partitions[id].Replicas, c.cfg.Self), slices.Index(c.ring.Partitions[id].Replicas, c.cfg.Self)
-		if p.stoodIn || was != is && !plant.Is(plant.LeaverKeepsActor) {
+		if p.stoodIn || (was != is || c.clears(id)) && !plant.Is(plant.LeaverKeepsActor) {
 			p.forgetActors()
 		}
 	}

@@ -28,6 +28,17 @@ type bucketJSON struct {
 	W        int               `json:"w"` // 0: the same
 	Sloppy   bool              `json:"sloppy"`
 	TTLMS    int64             `json:"ttl_ms"` // 0: for ever
+	// Resizing counts the partitions in which the bucket does not have N yet.
+	Resizing int `json:"resizing,omitempty"`
+}
+
+// showBucketIn also tells how far a change of its n is in a ring.
+func showBucketIn(s *hashring.State, b *hashring.Bucket) bucketJSON {
+	out := showBucket(b)
+	if s.Resizing == b.ID {
+		out.Resizing = s.ResizeLeft()
+	}
+	return out
 }
 
 func showBucket(b *hashring.Bucket) bucketJSON {
@@ -35,7 +46,7 @@ func showBucket(b *hashring.Bucket) bucketJSON {
 	if b.Mode == hashring.Strong { // which has no concurrent writes to merge
 		conflict = hashring.Siblings
 	}
-	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds()}
+	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), 0}
 }
 
 // bucketBody is what POST and PATCH take; absent members keep their default or
@@ -63,7 +74,7 @@ func (c *call) listBuckets() {
 		Buckets []bucketJSON `json:"buckets"`
 	}{[]bucketJSON{}}
 	for _, b := range ring.Buckets {
-		out.Buckets = append(out.Buckets, showBucket(&b))
+		out.Buckets = append(out.Buckets, showBucketIn(ring.State, &b))
 	}
 	slices.SortFunc(out.Buckets, func(x, y bucketJSON) int { return strings.Compare(x.Name, y.Name) })
 	c.json(http.StatusOK, out)
@@ -79,7 +90,7 @@ func (c *call) getBucket() {
 		c.fail(f)
 		return
 	}
-	c.json(http.StatusOK, showBucket(b))
+	c.json(http.StatusOK, showBucketIn(c.a.b.Ring().State, b))
 }
 
 func (c *call) bucketName() (string, *fault) {
@@ -140,27 +151,31 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *fault) {
 		return b, refuse(codeInvalidArgument, "mode is eventual or strong")
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
 		return b, refuse(codeInvalidArgument, "conflict is siblings or lww")
-	case b.N < 1:
-		return b, refuse(codeInvalidArgument, "n is at least 1")
-	case b.N > ring.Replicas:
-		return b, refuse(codeQuorumImpossible, "n is "+strconv.Itoa(b.N)+", the cluster keeps at most "+strconv.Itoa(ring.Replicas)+" replicas")
 	}
-	b.TTL, f = checkMutable(body, b.N)
+	b.TTL, f = checkMutable(body, b, ring.Replicas)
 	return b, f
 }
 
-// checkMutable checks the members that PATCH takes too.
-func checkMutable(body *bucketBody, n int) (ttl time.Duration, f *fault) {
+// checkMutable checks the members that PATCH takes too, together with those that b keeps.
+func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *fault) {
+	setIf(&b.N, body.N)
+	setIf(&b.R, body.R)
+	setIf(&b.W, body.W)
+	switch {
+	case b.N < 1:
+		return 0, refuse(codeInvalidArgument, "n is at least 1")
+	case b.N > replicas:
+		return 0, refuse(codeQuorumImpossible, "n is "+strconv.Itoa(b.N)+", the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
+	}
 	for _, m := range []struct {
 		name string
-		v    *int
-	}{{"r", body.R}, {"w", body.W}} {
+		v    int
+	}{{"r", b.R}, {"w", b.W}} {
 		switch {
-		case m.v == nil:
-		case *m.v < 0:
+		case m.v < 0:
 			return 0, refuse(codeInvalidArgument, m.name+" is a number of replicas, or 0 for a majority")
-		case *m.v > n:
-			return 0, refuse(codeQuorumImpossible, m.name+" is "+strconv.Itoa(*m.v)+", the bucket has n="+strconv.Itoa(n))
+		case m.v > b.N:
+			return 0, refuse(codeQuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", the bucket has n="+strconv.Itoa(b.N))
 		}
 	}
 	if body.Limits != nil {
@@ -188,13 +203,16 @@ func (c *call) patchBucket() {
 	if f == nil {
 		b, _, f = c.find(name)
 	}
-	u := &hashring.UpdateBucket{Name: name, R: body.R, W: body.W, Sloppy: body.Sloppy}
+	u := &hashring.UpdateBucket{Name: name, N: body.N, R: body.R, W: body.W, Sloppy: body.Sloppy}
 	if f == nil && b.Mode == hashring.Strong {
 		f = checkStrong(&body)
 	}
+	if f == nil && body.N != nil {
+		f = c.checkResize(b)
+	}
 	if f == nil {
 		var ttl time.Duration
-		if ttl, f = checkMutable(&body, b.N); body.TTLMS != nil {
+		if ttl, f = checkMutable(&body, *b, c.a.b.Ring().Replicas); body.TTLMS != nil {
 			u.TTL = &ttl
 		}
 	}
@@ -206,27 +224,33 @@ func (c *call) patchBucket() {
 	switch {
 	case err == nil:
 		changed := st.Buckets[name]
-		c.json(http.StatusOK, showBucket(&changed))
+		c.json(http.StatusOK, showBucketIn(st, &changed))
 	case errors.Is(err, hashring.ErrSame):
-		c.json(http.StatusOK, showBucket(b))
+		c.json(http.StatusOK, showBucketIn(c.a.b.Ring().State, b))
 	default:
-		c.fail(proposeFault(err))
+		c.fail(movesFault(err))
 	}
+}
+
+// checkResize refuses to change an n that cannot change.
+func (c *call) checkResize(b *hashring.Bucket) *fault {
+	if b.Mode == hashring.Strong {
+		return refuse(codeNotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
+	}
+	return c.checkMoves()
 }
 
 // onlyMutable refuses what is fixed at creation.
 func onlyMutable(body *bucketBody) *fault {
 	switch {
-	case body.N != nil:
-		return refuse(codeNotSupported, "n is fixed at creation for now")
 	case body.Mode != nil:
 		return refuse(codeNotSupported, "mode is fixed at creation")
 	case body.Conflict != nil:
 		return refuse(codeNotSupported, "conflict is fixed at creation")
 	case body.Name != nil:
 		return refuse(codeNotSupported, "a bucket keeps its name")
-	case body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.Limits == nil:
-		return refuse(codeInvalidArgument, "nothing to change: give r, w, sloppy or ttl_ms")
+	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.Limits == nil:
+		return refuse(codeInvalidArgument, "nothing to change: give n, r, w, sloppy or ttl_ms")
 	}
 	return nil
 }

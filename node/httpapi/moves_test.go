@@ -264,3 +264,39 @@ func TestSetReplicas(t *testing.T) {
 		t.Errorf("lists are too long, and nothing is left to do: %+v", o)
 	}
 }
+
+// Hints count as copies of acknowledged writes, so a node is not drained while it keeps some.
+func TestANodeWithHintsIsNotDrained(t *testing.T) {
+	r := movingRig(t)
+	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	r.b.status.Nodes[3].Hints = 7
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/drain-n4", "")); o.State != "running" || !strings.Contains(o.Note, "7 hints") {
+		t.Errorf("%+v", o)
+	}
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", ""); !strings.Contains(a.problem(t).Detail, "7 hints") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(200, "", "POST", "/v1/nodes/n4:decommission", `{"accept_loss":true}`)
+}
+
+func TestChangeNOfABucket(t *testing.T) {
+	r := movingRig(t)
+	r.want(201, "", "POST", "/v1/buckets", `{"name":"b","n":2,"w":2}`)
+	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"n":0}`)
+	r.want(422, "quorum_impossible", "PATCH", "/v1/buckets/b", `{"n":4}`)
+	r.want(422, "quorum_impossible", "PATCH", "/v1/buckets/b", `{"n":1}`) // w is 2
+	r.want(409, "conflict", "PATCH", "/v1/buckets/b", `{"n":3,"w":3}`)
+	for range 2 {
+		if b := decodeInto[bucketJSON](t, r.want(200, "", "PATCH", "/v1/buckets/b", `{"n":3}`)); b.N != 3 || b.Resizing != 8 {
+			t.Errorf("%+v", b)
+		}
+	}
+	r.want(409, "conflict", "PATCH", "/v1/buckets/default", `{"n":2}`)
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); o.State != "running" || !strings.Contains(o.Note, "n=3: 8 partitions") {
+		t.Errorf("%+v", o)
+	}
+	if b := decodeInto[bucketJSON](t, r.want(200, "", "PATCH", "/v1/buckets/b", `{"n":2}`)); b.N != 2 || b.Resizing != 0 {
+		t.Errorf("taken back: %+v", b)
+	}
+}

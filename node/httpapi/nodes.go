@@ -162,7 +162,23 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 				"Acknowledged writes that only it has would be lost, and hints that it keeps for others; accept that with accept_loss (node remove --yes)", st.Node, h.Counted, h.Absent))
 		}
 	}
+	if !acceptLoss {
+		if hints := hintsAt(c.clusterNodes(), st.SID); hints > 0 {
+			return refuse(codeConflict, fmt.Sprintf("node %s keeps %d hints for other nodes, which may be the only copies of acknowledged writes: "+
+				"wait until they are delivered, or accept their loss with accept_loss (node remove --yes)", st.Node, hints))
+		}
+	}
 	return c.setStore(st, hashring.StoreRetired)
+}
+
+// hintsAt is how many hints a store says that it keeps for others.
+func hintsAt(nodes []NodeStatus, sid hashring.SID) uint64 {
+	for i := range nodes {
+		if nodes[i].SID == sid.String() {
+			return nodes[i].Hints
+		}
+	}
+	return 0
 }
 
 // setStore has the ring take over a store's state; that it has it already is as good.
@@ -178,7 +194,7 @@ func movesFault(err error) *fault {
 	switch {
 	case err == nil, errors.Is(err, hashring.ErrSame):
 		return nil
-	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster):
+	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster), errors.Is(err, hashring.ErrUnknownBucket):
 	case errors.As(err, &refusal):
 		return refuse(codeConflict, refusal.Error())
 	}

@@ -537,8 +537,11 @@ paths:
     patch:
       tags: [buckets]
       operationId: patchBucket
-      summary: Change r, w, sloppy or ttl_ms
-      description: n, mode and conflict are fixed at creation; a PATCH of them is 422 not_supported.
+      summary: Change n, r, w, sloppy or ttl_ms
+      description: |
+        mode and conflict are fixed at creation, and n of a strong bucket follows the ring: 422 not_supported. A new n is
+        answered once it is committed; the data follows partition by partition, and `resizing` counts those that are left.
+        409 conflict while n of another bucket is changing, and for an r or w above what all keys have now.
       parameters: [*timeout]
       requestBody:
         required: true
@@ -1355,15 +1358,17 @@ components:
     Bucket:
       type: object
       required: [name, mode, conflict, n, r, w, sloppy, ttl_ms]
-      properties: &bucketProperties
-        name: {$ref: '#/components/schemas/BucketName'}
-        mode: {$ref: '#/components/schemas/Mode'}
-        conflict: {$ref: '#/components/schemas/ConflictRule'}
-        n: {type: integer, minimum: 1, description: Owners per key; at most the cluster's --replicas.}
-        r: &defaultCount {type: integer, minimum: 0, description: 'Default of reads or writes; 0: a majority of the owners there are.'}
-        w: *defaultCount
-        sloppy: {type: boolean}
-        ttl_ms: {type: integer, minimum: 0, description: '0: for ever.'}
+      properties:
+        <<: &bucketProperties
+          name: {$ref: '#/components/schemas/BucketName'}
+          mode: {$ref: '#/components/schemas/Mode'}
+          conflict: {$ref: '#/components/schemas/ConflictRule'}
+          n: {type: integer, minimum: 1, description: Owners per key; at most the cluster's --replicas.}
+          r: &defaultCount {type: integer, minimum: 0, description: 'Default of reads or writes; 0: a majority of the owners there are.'}
+          w: *defaultCount
+          sloppy: {type: boolean}
+          ttl_ms: {type: integer, minimum: 0, description: '0: for ever.'}
+        resizing: {type: integer, minimum: 1, description: Partitions in which the bucket does not have its n yet; absent when all have.}
     NewBucket:
       type: object
       description: |

@@ -62,11 +62,12 @@ func (c *call) underWay() (out operationsJSON, f *fault) {
 	if r == nil || !r.HasRing() {
 		return out, refuse(codeStarting, "the cluster has not been made yet")
 	}
-	ahead := c.a.forecast(r.State, c.clusterNodes())
+	nodes := c.clusterNodes()
+	ahead := c.a.forecast(r.State, nodes)
 	out = operationsJSON{RingVersion: r.Version, Paused: r.Paused, Operations: []operationJSON{ahead.moves()}, Moves: []moveJSON{}}
 	for i := range r.Stores {
 		if r.Stores[i].State == hashring.StoreDraining {
-			out.Operations = append(out.Operations, ahead.drain(&r.Stores[i]))
+			out.Operations = append(out.Operations, ahead.drain(&r.Stores[i], hintsAt(nodes, r.Stores[i].SID)))
 		}
 	}
 	for p := range r.Partitions {
@@ -88,17 +89,20 @@ func (c *call) underWay() (out operationsJSON, f *fault) {
 
 // moves is the operation of everything that moves.
 func (f *forecast) moves() operationJSON {
-	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.place}
+	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong() + f.r.ResizeLeft(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.place}
 	for p := range f.r.Partitions {
-		if part := &f.r.Partitions[p]; part.Moving != nil || part.Leaving {
+		if part := &f.r.Partitions[p]; part.Moving != nil || part.Leaving || part.Resize.Stage != "" {
 			o.Moving++
 		}
 	}
 	left, known := f.takes()
-	o = f.progress(o, left, known)
+	bucket, resizing := f.r.ResizingBucket()
+	o = f.progress(o, left, known && !resizing) // nobody knows how large one bucket is
 	switch {
 	case f.r.Paused:
 		o.Note = `no moves begin, and nothing lost is rebuilt, until "quorate ring resume"`
+	case resizing:
+		o.Note = fmt.Sprintf("bucket %s is changing to n=%d: %d partitions are left, and each needs all its nodes to be up", bucket.Name, bucket.N, f.r.ResizeLeft())
 	case f.manual && !f.r.Accepted && o.Left > 0 && o.Moving == 0 && !slices.ContainsFunc(f.r.Stores, func(s hashring.Store) bool { return s.State == hashring.StoreDraining }):
 		o.State, o.Note = "paused", `with --rebalance manual they wait for "quorate ring apply"; "quorate ring plan" shows what would move`
 	case f.silent > 0:
@@ -107,11 +111,14 @@ func (f *forecast) moves() operationJSON {
 	return o
 }
 
-func (f *forecast) drain(st *hashring.Store) operationJSON {
+func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 	h := f.r.Holding(st.SID)
 	o := operationJSON{ID: drainID(st.Node), Kind: "drain", Node: st.Node, Left: h.Places, BytesLeft: int64(h.Places) * f.place}
 	if o.Left == 0 && !h.Drained() {
 		o.Left, o.Note = h.Members+h.Absent, "its replicas have moved; partitions with strong buckets still count it among their members"
+	}
+	if o.Left == 0 && hints > 0 {
+		o.Left, o.Note = 1, fmt.Sprintf(`its replicas have moved; it still keeps %d hints for other nodes, see "quorate repair hints"`, hints)
 	}
 	for p := range f.r.Partitions {
 		if m := f.r.Partitions[p].Moving; m != nil && m.From == st.SID {

@@ -1,0 +1,125 @@
+package core
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// Stories in which keys get more owners or fewer. TestMoveStories tells them.
+
+func (w *fillWorld) mustApply(c hashring.Command) {
+	w.t.Helper()
+	if err := w.command(c); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// setN changes a bucket's n by one place, and begins the step.
+func (w *fillWorld) setN(bucket string, n int) {
+	w.mustApply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: bucket, N: &n}})
+	w.place(hashring.PlaceResize, "a", "")
+}
+
+func (w *fillWorld) atOwners(bucket, key string) string {
+	return w.has("a", bucket, key) + w.has("b", bucket, key) + w.has("c", bucket, key)
+}
+
+func resizeUnderWrites(w *fillWorld) {
+	w.put("a", "strict", "other", "v", wOf(All))
+	var keys []string
+	for _, n := range []int{2, 3, 2, 1} {
+		for w.setN("single", n); !w.settled() && len(keys) < 2000; w.run(20 * time.Millisecond) {
+			k := fmt.Sprint("key", len(keys))
+			keys = append(keys, k)
+			w.expect("put "+k, w.show(w.put("abcde"[len(keys)%5:][:1], "single", k, "v")), "applied")
+			w.expect("get", w.show(w.get("e", "single", keys[len(keys)/2])), "v")
+		}
+		w.run(time.Second)
+		for _, k := range keys {
+			w.expect(k, w.atOwners("single", k), "vvv"[:n]+"---"[n:])
+		}
+	}
+	w.expect("the other bucket", w.atOwners("strict", "other"), "vvv")
+	w.node("c").disk.checkCounters(w.t, "c")
+}
+
+func fillingDoesNotCount(w *fillWorld) {
+	w.put("a", "single", "old", "v")
+	w.apart["ab"] = true
+	w.setN("single", 2)
+	w.until("b is being filled", func() bool { return w.ring.Partitions[0].Resize.Stage == hashring.ResizeFill })
+	w.expect("get", w.show(w.get("b", "single", "old", rOf(1))), "v")
+	w.expect("list", fmt.Sprint(len(w.do(w.node("b"), listOf("single")).List.Rows)), "1")
+	w.expect("w=2", w.show(w.put("a", "single", "new", "v", wOf(2))), "quorum_unavailable not_applied")
+	w.expect("put", w.show(w.put("b", "single", "new", "v")), "applied")
+	w.expect("w=3 elsewhere", w.show(w.put("b", "strict", "k", "v", wOf(3))), "applied")
+	w.expect("old, new", w.atOwners("single", "old")+w.atOwners("single", "new"), "v--vv-")
+}
+
+func resizeAfterPurge(w *fillWorld) {
+	w.purges = true
+	w.put("a", "single", "one", "v")
+	w.del("a", "sloppy", "k", having(w.put("a", "sloppy", "k", "v", wOf(3))), wOf(3)) // later, by the same actor
+	w.until("it is purged", func() bool { return w.atOwners("sloppy", "k") == "---" })
+	w.setN("single", 2)
+	w.until("b is full", w.settled)
+	w.expect("one", w.atOwners("single", "one"), "vv-")
+}
+
+func resizeKeepsLoneWrites(w *fillWorld) {
+	w.fate = cut(drop, "c", "abde", MsgWrite, MsgHint)
+	w.apart["ac"], w.apart["bc"] = true, true
+	w.expect("put", w.show(w.put("c", "strict", "before", "v", wOf(1))), "applied")
+	w.setN("strict", 2)
+	if w.show(w.put("c", "strict", "during", "v", wOf(1))) == "applied" {
+		w.t.Errorf("the leaving store alone acknowledges a write")
+	}
+	w.apart["ac"], w.apart["ab"] = false, true
+	w.run(time.Minute)
+	w.expect("b lacks it, so c stays", w.atOwners("strict", "before"), "v-v")
+	clear(w.apart)
+	w.until("c has left", w.settled)
+	w.expect("in the end", w.atOwners("strict", "before"), "vv-")
+}
+
+// resizeMintsAnew: c stands in for the owners of a key whose record it has dropped.
+func resizeMintsAnew(w *fillWorld) {
+	w.put("c", "sloppy", "k", "v1", wOf(3))
+	w.setN("sloppy", 2)
+	w.until("c has left", w.settled)
+	w.view("c", "c")
+	w.expect("put", w.show(w.put("c", "sloppy", "k", "v2", emptyHanded, wOf(1))), "applied")
+	w.view("c", "abcde")
+	w.until("c has handed over", func() bool { return w.keeps("c") == "" })
+	w.expect("in the end", w.show(w.get("b", "sloppy", "k")), "v1 v2")
+}
+
+func (w *fillWorld) twoReplicas() {
+	w.mustApply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 2}})
+	w.place(hashring.PlaceLeave, "c", "")
+}
+
+func leaverTakesNoHints(w *fillWorld) {
+	w.view("", "abde")
+	w.put("a", "sloppy", "k", "v", wOf(3))
+	w.stays(hashring.PlaceShorter)
+	w.twoReplicas()
+	w.view("", "abcde")
+	w.run(10 * time.Second)
+	w.expect("the hint", w.keeps("d")+w.keeps("e"), "c=v")
+	w.decide = nil
+	w.until("the owners have it", func() bool { return w.settled() && w.keeps("d")+w.keeps("e") == "" })
+}
+
+// treesMerge: a tree for n=2 exists already when the buckets with three owners come to have two.
+func treesMerge(w *fillWorld) {
+	w.mustApply(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "two", N: 2}})
+	w.put("a", "strict", "k", "v", wOf(All))
+	w.twoReplicas()
+	w.until("c has left", w.settled)
+	w.place(hashring.PlaceCopy, "a", "d")
+	w.until("d has the place", w.settled)
+	w.expect("d", w.has("d", "strict", "k"), "v")
+}
