@@ -15,7 +15,25 @@ const (
 	// delayInterval is how long no event may have waited less before the shard counts
 	// as late: a burst that it works off in this time is none of anybody's concern.
 	delayInterval = 100 * time.Millisecond
+	// delayCrowd is how many client requests must have waited together before any is refused.
+	// Fewer wait for a starved processor, not for each other, and refusing them helps nobody.
+	delayCrowd = 32
 )
+
+// newMailbox makes the queue in front of a shard.
+func newMailbox() *queue[core.Event] {
+	q := newQueue[core.Event]()
+	q.crowded = func(events []core.Event) bool {
+		requests := 0
+		for i := range events {
+			if events[i].Request != nil {
+				requests++
+			}
+		}
+		return requests >= delayCrowd
+	}
+	return q
+}
 
 // delay measures the standing queue in front of one taker, as CoDel does: what
 // counts is not the longest wait, which any burst makes long, but that even the
@@ -26,8 +44,9 @@ type delay struct {
 	until atomic.Int64 // late until then, time.Duration; 0: not late
 }
 
-// note is the taker's: something has waited since then.
-func (d *delay) note(since time.Duration) {
+// stands is the taker's: something has waited since then. It tells whether every wait has
+// been long for a whole interval.
+func (d *delay) stands(since time.Duration) bool {
 	now := time.Since(d.began)
 	switch {
 	case now-since <= delayTarget:
@@ -38,10 +57,13 @@ func (d *delay) note(since time.Duration) {
 	case d.above == 0:
 		d.above = now
 	case now-d.above >= delayInterval:
-		// It ends by itself: when all is refused, nothing may be left to measure.
-		d.until.Store(int64(now + delayInterval))
+		return true
 	}
+	return false
 }
+
+// shed makes the queue late. That ends by itself: when all is refused, nothing may be left to measure.
+func (d *delay) shed() { d.until.Store(int64(time.Since(d.began) + delayInterval)) }
 
 // late tells that what is put now would only make the queue longer.
 func (d *delay) late() bool {

@@ -69,3 +69,23 @@ func TestLateShardRefuses(t *testing.T) {
 		t.Error("refused by a shard that keeps up")
 	}
 }
+
+// A starved processor makes every wait long. Requests are refused only if many of them wait.
+func TestFewSlowRequestsAreNotShed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for requests, want := range map[int]bool{1: false, delayCrowd: true} {
+			q := newMailbox()
+			for range 3 {
+				q.putAll(make([]core.Event, 100), maxMailbox) // from peers
+				for range requests {
+					q.put(core.Event{Request: &core.Request{}}, 0)
+				}
+				time.Sleep(2 * delayInterval)
+				q.take(nil)
+			}
+			if q.late() != want {
+				t.Errorf("%d requests at a time: late is %v", requests, q.late())
+			}
+		}
+	})
+}

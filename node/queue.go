@@ -14,6 +14,8 @@ type queue[T any] struct {
 	signal chan struct{} // holds one token while there may be something
 	since  time.Duration // when the first of items was put
 	delay
+	// crowded tells whether refusing more of such items would shorten the wait; nil: always.
+	crowded func(items []T) bool
 }
 
 func newQueue[T any]() *queue[T] {
@@ -52,8 +54,8 @@ func (q *queue[T]) take(spare []T) []T {
 	items, since := q.items, q.since
 	q.items = spare[:0]
 	q.mu.Unlock()
-	if len(items) > 0 {
-		q.note(since)
+	if len(items) > 0 && q.stands(since) && (q.crowded == nil || q.crowded(items)) {
+		q.shed()
 	}
 	return items
 }

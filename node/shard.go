@@ -64,7 +64,7 @@ type backing interface {
 
 func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,
 	want func(uint64, hashring.SID), propose func(core.Proposal), say func([]strong.Word)) *shard {
-	sh := &shard{id: cfg.Shard, core: core.New(cfg, s), mailbox: newQueue[core.Event](), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, say: say, doubt: s.Doubt}
+	sh := &shard{id: cfg.Shard, core: core.New(cfg, s), mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, say: say, doubt: s.Doubt}
 	commit.serve(cfg.Shard, sh.mailbox)
 	return sh
 }
