@@ -244,12 +244,21 @@ func (c *Core) fillOn(r *fill) {
 	if r.amongAll() && !c.spread(r) {
 		return
 	}
+	if r.amongAll() && c.leavesOneCopy(p) && !c.verified(c.part(p)) { // comparisons go by hashes and see no damage
+		return
+	}
 	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
 		return
 	}
 	c.lastOp++
 	r.token, r.rest = uint64(c.cfg.Shard)<<56|c.lastOp, c.now.Mono+fillLost
 	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
+}
+
+// leavesOneCopy tells whether keys of p have a single owner after the present stage.
+func (c *Core) leavesOneCopy(p uint32) bool {
+	part := &c.ring.Partitions[p]
+	return part.Leaving && len(part.Replicas) == 2 || part.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
 }
 
 // amongAll tells whether the step changes how many owners keys have. Then every owner must get

@@ -22,6 +22,8 @@ type part struct {
 	stoodIn  bool    // minted as a fallback since the actors were drawn (E1b)
 	trees    []treeOf
 
+	scrubbedIn uint64 // epoch in which the last complete scrub began
+
 	purge  *hashring.Purge // of which clock is the clock
 	clock  version.Vector
 	rounds purgePart

@@ -22,6 +22,7 @@ type scrub struct {
 // scrubWalk is the scrub of one partition.
 type scrubWalk struct {
 	part    *part
+	epoch   uint64   // of the partition when the walk began
 	checked int      // trees held against their leaf rows
 	kind    LoadKind // LoadScrubRecords, then LoadScrubLeaves
 	after   antientropy.Pos
@@ -49,7 +50,7 @@ func (c *Core) scrubNext() {
 	if len(s.count) > 0 {
 		id := s.count[0]
 		s.count = s.count[1:]
-		s.walk = &scrubWalk{part: c.part(id), kind: LoadScrubRecords}
+		s.walk = c.newScrubWalk(c.part(id))
 		c.scrubTree()
 		return
 	}
@@ -68,10 +69,32 @@ func (c *Core) scrubNext() {
 		}
 	}
 	if s.next != 0 { // not at once after a start: a cluster that starts has other work
-		s.walk = &scrubWalk{part: at, kind: LoadScrubRecords}
+		s.walk = c.newScrubWalk(at)
 	}
 	s.part, s.next = at.id+1, c.now.Mono+s.every/time.Duration(len(parts))
 	c.scrubTree()
+}
+
+func (c *Core) newScrubWalk(p *part) *scrubWalk {
+	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: LoadScrubRecords}
+}
+
+// verified tells whether this store has read all its records of a partition in the present
+// stage, and has mended those that another owner has too. It starts that scrub if need be.
+func (c *Core) verified(p *part) bool {
+	if p.scrubbedIn != c.ring.Partitions[p.id].PlanEpoch() {
+		if w := c.repair.scrub.walk; w == nil || w.part != p {
+			c.recount(p)
+			c.scrubNext()
+		}
+		return false
+	}
+	for name := range c.repair.mend.keys { // order-free: any
+		if b, ok := c.ring.BucketByID(name.bucket); ok && name.part == p.id && len(c.ring.Full(p.id, c.ring.Counted(b, p.id))) > 1 {
+			return false
+		}
+	}
+	return true
 }
 
 // scrubTree checks the partition's trees one by one, then its records.
@@ -137,6 +160,7 @@ func (c *Core) scrubbed(w *scrubWalk, l *Loaded) {
 	default:
 		r.scrub.walk = nil
 		r.stats.Scrubs++
+		w.part.scrubbedIn = w.epoch
 	}
 }
 

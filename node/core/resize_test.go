@@ -123,3 +123,15 @@ func treesMerge(w *fillWorld) {
 	w.until("d has the place", w.settled)
 	w.expect("d", w.has("d", "strict", "k"), "v")
 }
+
+// lastCopyIsRead: a's record is damaged, and nobody has noticed.
+func lastCopyIsRead(w *fillWorld) {
+	w.put("a", "sloppy", "k", "v", wOf(All))
+	w.setN("sloppy", 2)
+	w.until("c has left", w.settled)
+	w.run(time.Second)
+	w.node("a").disk.corrupt[rowKey{bucket: 2, key: "k"}] = true
+	w.setN("sloppy", 1)
+	w.until("b has left", w.settled)
+	w.expect("get", w.show(w.get("a", "sloppy", "k")), "v")
+}
