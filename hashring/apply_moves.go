@@ -62,6 +62,9 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 	case PlaceLeave:
 		return s.leave(part, c)
 	case PlaceStay, PlaceShorter:
+		if part.Resize.Stage == ResizeLeave { // never together with part.Leaving
+			return s.resizeStep(part, c)
+		}
 		return s.endLeaving(part, c)
 	}
 	m := part.Moving

@@ -43,7 +43,11 @@ type task struct {
 
 func (b *balance) changes() {
 	for p := range b.lists {
-		if part := &b.s.Partitions[p]; len(part.Replicas) <= b.s.aim() || !b.shorten(uint32(p), part) {
+		part := &b.s.Partitions[p]
+		if b.keepLeaver(uint32(p), part) {
+			continue
+		}
+		if len(part.Replicas) <= b.s.aim() || !b.shorten(uint32(p), part) {
 			b.partition(p, part)
 		}
 	}
@@ -140,6 +144,17 @@ func (b *balance) resize(p uint32, part *Partition) bool {
 		}
 	}
 	b.urgent = append(b.urgent, task{class: resized, full: list, change: PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: PlaceResize, From: store}})
+	return true
+}
+
+// keepLeaver cancels the stage in which a bucket gives up a place if an owner does not answer.
+// The stage could not end, and while it lasts writes need more owners than they ask for.
+func (b *balance) keepLeaver(p uint32, part *Partition) bool {
+	if part.Resize.Stage != ResizeLeave || b.answering(part) == len(part.Replicas) {
+		return false
+	}
+	stay := PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: PlaceStay, From: part.ResizeStore()}
+	b.urgent = append(b.urgent, task{class: unwanted, full: b.answering(part), change: stay})
 	return true
 }
 

@@ -135,6 +135,8 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 		*z = Resize{N: z.N + 1}
 	case ends && c.Kind == PlaceResized && z.Stage == ResizeLeave:
 		*z = Resize{N: z.N - 1, Stage: ResizeClear}
+	case ends && c.Kind == PlaceStay && z.Stage == ResizeLeave:
+		z.cancel()
 	case !ok || c.Kind != PlaceResize || z.Stage != "" || z.N == b.N:
 		return refuse(ErrStaleEpoch, "partition %d does not expect %s of store %s", c.Partition, c.Kind, c.From.Short())
 	case !s.mayResize(part):

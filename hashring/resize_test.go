@@ -88,3 +88,25 @@ func TestResizeWaitsForOwnersAndRoom(t *testing.T) {
 		}
 	}
 }
+
+// In the stage leave a write needs a majority of the owners that stay, even with w=1. The stage
+// cannot end while an owner is down, so it must not last.
+func TestResizeLeaverStaysWhileAnOwnerIsDown(t *testing.T) {
+	s := must(t, movingRing(t, 3), resizeCommand(2))
+	s = must(t, s, nextResizeStep(s))
+	if plan := PlanBalance(s, Aims{}); len(plan.Changes) > 0 {
+		t.Errorf("all answer: %+v", plan)
+	}
+	down := Aims{Alive: func(sid SID) bool { return sid != sidOf("b") }}
+	plan := PlanBalance(s, down)
+	if len(plan.Changes) != 1 || plan.Changes[0].Kind != PlaceStay {
+		t.Fatalf("b is down: %+v", plan)
+	}
+	s = must(t, s, Command{Kind: KindPlaces, Places: &Places{plan.Changes}})
+	if got := s.Partitions[0].Resize; got != (Resize{N: 3}) || len(PlanBalance(s, down).Changes) > 0 {
+		t.Errorf("%+v, then %+v", got, PlanBalance(s, down))
+	}
+	if plan := PlanBalance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != PlaceResize {
+		t.Errorf("b is back: %+v", plan)
+	}
+}
