@@ -75,8 +75,11 @@ func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 // begin takes of a plan what may begin now: the most urgent first, and no more than
 // movesAtOnce for a store; while moves are paused, only what gives one up. Changes of one
 // command are sorted by partition.
+//
+// Stages that change the number of owners do not count against a rebuild: they may be waiting
+// for the dead owner that it replaces.
 func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
-	busy := map[hashring.SID]int{}
+	busy, resizing := map[hashring.SID]int{}, map[hashring.SID]int{}
 	for p := range st.Partitions {
 		part := &st.Partitions[p]
 		for _, sid := range part.Building {
@@ -88,9 +91,11 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 		}
 		if part.Resize.Stage != "" {
 			busy[part.ResizeStore()]++
+			resizing[part.ResizeStore()]++
 		}
 		if part.Leaving {
 			busy[part.Replicas[len(part.Replicas)-1]]++
+			resizing[part.Replicas[len(part.Replicas)-1]]++
 		}
 	}
 	for _, c := range plan.Changes {
@@ -100,7 +105,7 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 			changes = append(changes, c)
 		case st.Paused:
 		case manual && !st.Accepted && c.Kind == hashring.PlaceCopy && !draining(st, c.From):
-		case busy[c.To] >= movesAtOnce, c.Kind != hashring.PlaceRebuild && busy[c.From] >= movesAtOnce:
+		case busy[c.To]-resizing[c.To] >= movesAtOnce, c.Kind != hashring.PlaceRebuild && max(busy[c.From], busy[c.To]) >= movesAtOnce:
 		default:
 			busy[c.From]++
 			if !c.To.IsZero() { // else one store is concerned

@@ -226,3 +226,23 @@ func TestBeginTakesWhatItMay(t *testing.T) {
 		t.Errorf("paused, what keeps partitions from a majority is not given up: %v", got)
 	}
 }
+
+// Stages that compare all owners wait for a dead one until its place is rebuilt, so the rebuild
+// must not wait for them.
+func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
+	a, dead, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
+	for kind, part := range map[hashring.PlaceKind]hashring.Partition{
+		hashring.PlaceResize: {Resize: hashring.Resize{N: 2, Stage: hashring.ResizeFill}},
+		hashring.PlaceLeave:  {Leaving: true},
+	} {
+		st := &hashring.State{}
+		part.Replicas = []hashring.SID{a, dead, c}
+		for range movesAtOnce {
+			st.Partitions = append(st.Partitions, part)
+		}
+		plan := hashring.Plan{Changes: []hashring.PlaceChange{{Partition: 20, Kind: hashring.PlaceRebuild, From: dead, To: c}, {Partition: 21, Kind: kind, From: c}}}
+		if got, _ := begin(st, &plan, false); len(got) != 1 || got[0].Kind != hashring.PlaceRebuild {
+			t.Errorf("%s: %+v", kind, got)
+		}
+	}
+}
