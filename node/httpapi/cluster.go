@@ -150,7 +150,7 @@ func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Sight) []NodeStatus 
 			} else if n.Note == "" && r.HasRing() && owned == 0 {
 				n.Note = NoteOwnsNothing
 				if n.State == NodeDown || n.State == NodeStopped {
-					n.Note = "owns no partitions: if it does not come back, \"quorate node remove " + s.Node + "\" takes it out of the cluster"
+					n.Note = "owns no partitions: if it does not come back, \"quorate node remove " + s.Node + " --yes\" takes it out of the cluster"
 				}
 			}
 		}

@@ -300,3 +300,14 @@ func TestChangeNOfABucket(t *testing.T) {
 		t.Errorf("taken back: %+v", b)
 	}
 }
+
+// Nobody knows what hints a node keeps while it is down.
+func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
+	r := movingRig(t)
+	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
+	r.b.dead[testSID(4)] = true
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", ""); !strings.Contains(a.problem(t).Detail, "may keep hints") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(200, "", "POST", "/v1/nodes/n4:decommission", `{"accept_loss":true}`)
+}

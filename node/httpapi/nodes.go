@@ -163,6 +163,10 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 		}
 	}
 	if !acceptLoss {
+		if !c.a.b.Alive(st.SID) {
+			return refuse(codeConflict, fmt.Sprintf("node %s does not answer. It owns no partitions, but may keep hints that are the only copies of acknowledged writes: "+
+				"start it again, or accept their loss with accept_loss (node remove --yes)", st.Node))
+		}
 		if hints := hintsAt(c.clusterNodes(), st.SID); hints > 0 {
 			return refuse(codeConflict, fmt.Sprintf("node %s keeps %d hints for other nodes, which may be the only copies of acknowledged writes: "+
 				"wait until they are delivered, or accept their loss with accept_loss (node remove --yes)", st.Node, hints))
