@@ -83,6 +83,7 @@ type nodeReport struct {
 	Away     []absence `json:"away,omitempty"`  // the stores that it has lost
 	Dirty    []uint32  `json:"dirty,omitempty"` // partitions of which a store has missed what is in no hint
 	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
+	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be mended
 	// Room is the free disk space beyond the reserve, Disk what the store takes.
 	Room *int64 `json:"room,omitempty"`
 	Disk int64  `json:"disk,omitempty"`
@@ -154,5 +155,8 @@ func (r *nodeReport) show(node *httpapi.NodeStatus) {
 	node.DebtKeys, node.Testing, node.Foreign = r.DebtKeys, r.Testing, r.Foreign
 	if r.Full {
 		node.AddNote(noteFull)
+	}
+	if r.Lost != "" {
+		node.AddNote(r.Lost)
 	}
 }

@@ -25,6 +25,7 @@ var repairFigures = append(exchangeResults(), []figure{
 	repaired("mended_short_total", "Damaged records mended from fewer than a read quorum, since other owners' were damaged too: what only those held is lost.", func(r *core.RepairStats) uint64 { return r.MendedShort }),
 	repaired("repair_read_errors_total", "Slices that repair could not read.", func(r *core.RepairStats) uint64 { return r.ReadErrors }),
 	gauge("damaged_records", "Records in quarantine now.", func(s *snapshot) float64 { return float64(s.core.Repair.Quarantined) }),
+	gauge("lost_records", "Damaged records of which no full replica has a sound copy. Their partitions cannot be moved or rebuilt.", func(s *snapshot) float64 { return float64(len(s.core.Repair.Lost)) }),
 	gauge("repair_debt_partitions", "Partitions with keys known to differ, or not compared since the start.", func(s *snapshot) float64 { return float64(s.core.Repair.Behindhand) }),
 	gauge("repair_wanted", "Thorough exchanges that are wanted: dirty marks, purge rounds, refills.", func(s *snapshot) float64 { return float64(s.core.Repair.Dirty) }),
 	gauge("repair_running", "Exchanges led now.", func(s *snapshot) float64 { return float64(s.core.Repair.Running) }),

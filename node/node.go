@@ -18,6 +18,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
@@ -230,6 +231,7 @@ func (n *Node) fail(err error) {
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
+	limited := limitlog.New(n.log)
 	for {
 		select {
 		case err := <-n.store.Fatal():
@@ -243,6 +245,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			n.clock.meet()
 			n.watchSpace()
+			n.watchLost(limited)
 		case <-ctx.Done():
 			return
 		}

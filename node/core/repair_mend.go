@@ -51,6 +51,7 @@ type damaged struct {
 	name  keyName
 	ready time.Duration // not before
 	op    *mendOp       // nil: it waits
+	lost  bool          // at the last try no full owner had a sound copy
 }
 
 // quarantined tells whether the record is known to be wrong though it can be read.
@@ -211,7 +212,7 @@ func (o *mendOp) finish(c *Core) {
 		return
 	}
 	delete(c.ops, o.id)
-	o.d.op = nil
+	o.d.op, o.d.lost = nil, o.damaged == o.others
 	c.repair.mend.running--
 	p := o.d.name.part
 	if !o.enough() || c.ring.Partitions[p].PlanEpoch() != o.epoch {
@@ -248,6 +249,7 @@ func (c *Core) mendAlone(o *mendOp) {
 	object, err := c.eng.Record(o.d.name.part, o.bucket.ID, o.key)
 	if err != nil {
 		c.repair.stats.Unmendable++
+		o.d.lost = true
 		return
 	}
 	c.readLeafRow(o, func() { c.stageMended(o, object) })

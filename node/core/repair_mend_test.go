@@ -291,3 +291,27 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 		}
 	}
 }
+
+// A record without a sound copy holds up a move. The store says so, the other keys can still be
+// read, and deleting the bucket lets the move end.
+func TestLostRecordHoldsUpAMove(t *testing.T) {
+	for bucket, owners := range map[string][]string{"single": {"a"}, "strict": {"a", "b", "c"}} {
+		w := newMoveWorld(t)
+		id := w.ring.Buckets[bucket].ID
+		for _, key := range []string{"k1", "k2", "k3"} {
+			w.put("a", bucket, key, "v", wOf(All))
+		}
+		for _, name := range owners {
+			w.node(name).disk.spoil(rowKey{bucket: id, key: "k2"})
+		}
+		w.place(hashring.PlaceCopy, "a", "d")
+		w.run(time.Minute)
+		lost := func() []LostRecord { return w.node("a").core.Stats().Repair.Lost }
+		if got := lost(); w.settled() || len(got) != 1 || got[0].Bucket != id {
+			t.Fatalf("%s: settled %v, lost %v", bucket, w.settled(), got)
+		}
+		w.expect("another key", w.show(w.get("b", bucket, "k3")), "v")
+		w.mustApply(hashring.Command{Kind: hashring.KindDeleteBucket, DeleteBucket: &hashring.DeleteBucket{Name: bucket}})
+		w.until("the move ends", func() bool { return w.settled() && len(lost()) == 0 })
+	}
+}

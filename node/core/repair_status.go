@@ -42,9 +42,17 @@ type RepairStats struct {
 	Running      int           // exchanges led
 	UnknownTrees int           // still being read
 	Quarantined  int           // records known to be damaged
+	Lost         []LostRecord  // those of them that cannot be mended
 	Rate         int64         // bytes a second that background work may use
 	P99          time.Duration // of the foreground, in the last second
 	Granted      [4]int64      // bytes, by antientropy.Class
+}
+
+// LostRecord locates a damaged record of which no full owner has a sound copy. No comparison
+// of its partition is complete, so fills and moves wait for an operator.
+type LostRecord struct {
+	Partition uint32
+	Bucket    hashring.BucketID
 }
 
 // count takes the result of an exchange that was led here.
@@ -79,6 +87,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 		*to += n
 	}
 	s.Debts = append(s.Debts, o.Debts...)
+	s.Lost = append(s.Lost, o.Lost...)
 	s.Behind, s.P99 = max(s.Behind, o.Behind), max(s.P99, o.P99)
 	s.Partitions += o.Partitions
 	s.Behindhand += o.Behindhand
@@ -112,6 +121,11 @@ func (c *Core) repairStats() RepairStats {
 					s.UnknownTrees++
 				}
 			}
+		}
+	}
+	for _, d := range r.mend.order {
+		if d.lost {
+			s.Lost = append(s.Lost, LostRecord{d.name.part, d.name.bucket})
 		}
 	}
 	s.Running, s.Quarantined = len(r.leads), len(r.mend.order)
