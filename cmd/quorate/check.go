@@ -29,7 +29,7 @@ Faults (--faults, all by default):
   disk-hang            nodes whose disk does not finish a sync
   clock                wall clocks that jump, up to a day
   raft-pause           the Raft group without its traffic
-  membership           a node is drained and a spare one joins; and back
+  membership           two nodes join, later three are drained and removed: 5, 7, 4 nodes
   none                 nothing
 
 Workloads (--workload, all by default):

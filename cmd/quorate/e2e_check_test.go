@@ -81,6 +81,9 @@ func checked(t *testing.T, nodes int, length string, faults []string, more ...st
 			t.Errorf("no %s in %v:\n%s", f, r.Faults, talk.String())
 		}
 	}
+	if slices.Contains(faults, "membership") && !slices.Equal(r.Sizes, []int{5, 7, 4}) {
+		t.Errorf("the cluster had %v nodes:\n%s", r.Sizes, talk.String())
+	}
 	if r.Outcomes["reads ok"] < 20 || r.Outcomes["writes ok"] < 20 {
 		t.Errorf("too little was looked at: %+v", r)
 	}

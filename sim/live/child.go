@@ -31,6 +31,9 @@ type child struct {
 	up     bool
 	paused bool
 	asked  bool // the end was asked for
+
+	leaves  bool // its removal was asked for: it may end by itself, with exit code 0
+	removed bool // from the cluster; it is not started again
 }
 
 // stopPatience is for a clean stop: a node drains for up to 10 s.
@@ -49,6 +52,9 @@ func (c *child) start() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.removed {
+		return nil
+	}
 	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -76,11 +82,25 @@ func (c *child) idle() bool {
 	return c.gone == nil
 }
 
+// leave notes that the node's removal is being asked for, or is done.
+func (c *child) leave(done bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leaves, c.removed = true, done
+}
+
+// leaving tells whether its removal was asked for.
+func (c *child) leaving() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leaves
+}
+
 func (c *child) reap(cmd *exec.Cmd, gone chan struct{}) {
 	err := cmd.Wait()
 	c.mu.Lock()
 	c.up = false
-	asked := c.asked
+	asked := c.asked || c.leaves && err == nil
 	c.mu.Unlock()
 	if !asked {
 		c.surprise(c, err)

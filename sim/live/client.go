@@ -26,8 +26,9 @@ const (
 
 // server is one node as clients see it.
 type server struct {
-	name string // as it calls itself
-	base string // http://host:port
+	name    string // as it calls itself
+	base    string // http://host:port
+	process *child // nil in a cluster that is not ours
 }
 
 // request is one attempt of an operation. Its bytes are the same at every attempt.

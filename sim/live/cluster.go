@@ -146,7 +146,9 @@ func (c *cluster) heal() error {
 			errs = append(errs, err)
 		}
 		if n.runs() {
-			errs = append(errs, n.pause(false))
+			if err := n.pause(false); !n.leaving() { // else it may have ended just now
+				errs = append(errs, err)
+			}
 		} else {
 			errs = append(errs, n.start())
 		}

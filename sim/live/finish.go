@@ -45,6 +45,10 @@ func (r *run) finish(ctx context.Context) *finalState {
 		if err := r.cluster.heal(); err != nil {
 			r.stuck = append(r.stuck, "healing: "+err.Error())
 		}
+		if err := r.members.wait(); err != nil {
+			r.stuck = append(r.stuck, "membership: "+err.Error())
+		}
+		r.servers = slices.DeleteFunc(r.servers, func(s server) bool { return s.process.leaving() })
 	}
 	if err := r.ready(ctx); err != nil {
 		r.stuck = append(r.stuck, err.Error())

@@ -2,9 +2,7 @@ package live
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 )
@@ -19,9 +17,7 @@ type nemesis struct {
 	full     []bool
 	hangs    []bool
 	raft     []bool
-	joined   int                             // times that a spare has come
-	control  func(method, path string) error // through any node
-	done     []Fault                         // what was begun
+	done     []Fault // what was begun
 }
 
 // step is the beginning or the end of a fault.
@@ -49,7 +45,7 @@ func (n *nemesis) run(ctx context.Context) {
 }
 
 func (n *nemesis) act(s step) {
-	atOnce := s.f.Class == "reset"
+	atOnce := s.f.Class == "reset" || s.f.Class == "membership"
 	text := s.f.String()
 	switch {
 	case s.end && atOnce:
@@ -109,34 +105,11 @@ func (n *nemesis) apply(s step) error {
 				n.c.links.Reset(node, other)
 			}
 		}
-	case "membership":
-		return n.membership(f.Nodes[0], on)
+	case "membership": // changeMembers does it, at the cluster's pace
 	default:
 		return n.inside(f, on)
 	}
 	return nil
-}
-
-// membership has one node leave and a spare one take its place in the cluster, and back.
-func (n *nemesis) membership(node int, on bool) error {
-	spare := n.c.spares[n.joined%len(n.c.spares)]
-	drain := func(c *child, drains bool) error {
-		if drains {
-			return n.control(http.MethodPost, "/v1/nodes/"+c.name+":drain")
-		}
-		return n.control(http.MethodPost, "/v1/nodes/"+c.name+":undrain")
-	}
-	if !on {
-		n.joined++
-		return errors.Join(drain(n.c.children[node], false), drain(spare, true))
-	}
-	var err error
-	if spare.idle() {
-		err = spare.start()
-	} else {
-		err = drain(spare, false)
-	}
-	return errors.Join(err, drain(n.c.children[node], true))
 }
 
 func (n *nemesis) each(f Fault, do func(c *child, node int) error) error {

@@ -58,7 +58,8 @@ const opsShown = 8
 type Report struct {
 	Seed       uint64         `json:"seed"`
 	Nodes      int            `json:"nodes"`
-	Seconds    float64        `json:"seconds"` // of load
+	Sizes      []int          `json:"sizes,omitempty"` // with membership: nodes that own replicas, at the start and after each step
+	Seconds    float64        `json:"seconds"`         // of load
 	Healed     float64        `json:"healed_seconds"`
 	Operations int            `json:"operations"`
 	Outcomes   map[string]int `json:"outcomes"`
@@ -105,6 +106,7 @@ func (r *run) judge(st *finalState) *Report {
 	rep.list("rest", len(st.keys), fmt.Sprintf("all nodes ready and all keys read from all owners %.1f s after healing", st.took.Seconds()), "STUCK", r.stuck)
 	if r.cluster != nil {
 		rep.list("processes", len(r.servers), "no node ended by itself", "ENDED", r.cluster.dead())
+		rep.Nodes, rep.Sizes = r.o.Nodes, r.members.sizes
 	}
 	if len(causal) > 0 {
 		rep.notLinearizable(causal)

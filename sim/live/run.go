@@ -30,6 +30,7 @@ type run struct {
 	active  []*active
 	book    *book
 	nemesis *nemesis
+	members *membership
 	talk    sync.Mutex
 	stuck   []string // what did not come to rest
 	lists   lists
@@ -109,6 +110,7 @@ func (r *run) whole(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	r.load(ctx)
+	defer r.members.stop()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -137,17 +139,16 @@ const (
 )
 
 func (r *run) setUp(ctx context.Context) error {
-	addrs := r.o.Addrs
 	if r.cluster != nil {
 		r.say("starting %d nodes in %s", r.o.Nodes, r.dir)
 		if err := r.cluster.start(ctx); err != nil {
 			return err
 		}
 		for _, n := range r.cluster.children {
-			addrs = append(addrs, "http://"+n.api)
+			r.servers = append(r.servers, server{name: n.name, base: "http://" + n.api, process: n})
 		}
 	}
-	for _, a := range addrs {
+	for _, a := range r.o.Addrs {
 		r.servers = append(r.servers, server{name: a, base: a})
 	}
 	if err := r.ready(ctx); err != nil {
@@ -180,8 +181,8 @@ func (r *run) ready(ctx context.Context) error {
 			if a.outcome == check.OK {
 				break
 			}
-			if r.cluster != nil && !r.cluster.children[i].runs() {
-				return fmt.Errorf("%s does not run:\n%s", r.cluster.children[i].name, strings.Join(r.cluster.dead(), "\n"))
+			if s.process != nil && !s.process.runs() {
+				return fmt.Errorf("%s does not run:\n%s", s.process.name, strings.Join(r.cluster.dead(), "\n"))
 			}
 			if time.Now().After(deadline) {
 				return fmt.Errorf("%s was not ready within %v: %s", s.base, readyPatience, cmp.Or(a.code, "no answer"))
@@ -216,17 +217,6 @@ func (r *run) control(ctx context.Context, method, path string, body []byte) err
 			return fmt.Errorf("%s %s: %s: %s", method, path, last.code, bytes.TrimSpace(last.body))
 		}
 	}
-}
-
-// once asks the nodes in turn until one answers, and is content with a refusal.
-func (r *run) once(ctx context.Context, method, path string) error {
-	var last answer
-	for _, s := range r.servers {
-		if last = send(ctx, r.http, s, &request{method: method, path: path, timeout: 2 * time.Second}); last.outcome == check.OK {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s: %s", path, last.code)
 }
 
 // makeBucket makes the bucket of a workload; false: the cluster has no strong buckets
@@ -281,6 +271,7 @@ func (r *run) load(ctx context.Context) {
 	}
 	r.say("seed %d, %d clients at %.0f operations a second, %d faults to come", r.o.Seed, r.o.Clients, r.o.Rate, len(schedule))
 	r.began = time.Now()
+	r.members = r.changeMembers(ctx, schedule)
 	ctx, cancel := context.WithTimeout(ctx, r.o.Duration)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -288,7 +279,7 @@ func (r *run) load(ctx context.Context) {
 		c := &client{id: i + 1, run: r, rng: rand.New(rand.NewPCG(r.o.Seed, uint64(i)+2)), http: r.http, servers: r.servers}
 		wg.Go(func() { c.work(ctx) })
 	}
-	r.nemesis = &nemesis{c: r.cluster, began: r.began, say: r.say, schedule: schedule, control: func(method, path string) error { return r.once(ctx, method, path) }}
+	r.nemesis = &nemesis{c: r.cluster, began: r.began, say: r.say, schedule: schedule}
 	if r.cluster != nil {
 		wg.Go(func() { r.nemesis.run(ctx) })
 	}

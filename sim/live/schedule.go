@@ -20,14 +20,6 @@ const (
 	tracks
 )
 
-// slow is how much longer the faults of a track last: data has to move.
-func (t track) slow() time.Duration {
-	if t == onRing {
-		return 4
-	}
-	return 1
-}
-
 // class is a kind of fault.
 type class struct {
 	name  string
@@ -53,11 +45,10 @@ var classes = []class{
 			f.Nodes = some(r, nodes, 1+nodes/2)
 		}
 	}},
-	{"membership", onRing, func(r *rand.Rand, f *Fault, nodes int) { f.Nodes = []int{r.IntN(nodes)} }},
+	{"membership", onRing, nil},
 }
 
-// Spares are how many nodes a run with membership has beside those that it starts with. They
-// take turns: one joins when another node is drained.
+// Spares are how many nodes a run with membership has beside those that it starts with.
 const Spares = 2
 
 // Fault is one step of a schedule. Times are since the start of the load.
@@ -71,6 +62,8 @@ type Fault struct {
 	// Out is the direction of a one-way cut: true, the nodes are not heard; false,
 	// they do not hear.
 	Out bool `json:"out,omitempty"`
+	// Shrink tells the second step of membership from the first.
+	Shrink bool `json:"shrink,omitempty"`
 }
 
 func (f Fault) String() string {
@@ -85,7 +78,7 @@ func (f Fault) String() string {
 	case "one-way":
 		text = "one-way " + strings.Join(names, ",") + map[bool]string{true: " not heard", false: " hears nothing"}[f.Out]
 	case "membership":
-		text += " drained, a spare node joins"
+		text = "membership " + map[bool]string{false: "grows", true: "shrinks"}[f.Shrink]
 	case "slow", "clock":
 		text += fmt.Sprintf(" by %v", f.Amount)
 	}
@@ -106,7 +99,7 @@ func Schedule(seed uint64, nodes int, length time.Duration, names []string) []Fa
 	r := rand.New(rand.NewPCG(seed, 1))
 	var out []Fault
 	for t := range tracks {
-		unit := min(max(length/20, unitMin), unitMax) * t.slow()
+		unit := min(max(length/20, unitMin), unitMax)
 		var mine []class
 		for _, c := range classes {
 			if c.track == t && slices.Contains(names, c.name) {
@@ -114,6 +107,10 @@ func Schedule(seed uint64, nodes int, length time.Duration, names []string) []Fa
 			}
 		}
 		if len(mine) == 0 {
+			continue
+		}
+		if t == onRing {
+			out = append(out, drawMembership(r, nodes, length)...)
 			continue
 		}
 		r.Shuffle(len(mine), func(i, j int) { mine[i], mine[j] = mine[j], mine[i] })
@@ -129,6 +126,15 @@ func Schedule(seed uint64, nodes int, length time.Duration, names []string) []Fa
 	}
 	slices.SortStableFunc(out, func(a, b Fault) int { return int(a.At - b.At) })
 	return out
+}
+
+// drawMembership grows the cluster early in the run, and shrinks it before half of it is over.
+func drawMembership(r *rand.Rand, nodes int, length time.Duration) []Fault {
+	turn := between(r, length/3, 2*length/5)
+	return []Fault{
+		{Class: "membership", At: between(r, length/40, length/20), Until: turn, Nodes: some(r, nodes, 1)},
+		{Class: "membership", At: turn, Until: length - 1, Nodes: some(r, nodes, 1), Shrink: true},
+	}
 }
 
 func between(r *rand.Rand, low, high time.Duration) time.Duration {

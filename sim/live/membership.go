@@ -1,0 +1,162 @@
+package live
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/sim/check"
+)
+
+const (
+	fewestNodes  = 3 // as many as a partition has replicas
+	askAgain     = 500 * time.Millisecond
+	movePatience = 5 * time.Minute // after healing
+)
+
+// membership acts as an operator who grows the cluster by the spares and then shrinks it to one
+// node fewer than it began with. Other faults delay that, so each request is repeated until it
+// succeeds, if need be after the load has ended.
+type membership struct {
+	r      *run
+	cancel func()
+	ended  chan struct{} // sizes and err may be read then
+	sizes  []int
+	err    error
+}
+
+// changeMembers carries out the membership faults of a schedule in the background.
+func (r *run) changeMembers(ctx context.Context, schedule []Fault) *membership {
+	ctx, cancel := context.WithCancel(ctx)
+	m := &membership{r: r, cancel: cancel, ended: make(chan struct{})}
+	go func() {
+		defer close(m.ended)
+		for _, f := range schedule {
+			if f.Class != "membership" || m.err != nil {
+				continue
+			}
+			rest(ctx, time.Until(r.began.Add(f.At)))
+			step := m.grow
+			if f.Shrink {
+				step = m.shrink
+			}
+			if m.err = ctx.Err(); m.err == nil {
+				m.err = step(ctx, r.cluster.children[f.Nodes[0]])
+			}
+		}
+	}()
+	return m
+}
+
+// wait gives a healed cluster time to finish the steps.
+func (m *membership) wait() error {
+	defer time.AfterFunc(movePatience, m.cancel).Stop()
+	<-m.ended
+	return m.err
+}
+
+func (m *membership) stop() {
+	m.cancel()
+	<-m.ended
+}
+
+// grow starts the spares. While they take their share, a drain of node is begun and taken back.
+func (m *membership) grow(ctx context.Context, node *child) error {
+	m.sizes = []int{m.r.o.Nodes}
+	for _, spare := range m.r.cluster.spares {
+		if err := spare.start(); err != nil {
+			return err
+		}
+	}
+	if err := m.reach(ctx, m.r.o.Nodes+Spares); err != nil {
+		return err
+	}
+	if err := m.post(ctx, node, "drain", ""); err != nil {
+		return err
+	}
+	rest(ctx, min(m.r.o.Duration/20, unitMax))
+	return m.post(ctx, node, "undrain", "is not draining")
+}
+
+// shrink drains the spares and node at the same time, and removes them.
+func (m *membership) shrink(ctx context.Context, node *child) error {
+	leavers := slices.Clone(m.r.cluster.spares)
+	if m.r.o.Nodes > fewestNodes {
+		leavers = append(leavers, node)
+	}
+	for _, c := range leavers {
+		if err := m.post(ctx, c, "drain", ""); err != nil {
+			return err
+		}
+	}
+	for _, c := range leavers {
+		c.leave(false)
+		if err := m.post(ctx, c, "decommission", "no node"); err != nil { // refused until it is drained
+			return err
+		}
+		c.leave(true)
+	}
+	return m.reach(ctx, m.r.o.Nodes+Spares-len(leavers))
+}
+
+// post repeats an action on a node until it succeeds. An attempt without an answer may have
+// acted; later ones are then refused with the text already. A node with an old ring may say
+// the same, so a majority has to.
+func (m *membership) post(ctx context.Context, c *child, action, already string) error {
+	said := map[string]bool{}
+	err := m.repeat(ctx, http.MethodPost, "/v1/nodes/"+c.name+":"+action, func(s server, a *answer) bool {
+		if already != "" && bytes.Contains(a.body, []byte(already)) {
+			said[s.name] = true
+		}
+		return a.outcome == check.OK || len(said) > len(m.r.servers)/2
+	})
+	if err == nil {
+		m.r.say("membership: %s %s", action, c.name)
+	}
+	return err
+}
+
+// reach waits until so many nodes own replicas.
+func (m *membership) reach(ctx context.Context, nodes int) error {
+	err := m.repeat(ctx, http.MethodGet, "/v1/cluster/ring", func(_ server, a *answer) bool {
+		var ring struct{ Partitions []struct{ Replicas []string } }
+		if json.Unmarshal(a.body, &ring) != nil {
+			return false
+		}
+		owners := map[string]bool{}
+		for _, p := range ring.Partitions {
+			for _, name := range p.Replicas {
+				owners[name] = true
+			}
+		}
+		return len(owners) == nodes
+	})
+	if err != nil {
+		return fmt.Errorf("waiting for %d nodes to own replicas: %w", nodes, err)
+	}
+	m.sizes = append(m.sizes, nodes)
+	m.r.say("membership: %d nodes own replicas", nodes)
+	return nil
+}
+
+// repeat asks the nodes in turn until an answer is good.
+func (m *membership) repeat(ctx context.Context, method, path string, good func(server, *answer) bool) error {
+	var last []byte
+	for i := 0; ; i++ {
+		s := m.r.servers[i%len(m.r.servers)]
+		a := send(ctx, m.r.http, s, &request{method: method, path: path, timeout: 2 * time.Second})
+		if good(s, &a) {
+			return nil
+		}
+		if len(a.body) > 0 {
+			last = a.body
+		}
+		if !rest(ctx, askAgain) {
+			return fmt.Errorf("%s %s: the last answer was %.400s", method, path, last)
+		}
+	}
+}
