@@ -194,7 +194,7 @@ const (
 func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
-	most := 0
+	most, began := 0, time.Now()
 	var said time.Time
 	for {
 		r, err := a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/operations/" + url.PathEscape(id)})
@@ -212,6 +212,9 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 			return false, err
 		}
 		most = max(most, o.Left)
+		if o.State == "running" {
+			o.slowTo(most-o.Left, time.Since(began))
+		}
 		if now := time.Now(); a.errTTY || o.State == "done" || now.Sub(said) >= awaitLines {
 			said = now
 			a.bar(&o, most)
@@ -224,6 +227,17 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 		case <-ctx.Done():
 		case <-time.After(awaitPoll):
 		}
+	}
+}
+
+// slowTo raises the time left to what the pace seen so far implies. The node counts only bytes,
+// but a small replica takes its time for ring changes.
+func (o *operationRow) slowTo(moved int, took time.Duration) {
+	if moved == 0 {
+		return
+	}
+	if ms := took.Milliseconds() * int64(o.Left) / int64(moved); o.ETAMS == nil || ms > *o.ETAMS {
+		o.ETAMS = &ms
 	}
 }
 

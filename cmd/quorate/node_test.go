@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const movesDoc = `{"ring_version":9,"paused":false,"operations":[
@@ -83,5 +84,17 @@ func TestNodeCommands(t *testing.T) {
 		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`, `POST /v1/cluster/plans  {"drain":["n4"],"fewer_zones":false}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
 	if got := strings.Join(asked.all(), "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("asked\n%s", got)
+	}
+}
+
+func TestTimeLeftFollowsThePace(t *testing.T) {
+	for _, c := range []struct {
+		moved      int
+		said, want int64
+	}{{0, 5, 5}, {50, 5, 40_000}, {50, 90_000, 90_000}} {
+		o := operationRow{Left: 200, ETAMS: &c.said}
+		if o.slowTo(c.moved, 10*time.Second); *o.ETAMS != c.want {
+			t.Errorf("%+v: %d ms", c, *o.ETAMS)
+		}
 	}
 }
