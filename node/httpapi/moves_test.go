@@ -311,3 +311,18 @@ func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
 	}
 	r.want(200, "", "POST", "/v1/nodes/n4:decommission", `{"accept_loss":true}`)
 }
+
+func TestMoreReplicasThanFitOnTheDisks(t *testing.T) {
+	r := movingRig(t)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	room := int64(1000)
+	for i := range nodes {
+		nodes[i].Room, nodes[i].Disk = &room, 8000
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":4}`); !strings.Contains(a.problem(t).Detail, "has room for 1000") || r.b.ring.Replicas != 3 {
+		t.Errorf("%s", a.body)
+	}
+	room = 1 << 20
+	r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)
+}

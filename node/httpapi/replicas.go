@@ -28,6 +28,9 @@ func (c *call) setReplicas() {
 		f = mayHold(c.a.b.Ring(), body.Replicas)
 	}
 	if f == nil {
+		f = c.roomFor(body.Replicas)
+	}
+	if f == nil {
 		_, err := c.propose(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: body.Replicas}})
 		f = movesFault(err)
 	}
@@ -37,6 +40,19 @@ func (c *call) setReplicas() {
 	}
 	r := c.a.b.Ring()
 	c.json(http.StatusOK, replicasJSON{r.Replicas, r.Fewer})
+}
+
+// roomFor refuses more replicas than the disks can take.
+func (c *call) roomFor(replicas int) *fault {
+	next := *c.a.b.Ring().State
+	if replicas <= next.Replicas {
+		return nil
+	}
+	next.Replicas, next.Fewer = replicas, 0
+	if why := c.a.forecast(&next, c.clusterNodes()).objection(true); why != "" {
+		return refuse(codeConflict, fmt.Sprintf("%d replicas do not fit: %s", replicas, why))
+	}
+	return nil
 }
 
 // mayHold refuses what no cluster may have, and more replicas than there are stores.
