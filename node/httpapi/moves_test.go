@@ -305,6 +305,8 @@ func TestChangeNOfABucket(t *testing.T) {
 func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
 	r := movingRig(t)
 	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", "") // it sent no report, and gossip has not noticed yet
 	r.b.dead[testSID(4)] = true
 	if a := r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", ""); !strings.Contains(a.problem(t).Detail, "may keep hints") {
 		t.Errorf("%s", a.body)

@@ -163,13 +163,15 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 		}
 	}
 	if !acceptLoss {
-		if !c.a.b.Alive(st.SID) {
-			return refuse(codeConflict, fmt.Sprintf("node %s does not answer. It owns no partitions, but may keep hints that are the only copies of acknowledged writes: "+
-				"start it again, or accept their loss with accept_loss (node remove --yes)", st.Node))
-		}
-		if hints := hintsAt(c.clusterNodes(), st.SID); hints > 0 {
+		nodes := c.a.b.Cluster(c.ctx).Nodes
+		if hints := hintsAt(nodes, st.SID); hints > 0 {
 			return refuse(codeConflict, fmt.Sprintf("node %s keeps %d hints for other nodes, which may be the only copies of acknowledged writes: "+
 				"wait until they are delivered, or accept their loss with accept_loss (node remove --yes)", st.Node, hints))
+		}
+		silent := slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.SID == st.SID.String() && n.Version == "" })
+		if silent || !c.a.b.Alive(st.SID) {
+			return refuse(codeConflict, fmt.Sprintf("node %s does not answer. It owns no partitions, but may keep hints that are the only copies of acknowledged writes: "+
+				"start it again, or accept their loss with accept_loss (node remove --yes)", st.Node))
 		}
 	}
 	return c.setStore(st, hashring.StoreRetired)
