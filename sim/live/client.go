@@ -54,6 +54,7 @@ type answer struct {
 	how       string // of a read of a strong bucket: as the answer says it was done
 	count     int64  // of a counter
 	servedBy  string
+	standIns  bool   // no owner has acknowledged the write, by its receipt
 	code      string // of a problem, or the kind of silence
 	retryable bool
 	body      []byte // of control requests
@@ -86,6 +87,7 @@ func send(ctx context.Context, hc *http.Client, s server, r *request) answer {
 		return answer{outcome: r.silence(true), code: "cut_answer"}
 	}
 	a := answer{token: resp.Header.Get("Quorate-Context"), etag: resp.Header.Get("Etag"), servedBy: resp.Header.Get("Quorate-Served-By"), how: resp.Header.Get("Quorate-Consistency"), body: body}
+	a.standIns = strings.Contains(resp.Header.Get("Quorate-Receipt"), "owners=0")
 	a.judge(r, resp.StatusCode)
 	return a
 }

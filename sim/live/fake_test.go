@@ -219,3 +219,9 @@ func TestMayBeResent(t *testing.T) {
 		}
 	}
 }
+
+func TestAFormerOwnerMayHaveResent(t *testing.T) {
+	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{outcome: check.OK, servedBy: "n1", standIns: true}) {
+		t.Error("a write that only stand-ins acknowledged counts as coordinated by an owner")
+	}
+}

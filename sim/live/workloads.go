@@ -296,13 +296,14 @@ func (c *client) attempts(k *key, r *request, op *check.Op) (a answer) {
 
 // mayBeResent: a node that forwards a write and gets no answer hands it to another
 // one (rule E16), and both may carry it out, the first one late. Only the owner that
-// coordinates a write itself is sure not to have done that.
+// coordinates a write itself is sure not to have done that. k.owners is from when the key was
+// first used: a node that has lost its place since coordinates as a stand-in, after forwarding.
 func mayBeResent(k *key, r *request, s server, a answer) bool {
 	switch {
 	case r.ownerOnly || a.outcome == check.NotApplied:
 		return false
 	case a.outcome == check.OK:
-		return a.servedBy != s.name || !slices.Contains(k.owners, s.name)
+		return a.servedBy != s.name || a.standIns || !slices.Contains(k.owners, s.name)
 	}
 	return true
 }
