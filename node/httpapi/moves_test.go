@@ -300,3 +300,31 @@ func TestChangeNOfABucket(t *testing.T) {
 		t.Errorf("taken back: %+v", b)
 	}
 }
+
+// Nobody knows what hints a node keeps while it is down.
+func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
+	r := movingRig(t)
+	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", "") // it sent no report, and gossip has not noticed yet
+	r.b.dead[testSID(4)] = true
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", ""); !strings.Contains(a.problem(t).Detail, "may keep hints") {
+		t.Errorf("%s", a.body)
+	}
+	r.want(200, "", "POST", "/v1/nodes/n4:decommission", `{"accept_loss":true}`)
+}
+
+func TestMoreReplicasThanFitOnTheDisks(t *testing.T) {
+	r := movingRig(t)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	room := int64(1000)
+	for i := range nodes {
+		nodes[i].Room, nodes[i].Disk = &room, 8000
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":4}`); !strings.Contains(a.problem(t).Detail, "has room for 1000") || r.b.ring.Replicas != 3 {
+		t.Errorf("%s", a.body)
+	}
+	room = 1 << 20
+	r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)
+}
