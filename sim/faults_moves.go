@@ -147,7 +147,7 @@ func (a *authority) remove(n *node) {
 // finishPlans carries on, after the healing, with what the planner has left undone. Only the
 // load may stay uneven.
 func (a *authority) finishPlans() {
-	if !a.planned || a.w.damaged() {
+	if !a.planned {
 		return
 	}
 	plan := hashring.PlanBalance(a.state, hashring.Aims{})

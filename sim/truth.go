@@ -163,7 +163,8 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 		t.w.probe.hit(pHintDropped)
 		t.lostRow(n, kt, hint)
 	case heir != target && t.lostWith(kt, to, hint): // the target had it, and is lost since
-	case (heir != target || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint):
+	case (heir != target || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint),
+		!t.owns(n.ring, kt, heir) && t.ownersHave(kt, n.ring, hint): // the holder has not heard that the target has a place again
 		t.w.probe.hit(pOrphanMerged)
 	default:
 		t.w.violate(t.wrong(kt, "hints", "E3", "%s drops its hint %v for %s, which has %v on disk", n.name, hint.Context, to.name, onDisk))
