@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/memberlist"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	statesMax = 4 * membersMax
 	// headerMax bounds what stands before the members: some forty bytes.
 	headerMax = 128
+	// streamMax bounds a whole stream: a member takes about 120 bytes besides its metadata.
+	streamMax = statesMax * (memberlist.MetaMaxSize + 128)
 )
 
 // Types of memberlist's messages on streams. All others carry user data, compression or
@@ -41,6 +44,7 @@ var errStream = errors.New("no message of a quorate node")
 type guarded struct {
 	net.Conn
 	r       *bufio.Reader // nil before the first read
+	read    int           // bytes
 	refused error
 	closed  func()
 }
@@ -53,7 +57,11 @@ func (g *guarded) Read(p []byte) (int, error) {
 	if g.refused != nil {
 		return 0, g.refused
 	}
-	return g.r.Read(p)
+	n, err := g.r.Read(p)
+	if g.read += n; g.read > streamMax {
+		g.refused = fmt.Errorf("%w: longer than %d bytes", errStream, streamMax)
+	}
+	return n, err
 }
 
 func (g *guarded) Close() error {

@@ -108,3 +108,17 @@ func TestStopEndsSilentCallers(t *testing.T) {
 		t.Fatalf("still open: %v", err)
 	}
 }
+
+// A stream ends when it is longer than the largest state: memberlist keeps all that it reads.
+func TestLongStreamsEnd(t *testing.T) {
+	caller, called := net.Pipe()
+	defer func() { _ = called.Close() }()
+	go func() {
+		_, _ = caller.Write(append(header(1, 0), make([]byte, 8<<20)...))
+		_ = caller.Close()
+	}()
+	n, err := io.Copy(io.Discard, &guarded{Conn: called})
+	if !errors.Is(err, errStream) || n < statesMax*metaMax || n > 3<<20 {
+		t.Errorf("%d bytes were read: %v", n, err)
+	}
+}

@@ -14,22 +14,29 @@ import (
 
 // transport is memberlist's own network transport with dials and streams that end when
 // the node stops, so that a silent --join address cannot hold up a stop, and with
-// streams that are bounded and checked.
+// streams and packets that are bounded and checked.
 type transport struct {
 	*memberlist.NetTransport
 	ctx      context.Context
 	via      func(string) string // Config.Via
 	accepted *streams
+	received *packets
 	stopped  sync.Once
 }
 
 // StreamCh gives the streams that others have opened.
 func (t *transport) StreamCh() <-chan net.Conn { return t.accepted.out }
 
+// PacketCh returns the datagrams that memberlist may see.
+func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.received.out }
+
 // Shutdown may be called again.
 func (t *transport) Shutdown() error {
 	err := t.NetTransport.Shutdown()
-	t.stopped.Do(t.accepted.stop)
+	t.stopped.Do(func() {
+		t.accepted.stop()
+		t.received.stop()
+	})
 	return err
 }
 
@@ -57,7 +64,7 @@ func listen(ctx context.Context, bind string, via func(string) string, l *log.Lo
 		})
 		if err == nil {
 			bound := netip.AddrPortFrom(ip, uint16(nt.GetAutoBindPort()))
-			return &transport{NetTransport: nt, ctx: ctx, via: via, accepted: newStreams(nt.StreamCh())}, bound, nil
+			return &transport{NetTransport: nt, ctx: ctx, via: via, accepted: newStreams(nt.StreamCh()), received: newPackets(nt.PacketCh())}, bound, nil
 		}
 		if i+1 >= tries {
 			return nil, netip.AddrPort{}, fmt.Errorf("gossip address %s: %w", bind, err)
