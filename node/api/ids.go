@@ -35,8 +35,8 @@ func ValidIdempotencyKey(v string) bool {
 // keyTime returns the time that an idempotency key carries, in unix milliseconds.
 func keyTime(v string) (ms int64, ok bool) {
 	// A UUID may begin with eight decimal digits, which are no milliseconds.
-	if ms, ok = uuidTime(v); ok {
-		return ms, true
+	if isUUID(v) {
+		return uuidTime(v)
 	}
 	stamp, random, ok := strings.Cut(v, "-")
 	if !ok || random == "" || len(v) > MaxIdempotencyKey || len(stamp) > maxStampDigits {
@@ -46,15 +46,23 @@ func keyTime(v string) (ms int64, ok bool) {
 	return int64(n), err == nil
 }
 
-// uuidTime returns the time of a UUID of version 7 (RFC 9562, 5.7).
-func uuidTime(v string) (ms int64, ok bool) {
-	if len(v) != uuidLen || v[14] != '7' || !strings.ContainsRune("89abAB", rune(v[19])) {
-		return 0, false
+// isUUID reports whether v is a UUID of any version (RFC 9562).
+func isUUID(v string) bool {
+	if len(v) != uuidLen || !strings.ContainsRune("89abAB", rune(v[19])) {
+		return false
 	}
 	for i := range len(v) {
 		if dash := i == 8 || i == 13 || i == 18 || i == 23; dash != (v[i] == '-') || !dash && !isHex(v[i]) {
-			return 0, false
+			return false
 		}
+	}
+	return true
+}
+
+// uuidTime returns the time of a UUID if its version is 7 (RFC 9562, 5.7).
+func uuidTime(v string) (ms int64, ok bool) {
+	if v[14] != '7' {
+		return 0, false
 	}
 	n, err := strconv.ParseUint(v[:8]+v[9:13], 16, 48)
 	return int64(n), err == nil

@@ -23,6 +23,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	for _, key := range []string{
 		"", "-", "17", "17-", "-x", "+17-x", "1_7-x", "1x-y", "1234567890123456-x", "1-" + strings.Repeat("x", MaxIdempotencyKey),
 		"f47ac10b-58cc-4372-a567-0e02b2c3d479",  // version 4 has no time
+		"12345678-58cc-4372-a567-0e02b2c3d479",  // nor when it begins with digits, as one in 43 does
 		"019a3f5e-7b2e-7c11-8a40-3b9f1c2d4e5",   // too short
 		"019a3f5e-7b2e-7c11-8a40-3b9f1c2d4e5g",  // no hex digit
 		"019a3f5e-7b2e-7c11-8a403-b9f1c2d4e5f",  // a dash in the wrong place
