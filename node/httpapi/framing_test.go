@@ -37,6 +37,8 @@ func TestNoBodyIsTakenForLess(t *testing.T) {
 		{"Content-Length : 5\r\n\r\n" + sent, false},
 		{"Content-Length:\r\n 5\r\n\r\n" + sent, false},
 		{"Content-Length: 5\nX: y\r\n\r\n" + sent, false},
+		{"X: y\r\n Content-Length: 5\r\n\r\n" + sent, false},
+		{"X: y\r\n\ttransfer-encoding: chunked\r\n\r\n" + chunks, false},
 		{"Expect: everything\r\nContent-Length: 5\r\n\r\n" + sent, false},
 		{"Transfer-Encoding: identity\r\n\r\n" + sent, false},
 		{"Transfer-Encoding: gzip\r\n\r\n" + sent, false},

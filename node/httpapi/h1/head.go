@@ -180,7 +180,10 @@ func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
 	v := h.parse(b, names)
 	if !even {
 		h.close = true
-		if h.hasLength || h.hasCoding {
+		// Unfolding may have made either field a part of the line before it.
+		lower := bytes.ToLower(b)
+		named := bytes.Contains(lower, []byte(frameNames[frameLength])) || bytes.Contains(lower, []byte(frameNames[frameCoding]))
+		if h.hasLength || h.hasCoding || named && v <= odd {
 			v = max(v, unevenLines)
 		}
 	}
