@@ -35,12 +35,13 @@ func (s *Server) place() bool {
 // endOne ends a connection that keeps the server waiting. Of some that wait for a request the
 // one that has waited longest ends, and where there is none, the one that has been longest in
 // the midst of a request or of taking an answer. One that has come, or moved on, within the
-// last second is left alone, unless most are new: then they are the crowd.
+// last second is left alone, unless most are new: then they are the crowd, and go before
+// any connection that has sent a request.
 func (s *Server) endOne() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tick := s.now.Load().tick
-	var silent, slow, fresh candidate
+	var silent, idle, slow, fresh candidate
 	scanned := 0
 	for c := range s.conns { // it begins anywhere
 		was := c.state.Load()
@@ -48,14 +49,14 @@ func (s *Server) endOne() {
 		case p == phaseNew && from == tick:
 			fresh.older(c, from)
 		case from == tick:
-		case p == phaseNew: // it has never sent a request: older than all that have
-			silent.older(c, from-tickMask)
-		case p == phaseIdle:
+		case p == phaseNew: // it has never sent a request
 			silent.older(c, from)
+		case p == phaseIdle:
+			idle.older(c, from)
 		case p == phaseRead, p == phaseWrite, p == phaseLentRead, p == phaseLentWrite:
 			slow.older(c, from)
 		}
-		if scanned++; scanned == crowdedScan || silent.of == crowdedSample {
+		if scanned++; scanned == crowdedScan || silent.of+idle.of == crowdedSample {
 			break
 		}
 	}
@@ -64,6 +65,8 @@ func (s *Server) endOne() {
 		silent.c.endIdle()
 	case 2*fresh.of > scanned:
 		fresh.c.endIdle()
+	case idle.c != nil:
+		idle.c.endIdle()
 	case slow.c != nil:
 		slow.c.endSlow()
 	}

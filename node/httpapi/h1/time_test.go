@@ -389,3 +389,20 @@ func TestGivenUpAnswer(t *testing.T) {
 		}
 	})
 }
+
+// A flood of silent connections displaces its own, not that of a client between two requests.
+func TestAFloodSparesConnectionsInUse(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+		defer r.close()
+		used := r.dial()
+		used.send(fastGet)
+		used.want(fastAnswer)
+		time.Sleep(2500 * time.Millisecond) // of the bubble's clock
+		for range 50 {
+			r.dial()
+		}
+		used.send(fastGet)
+		used.want(fastAnswer)
+	})
+}
