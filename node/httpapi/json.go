@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"mime"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -39,6 +40,9 @@ func (c *call) decodeBody(v any, limit int, maybe bool) *fault {
 	if !utf8.Valid(body) {
 		return refuse(codeInvalidArgument, "the body is not UTF-8")
 	}
+	if tooManyValues(body) {
+		return refuse(codeInvalidArgument, "the body has more values than any request may have; a batch has at most "+strconv.Itoa(MaxBatch)+" keys or operations")
+	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
@@ -53,6 +57,30 @@ func (c *call) decodeBody(v any, limit int, maybe bool) *fault {
 		return refuse(codeInvalidArgument, "the body is not the JSON of this route: "+why)
 	}
 	return nil
+}
+
+// maxValues bounds the members and list elements of one body. It is more than the largest
+// batch has.
+const maxValues = 16 * MaxBatch
+
+// tooManyValues reports whether text has more than maxValues commas outside of strings. It runs
+// before the decoder, which needs up to a hundred times the memory that the text was charged.
+func tooManyValues(text []byte) bool {
+	if bytes.Count(text, []byte{','}) <= maxValues {
+		return false
+	}
+	commas, inString := 0, false
+	for i := 0; i < len(text) && commas <= maxValues; i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case c == ',' && !inString:
+			commas++
+		}
+	}
+	return commas > maxValues
 }
 
 // jsonError is a decoder's text without Go's names.
