@@ -385,3 +385,14 @@ func TestReservedRoutes(t *testing.T) {
 	}
 	r.want(405, "method_not_allowed", "DELETE", "/v1/hints", "")
 }
+
+// An action without arguments does not ignore a body: {"partition":3} would cancel all moves.
+func TestActionsRefuseArguments(t *testing.T) {
+	r := newRig(t)
+	r.b.propose = errors.New("a body that must be refused was carried out")
+	for _, path := range []string{"/v1/operations/moves:pause", "/v1/operations/moves:cancel", "/v1/cluster/plans/1.a.b.c:apply"} {
+		for _, body := range []string{"null", "[]", `{"partition":3}`} {
+			r.want(400, "invalid_argument", "POST", path, body)
+		}
+	}
+}

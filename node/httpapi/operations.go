@@ -168,7 +168,10 @@ func (c *call) operation() {
 // and moves that are on their way are given up and no new ones begun.
 func (c *call) changeOperation() {
 	id, action := idAction(c.r)
-	f := c.checkMoves()
+	f := c.decodeMaybe(&struct{}{}, maxControlBody)
+	if f == nil {
+		f = c.checkMoves()
+	}
 	if f == nil {
 		node, drains := strings.CutPrefix(id, drainID(""))
 		switch {

@@ -112,7 +112,10 @@ func planID(p *planJSON, drain []string, fewerZones bool) string {
 // applyPlan carries a plan out if it is still the same one.
 func (c *call) applyPlan() {
 	id, action := idAction(c.r)
-	f := c.checkMoves()
+	f := c.decodeMaybe(&struct{}{}, maxControlBody)
+	if f == nil {
+		f = c.checkMoves()
+	}
 	if f == nil && action != "apply" {
 		f = refuse(codeNotFound, "no such action; plans have :apply")
 	}

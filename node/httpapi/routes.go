@@ -105,11 +105,11 @@ func (a *api) routes() *mux.Router {
 	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), run: (*call).safeToStop}}))
 	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).setReplicas, hasBody: true}}))
 	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).makePlan, hasBody: true}}))
-	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).applyPlan}}))
+	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).applyPlan, hasBody: true}}))
 	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).operations}}))
 	m.Handle("/v1/operations/{id:[^/]+}", a.endpoint(endpoint{
 		get:  &operation{name: opCluster, run: (*call).operation},
-		post: &operation{name: opCluster, run: (*call).changeOperation},
+		post: &operation{name: opCluster, run: (*call).changeOperation, hasBody: true},
 	}))
 	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).changeNode, hasBody: true}}))
 	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), run: (*call).hints}}))
