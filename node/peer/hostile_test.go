@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"io"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -209,6 +210,26 @@ func TestStreamsAreBounded(t *testing.T) {
 		synctest.Wait()
 		if n := open(); n[true] != maxStreamsOf || n[false] != 0 {
 			t.Errorf("later: %d streams of a member, %d of strangers", n[true], n[false])
+		}
+	})
+}
+
+// Raft keeps all of a message in memory, however long it is. Only members may send without a bound.
+func TestLongStreamsOfStrangersEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *memory) {
+		a := startOn(t, m.listen("node1"), 1, func(c *Config) { c.Dial = m.dial }, members(2))
+		sent := make([]byte, maxCall+4<<20)
+		for from, member := range map[hashring.SID]bool{sid(2): true, invented(1): false} {
+			caller := m.intrude(t, "node1", kindRaft, from)
+			c, err := a.Raft().Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() { _, _ = caller.Write(sent) }()
+			if n, err := io.CopyN(io.Discard, c, int64(len(sent))); (err == nil) != member || n < hashring.MaxStateBytes {
+				t.Errorf("member %v: %d bytes were read: %v", member, n, err)
+			}
+			_ = c.Close()
 		}
 	})
 }

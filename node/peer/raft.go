@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -18,7 +19,12 @@ const (
 	// that are no members as far as this node knows. Raft needs half as many, and keeps
 	// some 300 KiB for each. One more ends the oldest.
 	maxStreamsOf = 8
+	// strangerBytes bounds a stream from a store that is not a known member. It fits a snapshot:
+	// a node that has no ring yet does not know the leader either.
+	strangerBytes = hashring.MaxStateBytes + 1<<20
 )
+
+var errLongStream = errors.New("too many bytes from a store that is not a member")
 
 // Layer gives raw streams on the transport's port, for Raft. It has the methods of
 // a net.Listener. What goes over a stream after the hello is not looked at.
@@ -38,6 +44,17 @@ type stream struct {
 	l    *Layer
 	from hashring.SID
 	born time.Time
+	read int64 // bytes
+}
+
+// Read fails once a stranger has sent too much: Raft sets no limit on the size of a message.
+func (s *stream) Read(p []byte) (int, error) {
+	if s.read > strangerBytes && !s.l.t.cfg.Member(s.from) {
+		return 0, errLongStream
+	}
+	n, err := s.Conn.Read(p)
+	s.read += int64(n)
+	return n, err
 }
 
 // Close may be called again.
