@@ -18,7 +18,10 @@ func TestOpenTablesHoldLittle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := func(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)*0x9E3779B97F4A7C15) }
+	// A long common prefix makes the indexes so large that the pool would give them its largest buffers.
+	key := func(i int) []byte {
+		return binary.BigEndian.AppendUint64(make([]byte, 160), uint64(i)*0x9E3779B97F4A7C15)
+	}
 	random, value, batch := rand.NewChaCha8([32]byte{}), make([]byte, 2<<10), new(leveldb.Batch)
 	for i := range keys {
 		_, _ = random.Read(value)
