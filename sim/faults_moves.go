@@ -38,6 +38,9 @@ var moveFaults = []class{
 		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
+		if f.X < survivingSet && w.draw.Strong.On && w.damaged() { // as canLoseStrong, in the other order
+			return
+		}
 		if err := w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: int(f.X)}}); err != nil {
 			w.note("%v replicas refused: %v", f.X, err)
 		}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -163,12 +164,18 @@ func (a *authority) otherSet(r *rand.Rand, c *hashring.StrongConfig) (out []hash
 	return out
 }
 
+// survivingSet is the smallest set of a strong partition that survives the loss of a store.
+const survivingSet = 3
+
 // canLoseStrong tells whether every set keeps a majority of stores without n's.
 func (w *World) canLoseStrong(n *node) bool {
 	for p := range w.auth.state.Partitions {
 		c := w.auth.state.Partitions[p].Strong
 		if c == nil {
 			continue
+		}
+		if s := w.auth.state; min(len(s.Partitions[p].Replicas), cmp.Or(s.Fewer, s.Replicas)) < survivingSet { // the set will follow
+			return false
 		}
 		for _, set := range c.Sets {
 			living := 0
