@@ -59,8 +59,11 @@ type pairState struct {
 	met      uint64 // and that have been met
 	returned bool
 	open     bool
+	retry    bool // the last exchange was refused or cut off
 	differed uint64
 	resume   uint16
+	root     Digest // of this store's tree when the last exchange began
+	turns    uint32 // that came with the tree unchanged
 }
 
 // Schedule says which pair to compare next: continuously, the most endangered and
@@ -191,6 +194,34 @@ func (s *Schedule) Next(now Duration) (Due, bool) {
 	return Due{best.Pair, best.urgent > best.met, best.resume}, true
 }
 
+// Skip ends the turn that Next gave without an exchange, and reports true, if the pair was
+// equal last time and this store's tree still has the same root. One such turn out of every
+// `every` is not skipped; partitions rotate. Skipping does not delay finding a change at the
+// peer: the peer's root has changed, so it does not skip its own turn.
+func (s *Schedule) Skip(now Duration, pair Pair, root Digest, every int) bool {
+	p := s.find(pair)
+	if p == nil || !p.running {
+		return false
+	}
+	wasEqual := p.everSame && !p.retry && !p.open
+	if !wasEqual || p.root != root || p.returned || p.urgent > p.met {
+		p.root = root
+		return false
+	}
+	if p.turns++; every <= 1 || (p.turns+p.Partition)%uint32(every) == 0 {
+		return false
+	}
+	s.release(p)
+	p.ready = now + idleFor
+	return true
+}
+
+// release ends the pair's turn.
+func (s *Schedule) release(p *pairState) {
+	p.running = false
+	s.running = slices.DeleteFunc(s.running, func(o *pairState) bool { return o == p })
+}
+
 // weight is how long the pair has waited, and what speaks for it beside.
 func (s *Schedule) weight(now Duration, p *pairState) Duration {
 	w := Duration(s.missing[p.Partition]) * dangerWeight
@@ -245,8 +276,8 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	if p == nil || !p.running {
 		return
 	}
-	p.running = false
-	s.running = slices.DeleteFunc(s.running, func(o *pairState) bool { return o == p })
+	s.release(p)
+	p.retry = r.Reason != ReasonNone
 	switch {
 	case r.Reason == ReasonNone:
 		p.since, p.resume, p.failures = p.began, 0, 0

@@ -9,6 +9,13 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
+// An idle cluster compares about idlePartitions partitions in each turn of the schedule, and
+// every partition at least once in maxIdleTurns.
+const (
+	idlePartitions = 64
+	maxIdleTurns   = 4
+)
+
 // lead is an exchange that this shard leads.
 type lead struct {
 	id      uint64
@@ -38,6 +45,9 @@ func (c *Core) lead(due antientropy.Due) {
 	tree := c.part(due.Partition).treeOf(due.N)
 	if tree == nil || !tree.Known() {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
+		return
+	}
+	if r.sched.Skip(c.now.Mono, due.Pair, tree.Root(), min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
 		return
 	}
 	c.lastOp++

@@ -193,6 +193,25 @@ func TestExchangeFillsEmpty(t *testing.T) {
 	}
 }
 
+// 256 idle partitions need about as many exchanges as 64, and each is still compared.
+func TestIdlePartitionsAreComparedLessOften(t *testing.T) {
+	opens := func(partitions int) int {
+		w := newRepairWorld(t, "abc", repairState("abc", partitions), func(*world) {})
+		w.run(30 * time.Second)
+		seen := w.countExchange()
+		w.run(88 * time.Second)
+		for _, n := range w.nodes {
+			if s := n.core.Stats().Repair; s.Behind > time.Minute || s.Behindhand != 0 {
+				t.Errorf("%d partitions at %s: %v behind, %d in debt", partitions, n.name, s.Behind, s.Behindhand)
+			}
+		}
+		return seen[antientropy.MsgOpen]
+	}
+	if few, many := opens(64), opens(256); many > few*5/4 {
+		t.Errorf("%d exchanges with 64 partitions, %d with 256", few, many)
+	}
+}
+
 // Stores that are alike say so in one message and its answer, and read nothing.
 func TestExchangeOfEquals(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 4), func(w *world) {
