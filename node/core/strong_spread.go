@@ -1,10 +1,9 @@
 package core
 
-import "github.com/quoratedb/quorate/hashring"
-
-// spreadWords bounds what a shard says in a second of primaries that others could have:
-// the judge moves a few in a second, whoever leads them.
-const spreadWords = 4
+import (
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
 
 // strongSpread is what a shard remembers to tell the judge which partitions led here could
 // be led elsewhere (quorum/strong/judge_spread.go).
@@ -40,7 +39,7 @@ func (c *Core) strongSpreadTick() {
 			continue
 		}
 		if c.touchStrong(sp); sp.r.Spare(to) {
-			if words++; words == spreadWords {
+			if words++; words == strong.SpreadBatch(int(n)) { // the judge moves no more in a second
 				return
 			}
 		}

@@ -42,7 +42,7 @@ func TestStrongSpread(t *testing.T) {
 		t.Errorf("even, and %v", got)
 	}
 	lead(a)
-	if got := spares(); got[b.sid] == 0 || got[a.sid] != 0 || got[b.sid] > 3*spreadWords {
+	if got := spares(); got[b.sid] == 0 || got[a.sid] != 0 || got[b.sid] > 3*strong.SpreadBatch(6) {
 		t.Errorf("all are led by a: %v", got)
 	}
 	w.frozen = true // or others are named

@@ -33,7 +33,7 @@ type Judge struct {
 	suspects map[hashring.SID]*suspect
 	failover pace          // of T1
 	moves    pace          // of T2
-	spreader pace          // of T1 that spread primaries
+	spreadAt time.Duration // no primaries are spread before
 	unrest   time.Duration // when something last failed or was changed by others
 	begun    bool
 	gather   time.Duration // since when activations wait for others; 0: none do
@@ -61,10 +61,8 @@ type JudgeOptions struct {
 	// Doubt is how long a primary whose store was deposed by a false alarm before must be
 	// called silent. It doubles with each further one, up to DoubtMost. 0: 2 s, 16 s.
 	Doubt, DoubtMost time.Duration
-	// Quiet is how long nothing must have failed before primaries are spread, SpreadRate
-	// how many of them are moved in a second. 0: 30 s, 4.
-	Quiet      time.Duration
-	SpreadRate int
+	// Quiet is how long nothing must have failed before primaries are spread. 0: 30 s.
+	Quiet time.Duration
 	// Abort is how long a joint epoch may, before its new set is given up. 0: 20 s.
 	Abort time.Duration
 	// Rate is how many primaries are named in a second, after Burst at once: a dead store's
@@ -120,7 +118,6 @@ func (o JudgeOptions) filled() JudgeOptions {
 	or(&o.Doubt, 2*time.Second)
 	or(&o.DoubtMost, 16*time.Second)
 	or(&o.Quiet, 30*time.Second)
-	or(&o.SpreadRate, 4)
 	or(&o.Abort, 20*time.Second)
 	or(&o.Rate, 512)
 	or(&o.Burst, 512)
@@ -133,7 +130,7 @@ func (o JudgeOptions) filled() JudgeOptions {
 func NewJudge(o JudgeOptions) *Judge {
 	o = o.filled()
 	return &Judge{opts: o, dockets: map[uint32]*docket{}, stalled: map[hashring.SID]time.Duration{}, suspects: map[hashring.SID]*suspect{},
-		failover: newPace(o.Rate, o.Burst), moves: newPace(o.MoveRate, o.MoveRate), spreader: newPace(o.SpreadRate, o.SpreadRate)}
+		failover: newPace(o.Rate, o.Burst), moves: newPace(o.MoveRate, o.MoveRate)}
 }
 
 // Take hears a word. Words of stores that have no say, or of other epochs, are harmless.
@@ -379,7 +376,7 @@ func (c *court) allowed(class int) bool {
 	case toJoin:
 		return c.moves.take(c.now)
 	case toSpread:
-		return c.spreader.take(c.now)
+		c.spreadAt = c.now + spreadEvery // spread has bounded this batch
 	}
 	return true
 }

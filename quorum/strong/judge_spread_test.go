@@ -104,3 +104,25 @@ func TestJudgeSpreadsInQuietOnly(t *testing.T) {
 		}
 	}
 }
+
+// A restarted store gets its third of 256 primaries back in a few ring changes, a second apart.
+func TestJudgeSpreadsInBatches(t *testing.T) {
+	b := newBench(t, 256, 3, "abc")
+	b.lead(strings.Repeat("ab", 128))
+	commands, last := 0, time.Duration(0)
+	for end := b.now + 40*time.Second; b.now < end; b.wait(250 * time.Millisecond) {
+		for p := range b.st.Partitions {
+			b.say(uint32(p), Spare, nameOf(b.st.Partitions[p].Primary), "c")
+		}
+		if n := len(b.commit()); n > 0 {
+			if n > 16 || b.now < last+time.Second {
+				t.Fatalf("%d primaries moved %v after the last batch", n, b.now-last)
+			}
+			commands, last = commands+1, b.now
+			b.activate()
+		}
+	}
+	if led := b.led()[sidOf("c")]; led != 85 || commands != 6 {
+		t.Errorf("c leads %d partitions after %d ring changes, want 85 after 6", led, commands)
+	}
+}
