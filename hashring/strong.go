@@ -22,6 +22,7 @@ func (s *State) beginStrong() error {
 	}
 	s.editPartitions()
 	led := s.primaries()
+	var begun []*Partition
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		if c := part.Strong; c != nil {
@@ -37,8 +38,28 @@ func (s *State) beginStrong() error {
 		primary := s.leastBusy(next.Sets[0], led)
 		led[primary]++
 		part.reconfigure(primary, next)
+		begun = append(begun, part)
+	}
+	if s.Feature >= FeatureMoves { // older builds must compute the same state
+		s.balancePrimaries(begun, led)
 	}
 	return nil
+}
+
+// balancePrimaries revises the primaries of epochs that this command begins, until none
+// leads two partitions more than another member of its set. Otherwise they would be moved
+// half a minute later. Each step narrows a gap, so it ends.
+func (s *State) balancePrimaries(begun []*Partition, led map[SID]int) {
+	for moved := true; moved; {
+		moved = false
+		for _, part := range begun {
+			if to := s.leastBusy(part.Strong.Sets[0], led); led[part.Primary] >= led[to]+2 {
+				led[part.Primary]--
+				led[to]++
+				part.Primary, moved = to, true
+			}
+		}
+	}
 }
 
 // firstConfig is what a partition begins with: the stores of its list that are not

@@ -13,13 +13,18 @@ import (
 // strongRing is a ring at FeatureStrong with a strong bucket, replicas 3.
 func strongRing(tb testing.TB, partitions int, names ...string) *State {
 	tb.Helper()
+	return strongRingAt(tb, FeatureStrong, partitions, names...)
+}
+
+func strongRingAt(tb testing.TB, feature uint16, partitions int, names ...string) *State {
+	tb.Helper()
 	c := initCommand(3)
-	c.Init.Feature = FeatureStrong
+	c.Init.Feature = feature
 	s := must(tb, nil, c)
 	first := &FirstRing{Partitions: partitions}
 	for _, name := range names {
 		st := storeOf(name, "")
-		st.FeatureMax = FeatureStrong
+		st.FeatureMax = feature
 		s = must(tb, s, registerCommand(st))
 		first.Stores = append(first.Stores, st.SID)
 	}
@@ -302,4 +307,32 @@ func TestTheLongestStrongBatchFits(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("%d bytes of %d", len(b), MaxCommandBytes)
+}
+
+// The first primaries leave nothing to rebalance. Below FeatureMoves they stay as older
+// builds choose them.
+func TestFirstPrimariesAreBalanced(t *testing.T) {
+	var names []string
+	for i := range 20 {
+		names = append(names, fmt.Sprint("n", i))
+	}
+	uneven := func(s *State) (n int) {
+		led := s.primaries()
+		for _, part := range s.Partitions {
+			for _, sid := range part.Strong.Members() {
+				if led[part.Primary] >= led[sid]+2 {
+					n++
+				}
+			}
+		}
+		return n
+	}
+	for _, c := range []struct{ partitions, stores int }{{64, 7}, {256, 5}, {256, 20}} {
+		if n := uneven(strongRingAt(t, FeatureMoves, c.partitions, names[:c.stores]...)); n > 0 {
+			t.Errorf("%+v: %d members lead at least two partitions fewer than their primary", c, n)
+		}
+	}
+	if uneven(strongRing(t, 256, names...)) == 0 {
+		t.Error("primaries were balanced below FeatureMoves")
+	}
 }
