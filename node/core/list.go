@@ -20,6 +20,13 @@ import (
 // as long as the deadline allows; a page without its partition is better than none.
 const scanAfter = 700 * time.Millisecond
 
+// A page with values ends early once it has both ListPageRows and ListPageBytes. With values
+// at their hard cap it stays under 64 MiB.
+const (
+	ListPageRows  = 16
+	ListPageBytes = 256 << 10
+)
+
 type listOp struct {
 	id       uint64
 	origin   origin
@@ -28,6 +35,7 @@ type listOp struct {
 	parts    []listPart
 	open     int // slices asked for and not here
 	rows     []ListRow
+	bytes    int // of rows
 	complete bool
 	slice    int
 	held     bool // some partitions are asked when others have answered
@@ -216,7 +224,7 @@ func (o *listOp) askShort(c *Core) (short bool) {
 // merge takes the least keys until the page is full (true), until a partition that
 // may have more runs dry (false), or until there is nothing left (true).
 func (o *listOp) merge() bool {
-	for len(o.rows) < o.req.List.Limit {
+	for !o.full() {
 		least := -1
 		for i := range o.parts {
 			p := &o.parts[i]
@@ -233,8 +241,14 @@ func (o *listOp) merge() bool {
 		row := o.parts[least].rows[0]
 		o.parts[least].rows = o.parts[least].rows[1:]
 		o.rows = append(o.rows, ListRow{Key: row.Key, Object: row.Object, Strong: row.Strong})
+		o.bytes += row.size()
 	}
 	return true
+}
+
+func (o *listOp) full() bool {
+	l := &o.req.List
+	return len(o.rows) >= l.Limit || l.Values && len(o.rows) >= ListPageRows && o.bytes >= ListPageBytes
 }
 
 func (o *listOp) finish(c *Core) {

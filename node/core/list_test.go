@@ -73,6 +73,21 @@ func TestListsAreOrderedAndWhole(t *testing.T) {
 	}
 }
 
+func TestLargeValuesEndAPageEarly(t *testing.T) {
+	w := newWorld(t, "abc", 4)
+	for i := range ListPageRows + 3 {
+		w.put("a", "strict", fmt.Sprint("k", i), strings.Repeat("x", ListPageBytes/8), wOf(All))
+	}
+	l := ListRequest{Limit: 100, Values: true}
+	for _, want := range []int{ListPageRows, 3} {
+		page := w.do(w.node("a"), &Request{Op: OpList, Bucket: "strict", List: l}).List
+		if len(page.Rows) != want {
+			t.Fatalf("%d rows after %q, want %d", len(page.Rows), l.After, want)
+		}
+		l.After = page.Next
+	}
+}
+
 // prefix, start (inclusive) and after (exclusive) narrow it together.
 func TestListsAreNarrowed(t *testing.T) {
 	w := newWorld(t, "abcde", 7)

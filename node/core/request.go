@@ -111,7 +111,7 @@ type ListRequest struct {
 	Prefix, Start []byte // Start is inclusive
 	After         []byte // exclusive, from a cursor; nil: none
 	Limit         int    // 1..MaxListLimit
-	Values        bool
+	Values        bool   // large values may end the page before Limit
 }
 
 // Outcome is the fate of a write.

@@ -17,9 +17,9 @@ import (
 
 const (
 	defaultListLimit = 100
-	// valuesPage is how many rows with values are asked for at a time: with values
-	// at their hard cap a page then stays under 64 MiB.
-	valuesPage = 16
+	// valuesPage is how many rows with values are asked for at a time. Each request reads
+	// every partition, so there should be few; the core ends a page of large values early.
+	valuesPage = 128
 	// valuesBytes ends a JSON page with values early, with a cursor to go on.
 	valuesBytes = 4 << 20
 )

@@ -199,7 +199,7 @@ func TestListValuesAreBounded(t *testing.T) {
 	n := 0
 	r.b.reply = func(req *core.Request) *core.Reply {
 		page := &core.ListPage{Complete: true}
-		for range req.List.Limit {
+		for range min(req.List.Limit, core.ListPageRows) { // as the core does with such values
 			n++
 			page.Rows = append(page.Rows, core.ListRow{Key: fmt.Appendf(nil, "k%05d", n), Object: object(sibling(1, uint64(n), 1, "", big))})
 		}
@@ -207,8 +207,24 @@ func TestListValuesAreBounded(t *testing.T) {
 		return &core.Reply{List: page}
 	}
 	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true&limit=1000", ""))
-	if len(page.Keys) != valuesPage || page.Cursor == "" {
+	if len(page.Keys) != core.ListPageRows || page.Cursor == "" {
 		t.Errorf("%d keys with 300 KiB each", len(page.Keys))
+	}
+}
+
+// Every request to the core reads all partitions, so a default page of small values takes one.
+func TestListOfSmallValuesAsksOnce(t *testing.T) {
+	r := newRig(t)
+	var keys []string
+	for i := range 2 * defaultListLimit {
+		keys = append(keys, fmt.Sprint("k", i))
+	}
+	shelf(t, r.b, keys...)
+	asked, reply := 0, r.b.reply
+	r.b.reply = func(req *core.Request) *core.Reply { asked++; return reply(req) }
+	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true", ""))
+	if len(page.Keys) != defaultListLimit || asked != 1 {
+		t.Errorf("%d keys in %d requests", len(page.Keys), asked)
 	}
 }
 
