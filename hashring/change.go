@@ -24,6 +24,8 @@ type change struct {
 	State   State    `json:"state"`
 	At      []uint32 `json:"at,omitempty"`      // which partitions State.Partitions are, rising
 	Dropped []string `json:"dropped,omitempty"` // buckets, by name
+	// Terms are further partitions, in a short form.
+	Terms []termChange `json:"terms,omitempty"`
 }
 
 // ErrNotFollowed is a change that does not lead from the ring there is to the one that it
@@ -45,8 +47,12 @@ func (r *Ring) Change(old *Ring) ([]byte, error) {
 			}
 		}
 	}
+	terms := map[term]int{}
 	for p := range r.Partitions {
-		if !r.Kept(uint32(p), old) && (p >= len(old.Partitions) || !r.Partitions[p].same(&old.Partitions[p])) {
+		switch existed := p < len(old.Partitions); {
+		case r.Kept(uint32(p), old), existed && r.Partitions[p].same(&old.Partitions[p]):
+		case existed && c.addTerm(terms, p, &old.Partitions[p], &r.Partitions[p]):
+		default:
 			c.At, c.State.Partitions = append(c.At, uint32(p)), append(c.State.Partitions, r.Partitions[p])
 		}
 	}
@@ -130,6 +136,9 @@ func (s *State) take(c *change) error {
 		}
 		s.Partitions[p] = c.State.Partitions[i]
 	}
+	if err := s.takeTerms(c.Terms); err != nil {
+		return err
+	}
 	if s.Buckets == nil {
 		s.Buckets = map[string]Bucket{}
 	}
@@ -143,7 +152,12 @@ func (s *State) take(c *change) error {
 // check holds the partitions that have changed against the rules, as if outcome had no others.
 func (c *change) check(outcome *State) error {
 	few := *outcome
-	few.Partitions = c.State.Partitions
+	few.Partitions = slices.Clone(c.State.Partitions)
+	for _, t := range c.Terms {
+		for _, p := range t.At {
+			few.Partitions = append(few.Partitions, outcome.Partitions[p])
+		}
+	}
 	if err := few.Check(); err != nil {
 		return fmt.Errorf("ring change: %w: %w", ErrMalformed, err)
 	}

@@ -3,6 +3,7 @@ package hashring
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -82,6 +83,39 @@ func mustFollow(tb rapid.TB, s, next *State) {
 	if err != nil || errWant != nil || !bytes.Equal(is, want) {
 		tb.Fatalf("%s leads to another state: %v, %v\n%s\n%s", b, err, errWant, is, want)
 	}
+}
+
+// The first strong bucket, activations and new primaries take a few bytes a partition.
+func TestChangesOfPrimariesAreShort(t *testing.T) {
+	const partitions = 256
+	s := ringAt(t, FeatureMoves, partitions, "a", "b", "c")
+	forAll := func(kind StrongKind, primary SID) Command {
+		var all []StrongChange
+		for p := range s.Partitions {
+			all = append(all, StrongChange{Partition: uint32(p), Epoch: s.Partitions[p].Strong.Epoch, Kind: kind, Primary: primary})
+		}
+		return strongCommand(all...)
+	}
+	step := func(c Command) {
+		t.Helper()
+		old := NewRing(s)
+		s = must(t, s, c)
+		b, err := old.Next(s).Change(old)
+		if err != nil || len(b) > 10*partitions {
+			t.Fatalf("%d bytes, %v", len(b), err)
+		}
+		if got, err := old.Follow([][]byte{b}); err != nil || !reflect.DeepEqual(got.Partitions, s.Partitions) {
+			t.Fatalf("%s leads to another state: %v", b, err)
+		}
+		for was, wrong := range map[string]string{`"at":[0,`: `"at":[256,`, `"at":[`: `"at":[0,`, `"primary":"6`: `"primary":"0`} {
+			if _, err := old.Follow([][]byte{bytes.Replace(b, []byte(was), []byte(wrong), 1)}); !errors.Is(err, ErrMalformed) {
+				t.Errorf("%s instead of %s: %v", wrong, was, err)
+			}
+		}
+	}
+	step(strongBucketCommand("locks"))
+	step(forAll(StrongActivate, SID{}))
+	step(forAll(StrongPrimary, s.Stores[0].SID))
 }
 
 func FuzzFollow(f *testing.F) {

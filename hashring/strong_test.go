@@ -13,10 +13,11 @@ import (
 // strongRing is a ring at FeatureStrong with a strong bucket, replicas 3.
 func strongRing(tb testing.TB, partitions int, names ...string) *State {
 	tb.Helper()
-	return strongRingAt(tb, FeatureStrong, partitions, names...)
+	return must(tb, ringAt(tb, FeatureStrong, partitions, names...), strongBucketCommand("locks"))
 }
 
-func strongRingAt(tb testing.TB, feature uint16, partitions int, names ...string) *State {
+// ringAt is a first ring at a feature level, replicas 3.
+func ringAt(tb testing.TB, feature uint16, partitions int, names ...string) *State {
 	tb.Helper()
 	c := initCommand(3)
 	c.Init.Feature = feature
@@ -28,8 +29,7 @@ func strongRingAt(tb testing.TB, feature uint16, partitions int, names ...string
 		s = must(tb, s, registerCommand(st))
 		first.Stores = append(first.Stores, st.SID)
 	}
-	s = must(tb, s, Command{Kind: KindFirstRing, FirstRing: first})
-	return must(tb, s, strongBucketCommand("locks"))
+	return must(tb, s, Command{Kind: KindFirstRing, FirstRing: first})
 }
 
 func strongBucketCommand(name string) Command {
@@ -328,7 +328,7 @@ func TestFirstPrimariesAreBalanced(t *testing.T) {
 		return n
 	}
 	for _, c := range []struct{ partitions, stores int }{{64, 7}, {256, 5}, {256, 20}} {
-		if n := uneven(strongRingAt(t, FeatureMoves, c.partitions, names[:c.stores]...)); n > 0 {
+		if n := uneven(must(t, ringAt(t, FeatureMoves, c.partitions, names[:c.stores]...), strongBucketCommand("locks"))); n > 0 {
 			t.Errorf("%+v: %d members lead at least two partitions fewer than their primary", c, n)
 		}
 	}
