@@ -194,11 +194,11 @@ func (s *Schedule) Next(now Duration) (Due, bool) {
 	return Due{best.Pair, best.urgent > best.met, best.resume}, true
 }
 
-// Skip ends the turn that Next gave without an exchange, and reports true, if the pair was
+// SkipUnchanged ends the turn that Next gave without an exchange, and reports true, if the pair was
 // equal last time and this store's tree still has the same root. One such turn out of every
 // `every` is not skipped; partitions rotate. Skipping does not delay finding a change at the
 // peer: the peer's root has changed, so it does not skip its own turn.
-func (s *Schedule) Skip(now Duration, pair Pair, root Digest, every int) bool {
+func (s *Schedule) SkipUnchanged(now Duration, pair Pair, root Digest, every int) bool {
 	p := s.find(pair)
 	if p == nil || !p.running {
 		return false

@@ -368,7 +368,7 @@ func TestScheduleSkipsOnlyUnchangedPairs(t *testing.T) {
 			if _, ok := s.Next(now); !ok {
 				t.Fatalf("%s: not due at %v", name, now)
 			}
-			return s.Skip(now, pair, root, 4)
+			return s.SkipUnchanged(now, pair, root, 4)
 		}
 		if skips(Digest{}) {
 			t.Fatal("the first exchange was skipped")

@@ -47,7 +47,7 @@ func (c *Core) lead(due antientropy.Due) {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
 		return
 	}
-	if r.sched.Skip(c.now.Mono, due.Pair, tree.Root(), min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
+	if r.sched.SkipUnchanged(c.now.Mono, due.Pair, tree.Root(), min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
 		return
 	}
 	c.lastOp++
