@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/quoratedb/quorate/bench/servers"
+)
+
+const (
+	poll = 500 * time.Millisecond
+	// stableFor is longer than a failover takes, so a primary that was falsely reported
+	// silent shows as a ring change.
+	stableFor = 5 * time.Second
+)
+
+var errNoRest = errors.New("the cluster did not come to rest")
+
+// stability tracks since when a cluster has been healthy with one ring version.
+type stability struct {
+	version uint64
+	since   time.Time // zero: it is not healthy
+}
+
+// observe takes a sample and reports whether the cluster has been stable for long enough.
+func (s *stability) observe(now time.Time, version uint64, healthy bool) bool {
+	switch {
+	case !healthy:
+		*s = stability{}
+	case s.since.IsZero() || version != s.version:
+		*s = stability{version, now}
+	}
+	return healthy && now.Sub(s.since) >= stableFor
+}
+
+// awaitRest returns how long after began all nodes were alive, the given number of
+// partitions had an active primary, and the ring had stopped changing.
+func awaitRest(ctx context.Context, q *servers.Quorate, began time.Time, patience time.Duration, active int) (time.Duration, error) {
+	var s stability
+	for time.Since(began) < patience+stableFor {
+		var doc struct {
+			Version uint64 `json:"ring_version"`
+			Nodes   []struct{ Alive bool }
+			Strong  struct{ Active int }
+		}
+		status, body, err := q.Get(ctx, 0, "/v1/cluster")
+		healthy := err == nil && status == http.StatusOK && json.Unmarshal(body, &doc) == nil && doc.Strong.Active == active
+		for _, n := range doc.Nodes {
+			healthy = healthy && n.Alive
+		}
+		if s.observe(time.Now(), doc.Version, healthy) {
+			return s.since.Sub(began), nil
+		}
+		if err := pause(ctx, poll); err != nil {
+			return 0, err
+		}
+	}
+	return 0, errNoRest
+}
+
+// idle returns the milliseconds of processor time that each cluster uses in a second.
+func idle(ctx context.Context, window time.Duration, clusters ...*servers.Quorate) ([]float64, error) {
+	began, before := time.Now(), processorTimes(clusters)
+	if err := pause(ctx, window); err != nil {
+		return nil, err
+	}
+	seconds, ms := time.Since(began).Seconds(), processorTimes(clusters)
+	for i := range ms {
+		ms[i] = (ms[i] - before[i]) / seconds
+	}
+	return ms, nil
+}
+
+// processorTimes returns the milliseconds that each cluster has used. It reads the
+// scheduler's statistics: /proc/PID/stat counts in 10 ms, which an idle node uses in a second.
+func processorTimes(clusters []*servers.Quorate) []float64 {
+	ms := make([]float64, len(clusters))
+	for i, q := range clusters {
+		for _, pid := range q.Pids() {
+			threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
+			for _, file := range threads {
+				var ns float64
+				text, _ := os.ReadFile(file) // a thread that has ended counts nothing
+				if _, err := fmt.Sscan(string(text), &ns); err == nil {
+					ms[i] += ns / 1e6
+				}
+			}
+		}
+	}
+	return ms
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
