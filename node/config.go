@@ -21,7 +21,7 @@ type Config struct {
 	Capacity        string        `koanf:"capacity" doc:"Share of the data that this node takes, in shares of a usual node: 2 for a machine twice as large, 0.5 for half of one; 0.01 to 100." default:"1"`
 	Rebalance       string        `koanf:"rebalance" doc:"auto: replicas move by themselves so that every node has its share, also one that joins. manual: only after ring apply; nodes that drain are emptied, and lost ones replaced, all the same. The node that leads the Raft group decides, so give all nodes the same." default:"auto"`
 	ReplaceAfter    time.Duration `koanf:"replace-after" doc:"A node that has been silent for so long has its replicas rebuilt on others; 0s: never. At most a quarter of the nodes at a time, and never all of a zone. The node that leads the Raft group decides, so give all nodes the same." default:"15m0s"`
-	Partitions      int           `koanf:"partitions" doc:"Partitions of the ring, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"64"`
+	Partitions      int           `koanf:"partitions" doc:"Partitions of the ring, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"256"`
 	Replicas        int           `koanf:"replicas" doc:"Length of a partition's replica list, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"3"`
 	LogLevel        string        `koanf:"log-level" doc:"debug, info, warn or error." default:"info"`
 	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto: text on a terminal." default:"auto"`

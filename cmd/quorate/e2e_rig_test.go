@@ -105,9 +105,8 @@ func (n *tnode) start() {
 	n.t.Helper()
 	args := append([]string{"serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer", n.peer, "--disk-reserve-bytes", "16777216"}, n.extra...)
 	cmd := exec.Command(binary, args...)
-	if n.env != nil {
-		cmd.Env = append(os.Environ(), n.env...)
-	}
+	// Fewer partitions than the default keep the many clusters of these tests cheap.
+	cmd.Env = append(append(os.Environ(), "QUORATE_PARTITIONS=64"), n.env...)
 	n.run(cmd)
 }
 

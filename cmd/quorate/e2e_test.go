@@ -31,6 +31,9 @@ func TestE2EServeWithNoFlags(t *testing.T) {
 	if want := regexp.MustCompile(`(?m)^ready api=http://` + n.api + ` node=n1$`); !want.MatchString(n.log.String()) {
 		t.Errorf("no line %q in:\n%s", want, n.log.String())
 	}
+	if got := must(t, http.MethodGet, "http://"+n.api+"/v1/cluster", "", 200); !strings.Contains(got, `"total":256`) {
+		t.Errorf("want 256 partitions: %s", got)
+	}
 	key := "http://" + n.api + "/keys/greeting"
 	must(t, http.MethodPut, key, "hello", 204)
 	if got := must(t, http.MethodGet, key, "", 200); got != "hello" {
@@ -55,6 +58,23 @@ func TestE2EServeWithNoFlags(t *testing.T) {
 	}
 	if code := n.exits(20 * time.Second); code != 0 {
 		t.Errorf("exit %d after TERM:\n%s", code, n.log.String())
+	}
+}
+
+// A cluster created with 64 partitions, the former default, keeps them without a warning.
+func TestE2EFormerDefaultPartitions(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "n1", "--partitions", "64")
+	n.start()
+	n.ready()
+	n.kill()
+	n.run(exec.Command(binary, "serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer", n.peer))
+	n.ready()
+	if got := must(t, http.MethodGet, "http://"+n.api+"/v1/cluster", "", 200); !strings.Contains(got, `"total":64`) {
+		t.Errorf("want 64 partitions: %s", got)
+	}
+	if said := must(t, http.MethodGet, "http://"+n.api+"/readyz?verbose", "", 200) + n.log.String(); strings.Contains(said, "was created with") {
+		t.Errorf("a warning about the default:\n%s", said)
 	}
 }
 

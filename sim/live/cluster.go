@@ -54,7 +54,8 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 		n := &child{name: nodeName(i), api: at(3*i + 2), at: ends[i], command: o.Command, spawn: spawn, surprise: c.surprise}
 		n.log, n.switches = filepath.Join(dir, n.name+".log"), filepath.Join(dir, n.name+".switches")
 		n.args = []string{"serve", "--name", n.name, "--data", filepath.Join(dir, n.name), "--api", n.api, "--gossip", n.at.Gossip,
-			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864"}
+			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864",
+			"--partitions", "64"} // fewer than the default, so that membership changes finish within a short run
 		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // elsewhere there is no clock for it
 			n.args = append(n.args, "--strong-lease", "1s")
 		}

@@ -71,7 +71,7 @@ func TestDefaults(t *testing.T) {
 	}
 	c := l.Config
 	if c.API != "127.0.0.1:7400" || c.Gossip != "127.0.0.1:7401" || c.Peer != "127.0.0.1:7402" || c.Name != "n1" ||
-		c.Data != "./quorate-data" || c.Partitions != 64 || c.Replicas != 3 || len(c.Join) != 0 {
+		c.Data != "./quorate-data" || c.Partitions != 256 || c.Replicas != 3 || len(c.Join) != 0 {
 		t.Fatalf("%+v", c)
 	}
 	for _, k := range Keys() {
@@ -102,7 +102,7 @@ func TestPrecedence(t *testing.T) {
 		}
 		g := l.Config
 		got := node.Config{Name: g.Name, Replicas: g.Replicas, Profile: g.Profile, ShutdownTimeout: g.ShutdownTimeout, Join: g.Join}
-		if !reflect.DeepEqual(got, c.want) || g.Zone != "file" || g.Partitions != 64 {
+		if !reflect.DeepEqual(got, c.want) || g.Zone != "file" || g.Partitions != 256 {
 			t.Errorf("%s: got %+v", c.step, g)
 		}
 		if l.Origin["name"] != c.origin || l.Origin["zone"] != file+":6" || l.Origin["partitions"] != "default" {
