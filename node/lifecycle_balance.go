@@ -17,6 +17,10 @@ import (
 // both stores. Fewer would leave small partitions waiting for ring changes.
 const movesAtOnce = 8
 
+// moveLimit scales movesAtOnce, which suits 64 partitions, up to 256: the same share of the
+// data moves at a time, so a join takes as many rounds of ring changes.
+func moveLimit(st *hashring.State) int { return movesAtOnce * min(max(1, len(st.Partitions)/64), 4) }
+
 // rooms is what was last heard of the disks.
 type rooms struct {
 	looked time.Time
@@ -73,7 +77,7 @@ func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 }
 
 // begin takes of a plan what may begin now: the most urgent first, and no more than
-// movesAtOnce for a store; while moves are paused, only what gives one up. Changes of one
+// moveLimit for a store; while moves are paused, only what gives one up. Changes of one
 // command are sorted by partition.
 func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
 	busy := map[hashring.SID]int{}
@@ -97,7 +101,7 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 			changes = append(changes, c)
 		case st.Paused:
 		case manual && !st.Accepted && c.Kind == hashring.PlaceCopy && !draining(st, c.From):
-		case busy[c.To] >= movesAtOnce, c.Kind != hashring.PlaceRebuild && busy[c.From] >= movesAtOnce:
+		case busy[c.To] >= moveLimit(st), c.Kind != hashring.PlaceRebuild && busy[c.From] >= moveLimit(st):
 		default:
 			busy[c.From]++
 			if !c.To.IsZero() { // else the list gets shorter
@@ -108,7 +112,7 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 	}
 	slices.SortFunc(changes, func(a, b hashring.PlaceChange) int { return cmp.Compare(a.Partition, b.Partition) })
 	for _, pl := range plan.Grow {
-		if !st.Paused && busy[pl.SID] < movesAtOnce {
+		if !st.Paused && busy[pl.SID] < moveLimit(st) {
 			busy[pl.SID]++
 			grow = append(grow, pl)
 		}

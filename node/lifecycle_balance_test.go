@@ -226,3 +226,16 @@ func TestBeginTakesWhatItMay(t *testing.T) {
 		t.Errorf("paused, what keeps partitions from a majority is not given up: %v", got)
 	}
 }
+
+func TestSmallerPartitionsMoveMoreAtOnce(t *testing.T) {
+	for partitions, want := range map[int]int{16: 8, 64: 8, 256: 32, 1024: 32} {
+		st := &hashring.State{Partitions: make([]hashring.Partition, partitions)}
+		var plan hashring.Plan
+		for p := range st.Partitions {
+			plan.Changes = append(plan.Changes, hashring.PlaceChange{Partition: uint32(p), Kind: hashring.PlaceCopy, From: hashring.SID{1}, To: hashring.SID{2}})
+		}
+		if changes, _ := begin(st, &plan, false); len(changes) != want {
+			t.Errorf("%d partitions: %d moves begin, want %d", partitions, len(changes), want)
+		}
+	}
+}
