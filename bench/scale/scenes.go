@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/quoratedb/quorate/bench/load"
@@ -55,8 +56,9 @@ func large(ctx context.Context, b *bench) error {
 	for i, bin := range b.builds {
 		var err error
 		if took[i], ms[i], err = b.largeCluster(ctx, bin); err != nil {
-			return err
+			return fmt.Errorf("%s: %w", bin, err)
 		}
+		fmt.Fprintf(os.Stderr, "%s: at rest: %s; %.1f CPU ms a second\n", bin, took[i], ms[i])
 	}
 	fmt.Fprintf(&b.table, "| %d nodes, %d partitions: at rest after a strong bucket is created | %s | %s | |\n", b.nodes, b.partitions, took[0], took[1])
 	b.add("the same without clients: CPU ms a second", ms[0], ms[1])

@@ -49,6 +49,9 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 		return nil, err
 	}
 	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make([]*Proc, n), first: n}
+	if n > 20 { // earlier builds may never agree on so many founders; the others join before the first ring
+		q.first = 3
+	}
 	if frames {
 		q.frames = ports[3*n:]
 	}
