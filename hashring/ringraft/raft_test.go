@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/quoratedb/quorate/hashring"
 	"go.uber.org/goleak"
 )
@@ -439,4 +440,20 @@ func TestVoterAtANewAddress(t *testing.T) {
 	g.reconcile(1, 2, 3)
 	s := g.propose(bucket("b"))
 	eventually(t, "it follows at its new address", func() bool { return moved.State().Version >= s.Version })
+}
+
+// A voter without the log refuses candidates that it does not know yet, so it would count towards
+// the majority and elect nobody. Two voters are what is left when a wiped one's address is taken over.
+func TestANewcomerVotesOnlyWithTheLog(t *testing.T) {
+	g := newGroup(t, 1, nil)
+	g.bootstrap()
+	g.propose(bucket("x"))
+	servers := []raft.Server{{ID: serverID(testSID(1))}, {ID: serverID(testSID(2))}, {ID: serverID(testSID(3)), Suffrage: raft.Nonvoter}}
+	wanted := map[raft.ServerID]raft.ServerAddress{}
+	for _, s := range servers {
+		wanted[s.ID] = s.Address
+	}
+	if s := g.leader().nextVote(servers, wanted); s.kind != stepWait {
+		t.Errorf("the next step is %v", s.kind)
+	}
 }

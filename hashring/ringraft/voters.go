@@ -208,10 +208,13 @@ func (r *Raft) nextVote(servers []raft.Server, wanted map[raft.ServerID]raft.Ser
 	slices.SortFunc(out, func(a, b raft.Server) int {
 		return cmp.Or(boolCompare(a.ID == self, b.ID == self), cmp.Compare(r.transport.match(a.ID), r.transport.match(b.ID)), cmp.Compare(a.ID, b.ID))
 	})
+	promote := len(in) > 0 && (voters <= len(wanted) || len(out) == 0)
 	switch {
-	case len(in) > 0 && behind && voters%2 == 1:
-		return step{kind: stepWait} // all of them first: the number stays odd meanwhile
-	case len(in) > 0 && (voters <= len(wanted) || len(out) == 0):
+	case behind && voters%2 == 1: // all of them first: the number stays odd meanwhile
+		return step{kind: stepWait}
+	case behind && promote: // without the log it would refuse its vote to members that it does not know
+		return step{kind: stepWait}
+	case promote:
 		return step{stepPromote, in[0].ID, in[0].Address}
 	case len(out) > 0:
 		return step{kind: stepRemove, id: out[0].ID}
