@@ -62,8 +62,7 @@ type pairState struct {
 	retry    bool // the last exchange was refused or cut off
 	differed uint64
 	resume   uint16
-	root     Digest // of this store's tree when the last exchange began
-	turns    uint32 // that came with the tree unchanged
+	turns    uint32 // routine ones so far
 }
 
 // Schedule says which pair to compare next: continuously, the most endangered and
@@ -194,18 +193,17 @@ func (s *Schedule) Next(now Duration) (Due, bool) {
 	return Due{best.Pair, best.urgent > best.met, best.resume}, true
 }
 
-// SkipUnchanged ends the turn that Next gave without an exchange, and reports true, if the pair was
-// equal last time and this store's tree still has the same root. One such turn out of every
-// `every` is not skipped; partitions rotate. Skipping does not delay finding a change at the
-// peer: the peer's root has changed, so it does not skip its own turn.
-func (s *Schedule) SkipUnchanged(now Duration, pair Pair, root Digest, every int) bool {
+// SkipRoutine ends the turn that Next gave without an exchange, and reports true, if the pair was
+// equal last time and nothing suggests that it differs now. One such turn out of every `every`
+// is not skipped; partitions rotate. A write that an owner is known to have missed does not
+// wait for that: its hint or mark brings it.
+func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 	p := s.find(pair)
 	if p == nil || !p.running {
 		return false
 	}
 	wasEqual := p.everSame && !p.retry && !p.open
-	if !wasEqual || p.root != root || p.returned || p.urgent > p.met {
-		p.root = root
+	if !wasEqual || p.returned || p.urgent > p.met {
 		return false
 	}
 	if p.turns++; every <= 1 || (p.turns+p.Partition)%uint32(every) == 0 {

@@ -343,45 +343,43 @@ func TestASilentLeaderHoldsUpNobody(t *testing.T) {
 	}
 }
 
-func TestScheduleSkipsOnlyUnchangedPairs(t *testing.T) {
+func TestScheduleSkipsOnlyRoutineTurns(t *testing.T) {
 	pair := Pair{N: 3, Peer: hashring.SID{2}}
-	equal, root := Result{Complete: true}, Digest{Sum: 7, Keys: 1}
+	equal := Result{Complete: true}
 	for name, c := range map[string]struct {
 		last     Result
-		root     Digest
 		wanted   bool
 		returned bool
 		skip     bool
 	}{
-		"unchanged":          {last: equal, root: root, skip: true},
-		"written to":         {last: equal, root: Digest{Sum: 8, Keys: 1}},
-		"differences remain": {last: Result{Moving: 1}, root: root},
-		"the peer was busy":  {last: Result{Reason: ReasonBusy}, root: root},
-		"cut off":            {last: Result{Reason: ReasonStopped}, root: root},
-		"wanted":             {last: equal, root: root, wanted: true},
-		"the peer is back":   {last: equal, root: root, returned: true},
+		"equal":              {last: equal, skip: true},
+		"differences remain": {last: Result{Moving: 1}},
+		"the peer was busy":  {last: Result{Reason: ReasonBusy}},
+		"cut off":            {last: Result{Reason: ReasonStopped}},
+		"wanted":             {last: equal, wanted: true},
+		"the peer is back":   {last: equal, returned: true},
 	} {
 		s, now := NewSchedule(hashring.SID{1}), Duration(0)
 		s.Set(now, []Pair{pair})
-		skips := func(root Digest) bool {
+		skips := func(every int) bool {
 			now += idleFor
 			if _, ok := s.Next(now); !ok {
 				t.Fatalf("%s: not due at %v", name, now)
 			}
-			return s.SkipUnchanged(now, pair, root, 4)
+			return s.SkipRoutine(now, pair, every)
 		}
-		if skips(Digest{}) {
+		if skips(4) {
 			t.Fatal("the first exchange was skipped")
 		}
 		s.End(now, pair, equal)
-		skips(root)
+		skips(1)
 		s.End(now, pair, c.last)
 		if c.wanted {
 			s.Want(now, pair)
 		}
 		s.Reachable(now, pair.Peer, !c.returned)
 		s.Reachable(now, pair.Peer, true)
-		if got := skips(c.root); got != c.skip {
+		if got := skips(4); got != c.skip {
 			t.Errorf("%s: skipped is %t", name, got)
 		}
 	}

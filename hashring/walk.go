@@ -12,7 +12,7 @@ type standIns struct {
 	order []SID
 	// skip[n] is how many of the first n owners are in order: the stand-ins of a
 	// bucket with n owners begin there.
-	skip []int
+	skip [MaxReplicas + 1]uint8
 }
 
 // StandIns finds the stand-ins of partitions of one ring and remembers them: each list
@@ -20,12 +20,12 @@ type standIns struct {
 // one goroutine.
 type StandIns struct {
 	ring  *Ring
-	walk  *walker // nil until somebody asks
-	found map[uint32]standIns
+	walk  *walker    // nil until somebody asks
+	found []standIns // by partition, dense since every request looks here; no order: not found yet
 }
 
 // StandIns of r, none found yet.
-func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r, found: map[uint32]standIns{}} }
+func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r} }
 
 // Of are all stores that may stand in for the first n owners of p, in the
 // order in which they are asked: the rest of the replica list, then the next
@@ -33,16 +33,15 @@ func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r, found: map[uint3
 // own nothing, each partition beginning at another of them. Draining, suspect and
 // retired stores are left out; who is alive is the caller's to know. Shared: do not write.
 func (f *StandIns) Of(p uint32, n int) []SID {
-	s, ok := f.found[p]
-	if !ok {
-		if int(p) >= len(f.ring.Partitions) {
-			return nil
-		}
-		if f.walk == nil {
-			f.walk = newWalker(f.ring)
-		}
-		s = f.walk.from(int(p))
-		f.found[p] = s
+	if int(p) >= len(f.ring.Partitions) {
+		return nil
+	}
+	if f.walk == nil {
+		f.walk, f.found = newWalker(f.ring), make([]standIns, len(f.ring.Partitions))
+	}
+	s := &f.found[p]
+	if s.order == nil {
+		*s = f.walk.from(int(p))
 	}
 	return s.order[s.skip[max(0, min(n, len(s.skip)-1))]:]
 }
@@ -97,14 +96,13 @@ func (s *State) indices(sids []SID) []int {
 // from is the order of stores for partition p.
 func (w *walker) from(p int) standIns {
 	w.walk++
-	out := standIns{
-		order: make([]SID, 0, len(w.s.Stores)),
-		skip:  make([]int, 1, len(w.lists[p])+1),
-	}
-	for _, at := range w.lists[p] {
+	out := standIns{order: make([]SID, 0, len(w.s.Stores))}
+	for i, at := range w.lists[p] {
 		w.seen[at], w.zoned[w.zone[at]] = w.walk, w.walk
 		out.order = w.add(out.order, at)
-		out.skip = append(out.skip, len(out.order))
+		for n := i + 1; n < len(out.skip); n++ {
+			out.skip[n] = uint8(len(out.order))
+		}
 	}
 	for _, at := range w.zonesFirst(w.clockwise(p)) {
 		out.order = w.add(out.order, at)

@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 )
@@ -111,7 +111,7 @@ func (r *router) do(ctx context.Context, ring *hashring.Ring, req *core.Request)
 }
 
 func busy(req *core.Request) *core.Reply {
-	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "too many requests wait for this shard", RetryAfter: time.Second}
+	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "too many requests wait for this shard", RetryAfter: api.ShedRetryAfter}
 }
 
 func gone(req *core.Request, why error) *core.Reply {

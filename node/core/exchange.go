@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// An idle cluster compares about idlePartitions partitions in each turn of the schedule, and
+// A healthy cluster compares about idlePartitions partitions in each turn of the schedule, and
 // every partition at least once in maxIdleTurns.
 const (
 	idlePartitions = 64
@@ -47,7 +47,7 @@ func (c *Core) lead(due antientropy.Due) {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
 		return
 	}
-	if r.sched.SkipUnchanged(c.now.Mono, due.Pair, tree.Root(), min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
+	if r.sched.SkipRoutine(c.now.Mono, due.Pair, min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
 		return
 	}
 	c.lastOp++
