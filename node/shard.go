@@ -2,6 +2,7 @@ package node
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +91,8 @@ func (s *shard) run(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
+		// Let those who can run add their events first: they share this step and its writes.
+		runtime.Gosched()
 		events = s.mailbox.take(events)
 		var next time.Duration
 		for rest := events; ; rest = rest[min(maxStep, len(rest)):] {
