@@ -227,8 +227,10 @@ func (c *call) patchBucket() {
 		c.json(http.StatusOK, showBucketIn(st, &changed))
 	case errors.Is(err, hashring.ErrSame):
 		c.json(http.StatusOK, showBucketIn(c.a.b.Ring().State, b))
-	default:
+	case errors.Is(err, hashring.ErrUnsettled):
 		c.fail(movesFault(err))
+	default:
+		c.fail(proposeFault(err))
 	}
 }
 

@@ -200,7 +200,7 @@ func movesFault(err error) *fault {
 	switch {
 	case err == nil, errors.Is(err, hashring.ErrSame):
 		return nil
-	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster), errors.Is(err, hashring.ErrUnknownBucket):
+	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster):
 	case errors.As(err, &refusal):
 		return refuse(codeConflict, refusal.Error())
 	}
