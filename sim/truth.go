@@ -156,6 +156,7 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 	record := t.row(to, kt, hashring.SID{})
 	t.w.probe.hitIf(record != nil && isTombstone(hint) && !isTombstone(record), pHintAfterRecreate)
 	onDisk := to.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}]
+	_, building := ring.Building(kt.partition, heir) // it may have got its place while the hint was on its way to the owners
 	switch {
 	case t.w.auth.has(kt.partition, onDisk, hint):
 		t.w.probe.hitIf(onDisk == nil || !onDisk.Context.Dominates(hint.Context), pHintAfterPurge)
@@ -163,7 +164,7 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 		t.w.probe.hit(pHintDropped)
 		t.lostRow(n, kt, hint)
 	case heir != target && t.lostWith(kt, to, hint): // the target had it, and is lost since
-	case (heir != target || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint),
+	case (heir != target || building || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint),
 		!t.owns(n.ring, kt, heir) && t.ownersHave(kt, n.ring, hint): // the holder has not heard that the target has a place again
 		t.w.probe.hit(pOrphanMerged)
 	default:

@@ -110,15 +110,22 @@ func (t *truth) gone(c *hashring.PlaceChange) {
 	}
 }
 
-// fewerOwners: a write is promised no more copies than an operator has left its key.
+// fewerOwners: keys of a partition may have fewer owners from now on.
 func (t *truth) fewerOwners(p uint32) {
-	ring := t.w.auth.ringAt(t.w.auth.state.Version)
 	for _, kt := range t.order {
-		if b, ok := ring.BucketByID(kt.bucket); ok && kt.partition == p {
+		if kt.partition == p {
 			for _, a := range kt.attempts {
-				a.need = min(a.need, ring.Counted(b, p))
+				t.limitCopies(a)
 			}
 		}
+	}
+}
+
+// limitCopies: a write is promised no more copies than an operator has left its key.
+func (t *truth) limitCopies(a *attempt) {
+	ring := t.w.auth.ringAt(t.w.auth.state.Version)
+	if b, ok := ring.BucketByID(a.key.bucket); ok {
+		a.need = min(a.need, ring.Counted(b, a.key.partition))
 	}
 }
 

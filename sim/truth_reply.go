@@ -133,6 +133,7 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 	owners, all := 0, 0
 	need, counts, joint := t.counting(a, r)
 	a.need = min(a.need, need) // as many may be lost: its coordinator's ring had fewer full owners
+	t.limitCopies(a)           // or more than an operator has left the key since
 	for _, m := range a.mints {
 		has := m.owners & counts
 		if has&joint != joint { // E4: half of a place is none
