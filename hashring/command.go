@@ -92,6 +92,9 @@ const FeatureRefound uint16 = 7
 // stores, lists shrink, and stores have a capacity.
 const FeatureMoves uint16 = 8
 
+// FeatureLog is the feature level from which stores write a value log (D8).
+const FeatureLog uint16 = 9
+
 // FeatureNonce is the feature level from which registrations carry the nonce of their
 // start (Store.Nonce, Register.ExpectsNonce). Below it a nonce is refused, because
 // older binaries cannot read one and every node must come to the same state. It is the

@@ -85,9 +85,11 @@ type nodeReport struct {
 	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
 	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be mended
 	// Room is the free disk space beyond the reserve, Disk what the store takes.
-	Room *int64 `json:"room,omitempty"`
-	Disk int64  `json:"disk,omitempty"`
-	Rate int64  `json:"rate,omitempty"` // bytes a second that background work may use
+	Room       *int64 `json:"room,omitempty"`
+	Disk       int64  `json:"disk,omitempty"`
+	Rate       int64  `json:"rate,omitempty"` // bytes a second that background work may use
+	Dead       int64  `json:"dead,omitempty"` // the part of Disk that holds deleted or overwritten data
+	Reclaiming bool   `json:"reclaiming,omitempty"`
 	// Foreign are the other clusters that it has met.
 	Foreign []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"`
 }
@@ -152,6 +154,7 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 func (r *nodeReport) show(node *httpapi.NodeStatus) {
 	node.Version, node.Keys, node.Bytes, node.Hints, node.HintBytes = r.Version, r.Keys, r.Bytes, r.Hints, r.HintBytes
 	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate
+	node.Dead, node.Reclaiming = r.Dead, r.Reclaiming
 	node.DebtKeys, node.Testing, node.Foreign = r.DebtKeys, r.Testing, r.Foreign
 	if r.Full {
 		node.AddNote(noteFull)

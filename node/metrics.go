@@ -152,6 +152,15 @@ var figures = []figure{
 	counter("store_written_bytes_total", "Bytes written by the store, compaction included.", func(s *snapshot) float64 { return float64(s.store.Written) }),
 	counter("store_stalls_total", "Writes slowed down by compaction.", func(s *snapshot) float64 { return float64(s.store.Delays) }),
 	gauge("store_table_bytes", "Bytes of the store's tables.", func(s *snapshot) float64 { return float64(s.store.TableBytes) }),
+	gauge("store_live_bytes", "Bytes of tables and log that were in use when last counted.", func(s *snapshot) float64 { return float64(s.store.LiveBytes) }),
+	gauge("store_dead_bytes", "Bytes of tables and log that hold deleted or overwritten data.", func(s *snapshot) float64 { return float64(s.store.DeadBytes) }),
+	gauge("store_reclaiming", "1 while the store rewrites data to give space back.", func(s *snapshot) float64 {
+		if s.store.Reclaiming {
+			return 1
+		}
+		return 0
+	}),
+	counter("store_reclaimed_bytes_total", "Disk space given back by reclaiming.", func(s *snapshot) float64 { return float64(s.store.ReclaimedBytes) }),
 	counter("peer_messages_sent_total", "Messages sent to peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Sent) }),
 	counter("peer_messages_dropped_total", "Messages to peers dropped for a full or missing connection.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Dropped) }),
 	counter("peer_writes_total", "Write system calls towards peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),

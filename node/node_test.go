@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -100,7 +102,7 @@ type fixture struct {
 }
 
 // A release opens the data directories of every release before it, kept under
-// testdata with what they hold.
+// testdata with what they hold, and rewrites them by itself.
 func TestOpensOlderDataDirectories(t *testing.T) {
 	if *rewriteFixture != "" {
 		writeFixture(t, filepath.Join("testdata", "data-"+*rewriteFixture))
@@ -109,9 +111,13 @@ func TestOpensOlderDataDirectories(t *testing.T) {
 	if err != nil || len(dirs) == 0 {
 		t.Fatalf("no data directory is kept: %v", err)
 	}
+	var all sync.WaitGroup // at once: each waits ten seconds for its rewrite
 	for _, path := range dirs {
-		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { openFixture(t, filepath.Dir(path)) })
+		all.Go(func() {
+			t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { openFixture(t, filepath.Dir(path)) })
+		})
 	}
+	all.Wait()
 }
 
 func openFixture(t *testing.T, kept string) {
@@ -128,7 +134,31 @@ func openFixture(t *testing.T, kept string) {
 		t.Fatal(err)
 	}
 	n := startNode(t, dir)
+	want.check(t, n)
+	until(t, "its large values are in the log", func() error {
+		for name, value := range want.Live {
+			if len(value) > 1000 && !inLog(t, dir, value) {
+				return fmt.Errorf("%s is not", name)
+			}
+		}
+		return nil
+	})
+	stopNode(t, n)
+	n = startNode(t, dir)
 	defer stopNode(t, n)
+	want.check(t, n)
+}
+
+func inLog(t *testing.T, dir, value string) bool {
+	segments, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
+	must(t, err)
+	return slices.ContainsFunc(segments, func(path string) bool {
+		b, _ := os.ReadFile(path) // it may just have been reclaimed
+		return bytes.Contains(b, []byte(value))
+	})
+}
+
+func (want fixture) check(t *testing.T, n *Node) {
 	for name, value := range want.Live {
 		if status, got := ask(t, n, "GET", "/v1/kv/"+name, nil); status != 200 || string(got) != value {
 			t.Errorf("%s: %d: %.60q, want %.60q", name, status, got, value)

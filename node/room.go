@@ -15,7 +15,7 @@ func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.S
 	seen := n.seeAll(ctx, st)
 	for sid, s := range seen {
 		if s.report != nil {
-			disk, places = disk+s.report.Disk, places+st.Holding(sid).Places
+			disk, places = disk+s.report.Disk-s.report.Dead, places+st.Holding(sid).Places
 		}
 	}
 	place := disk / int64(max(1, places))

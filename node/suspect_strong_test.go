@@ -16,6 +16,9 @@ import (
 // spoil flips a bit in each row of a kind, behind the store's back: the tables stay whole.
 func (w *whole) spoil(kind store.Kind) {
 	w.t.Helper()
+	s, err := store.Open(w.cfg.Data, store.Options{}) // copies the rows of the log to goleveldb
+	must(w.t, err)
+	must(w.t, s.Close())
 	db, err := leveldb.OpenFile(filepath.Join(w.cfg.Data, "data"), nil)
 	must(w.t, err)
 	it := db.NewIterator(nil, nil)

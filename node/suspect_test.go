@@ -254,3 +254,28 @@ func TestStoresThatMustNotServe(t *testing.T) {
 		t.Fatalf("ended with %v", err)
 	}
 }
+
+// A damaged value in the log costs that record, which the other owners repair; the store stays (D8).
+func TestDamagedValueInTheLog(t *testing.T) {
+	nodes := wholeClusterAt(t, 3, hashring.FeatureLog)
+	c, value := nodes[2], secret(1)
+	until(t, "a write", func() error { return wantStatus(t, c.node, http.MethodPut, "/keys/k?w=3", []byte(value), 204) })
+	old := c.node.self
+	c.stop()
+	c.flip("data/segments/*.log", value)
+	c.cfg.TestingRepairOff = false
+	c.start()
+	until(t, "the record is repaired", func() error {
+		status, got := ask(t, c.node, http.MethodGet, "/keys/k?consistency=all", nil)
+		if status == 404 || status == 200 && string(got) != value {
+			t.Fatalf("%d: %q", status, got)
+		}
+		if status != 200 || c.node.totals().Repair.Mended == 0 {
+			return fmt.Errorf("%d: %.100q", status, got)
+		}
+		return nil
+	})
+	if c.node.self != old {
+		t.Error("the store was replaced")
+	}
+}

@@ -114,6 +114,9 @@ func (d *clusterDoc) head() string {
 	}
 	g.add("hints", hints)
 	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys))
+	if disk := d.diskText(); disk != "" {
+		g.add("disk", disk)
+	}
 	for _, c := range d.Foreign {
 		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join", c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))
 	}
@@ -121,6 +124,28 @@ func (d *clusterDoc) head() string {
 		g.add("testing is on", strings.Join(d.Testing, ", "))
 	}
 	return g.String()
+}
+
+// diskText adds up the space of all nodes that reported it; empty if none did.
+func (d *clusterDoc) diskText() string {
+	var all, dead int64
+	var reclaiming []string
+	for _, raw := range d.Nodes {
+		var n nodeRow
+		_ = json.Unmarshal(raw, &n) // nodeGrid reports the error
+		all, dead = all+n.Disk, dead+n.Dead
+		if n.Reclaiming {
+			reclaiming = append(reclaiming, n.Name)
+		}
+	}
+	if all == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s live, %s dead", bytesText(all-dead), bytesText(dead))
+	if len(reclaiming) > 0 {
+		text += "; reclaiming on " + strings.Join(reclaiming, ", ")
+	}
+	return text
 }
 
 // lossText names the partitions in which something was given up, the first of many.
@@ -150,6 +175,9 @@ type nodeRow struct {
 	Voter      bool   `json:"voter"`
 	Partitions int    `json:"partitions"`
 	Hints      uint64 `json:"hints"`
+	Disk       int64  `json:"disk_bytes"`
+	Dead       int64  `json:"dead_bytes"`
+	Reclaiming bool   `json:"reclaiming"`
 	Note       string `json:"note"`
 }
 

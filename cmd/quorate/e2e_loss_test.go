@@ -16,11 +16,11 @@ import (
 
 // What an operator can do when data is really lost.
 
-// flipJournal flips a bit a quarter into the newest journal, the zeros that it was filled
-// with ahead not counted: whole records follow, so no crash explains it.
+// flipJournal flips a bit in the first header of the log's newest segment: whole frames
+// follow, so no crash explains it.
 func flipJournal(t *testing.T, dir string) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(dir, "data", "*.log"))
+	logs, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
 	if err != nil || len(logs) == 0 {
 		t.Fatal(logs, err)
 	}
@@ -31,7 +31,7 @@ func flipJournal(t *testing.T, dir string) {
 	if err != nil || written < 1000 {
 		t.Fatal(name, written, err)
 	}
-	b[written/4] ^= 4
+	b[5] ^= 4
 	if err := os.WriteFile(name, b, 0o600); err != nil {
 		t.Fatal(err)
 	}

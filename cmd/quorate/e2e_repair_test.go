@@ -246,11 +246,13 @@ func TestE2EDamagedTable(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	keys := names("k", keysOf())
-	crowd(t, nodes, keys, change(http.MethodPut, strings.Repeat("value ", 100)))
+	crowd(t, nodes, keys, change(http.MethodPut, strings.Repeat("value ", 30))) // small enough for tables
 	sick := nodes[2]
-	sick.kill()
-	sick.start() // what the journal held becomes a table
-	sick.ready()
+	for range 2 { // from the log to goleveldb's journal, and from there to a table
+		sick.kill()
+		sick.start()
+		sick.ready()
+	}
 	before := clusterNodes(t, nodes[0])[sick.name]
 	sick.kill()
 	flipTable(t, sick.dir)

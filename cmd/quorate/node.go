@@ -27,7 +27,6 @@ func newNodeList(a *app) *cobra.Command {
 		for _, raw := range d.Nodes {
 			var n struct {
 				nodeRow
-				Disk int64  `json:"disk_bytes"`
 				Room *int64 `json:"room_bytes"`
 			}
 			if _, err := decode(raw, &n); err != nil {

@@ -87,6 +87,24 @@ func oneJournal(t *testing.T, fs *crashfs.FS) bool {
 	return false
 }
 
+// goleveldb would replace the manifest here, and forget that the memtable was flushed.
+func TestLargeManifest(t *testing.T) {
+	fs, o := crashfs.New(1), small()
+	o.MaxManifestFileSize = 1
+	db, _, err := OpenOn(fs.Dir("db"), Options{Format: true, DB: o})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(db.Put(key(0), value(0, 10), synced), db.CompactRange(util.Range{}), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	db, _ = open(t, fs.Dir("db"), false)
+	defer db.Close()
+	if present(t, db, 1, 10) != 1 {
+		t.Error("the record is gone")
+	}
+}
+
 // clone is another machine with the same durable bytes; fs itself can only be cloned again.
 func clone(fs *crashfs.FS) *crashfs.FS { return fs.Reboot() }
 

@@ -33,7 +33,7 @@ var plants = []planted{
 	{"import of a test package", "node/x.go", `import _ "` + module + `/internal/tidy" // !`, "for tests only"},
 	{"import of the disk library", "node/x.go", `import _ "` + module + `/internal/leveldisk" // !`, "belongs to node/store and hashring/ringraft"},
 	{"import of the disk library by its owner", "node/store/x.go", `import _ "` + module + `/internal/leveldisk"`, ""},
-	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`, "level 4 imports node/store of level 5"},
+	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`, "level 3 imports node/store of level 5"},
 	{"packages of one tree", "cmd/quorate/internal/demo/x.go", `import _ "` + module + `/cmd/quorate/internal/bench"`, ""},
 	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 6 imports"},
 	{"tests import what they need", "node/core/x_test.go", `import _ "` + module + `/node/wire"`, ""},

@@ -67,6 +67,9 @@ type NodeStatus struct {
 	Room *int64 `json:"room_bytes,omitempty"`
 	Disk int64  `json:"disk_bytes,omitempty"`
 	Rate int64  `json:"repair_rate_bytes,omitempty"`
+	// Dead is the part of Disk that holds deleted or overwritten data (D9).
+	Dead       int64 `json:"dead_bytes,omitempty"`
+	Reclaiming bool  `json:"reclaiming,omitempty"`
 
 	Note    string   `json:"note,omitempty"`    // for the operator, one sentence
 	Testing []string `json:"testing,omitempty"` // as at the cluster, without the name

@@ -43,7 +43,7 @@ func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 		n := &nodes[i]
 		rooms[n.SID] = n.Room
 		if n.Room != nil {
-			disk, places = disk+n.Disk, places+n.Partitions
+			disk, places = disk+n.Disk-n.Dead, places+n.Partitions
 		}
 		if n.Rate > 0 && (f.rate == 0 || n.Rate < f.rate) {
 			f.rate = n.Rate

@@ -1715,6 +1715,8 @@ components:
               debt_keys: {type: integer, description: 'About how many keys differ from its peers'' and are not repaired yet.'}
               room_bytes: {type: integer, description: Free disk space beyond the reserve; absent where it did not say.}
               disk_bytes: {type: integer, description: What its store takes on the disk.}
+              dead_bytes: {type: integer, description: 'The part of `disk_bytes` that held deleted or overwritten data when last counted; the rest is live.'}
+              reclaiming: {type: boolean, description: The store is rewriting data to give space back.}
               repair_rate_bytes: {type: integer, description: 'Bytes a second that moves and repair may use there now.'}
               note: {type: string}
               testing: {type: array, items: {type: string}, description: 'What is on at this node that only tests switch on; never in production.'}

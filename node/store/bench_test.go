@@ -57,12 +57,11 @@ func BenchmarkCommit(b *testing.B) {
 func BenchmarkStrongCommit(b *testing.B) {
 	for _, turn := range []int{1, 8, 24} {
 		b.Run(fmt.Sprint(turn), func(b *testing.B) {
-			s, err := Open(b.TempDir(), Options{})
+			s, err := openWithLog(b.TempDir(), Options{})
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer func() { _ = s.Close() }()
-			s.sync = nil // what the writes cost beside the disk
 			step, batches := strongSteps(turn), make([]*core.Batch, turn)
 			b.ReportAllocs()
 			b.ResetTimer()
@@ -82,7 +81,7 @@ func BenchmarkStrongCommit(b *testing.B) {
 func benchmarkCommits(b *testing.B, batch func(i int) *core.Batch) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprint(writers), func(b *testing.B) {
-			s, err := Open(b.TempDir(), Options{})
+			s, err := openWithLog(b.TempDir(), Options{})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -116,7 +115,7 @@ func benchmarkCommits(b *testing.B, batch func(i int) *core.Batch) {
 
 func BenchmarkRecordGet(b *testing.B) {
 	const n = 100_000
-	s, err := Open(b.TempDir(), Options{WriteBuffer: 4 << 20})
+	s, err := openWithLog(b.TempDir(), Options{WriteBuffer: 4 << 20})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -155,4 +154,12 @@ func BenchmarkRecordGet(b *testing.B) {
 			}
 		}
 	})
+}
+
+func openWithLog(dir string, o Options) (*Store, error) {
+	s, err := Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	return s, useLog(s)
 }

@@ -92,7 +92,7 @@ func (s *Store) write(c *commit) error {
 		c.rubbish = c.rubbish[:0]
 		return nil
 	}
-	if err := s.db.Write(&c.batch, s.sync); err != nil {
+	if err := s.db.Write(&c.batch); err != nil {
 		err = s.explain(fmt.Sprintf("write %d rows", c.batch.Len()), err)
 		s.fail(err)
 		return err

@@ -97,7 +97,7 @@ func (w *Wreck) database(f func(*Store) error) error {
 	if err == nil {
 		err = f(s)
 	}
-	return errors.Join(err, s.closeDatabase())
+	return errors.Join(err, s.db.Close())
 }
 
 // TakenBack tells whether st, this store as a ring has it registered, lets the rolled-back

@@ -15,6 +15,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -36,11 +37,13 @@ func (m memDisk) Empty() (bool, string, error) {
 func (m memDisk) ReadFile(name string) ([]byte, error)    { return m.root().ReadFile(name) }
 func (m memDisk) ReplaceFile(name string, b []byte) error { return m.root().ReplaceFile(name, b) }
 func (m memDisk) SyncDir() error                          { return m.root().SyncDir() }
-func (m memDisk) Database(bool) (leveldisk.Base, error)   { return m.db(), nil }
-func (m memDisk) DropDatabase() error                     { m.db().Clear(); return nil }
-func (m memDisk) Spare() *leveldisk.Spare                 { return nil }
-func (m memDisk) FreeBytes() (uint64, error)              { return 1 << 40, nil }
-func (m memDisk) Close() error                            { return nil }
+func (m memDisk) Database(bool) (tree, log leveldisk.Base, err error) {
+	return m.db(), m.fs.Dir(logdb.SegmentsDir), nil
+}
+func (m memDisk) DropDatabase() error        { m.db().Clear(); return nil }
+func (m memDisk) Spare() *leveldisk.Spare    { return nil }
+func (m memDisk) FreeBytes() (uint64, error) { return 1 << 40, nil }
+func (m memDisk) Close() error               { return nil }
 
 const crashShards = 2
 
@@ -140,17 +143,18 @@ func (m *shardModel) rows(k int) map[string]string {
 
 // world is one machine over many power cuts.
 type world struct {
-	fs     *crashfs.FS
-	shards [crashShards]*shardModel
-	rng    *rand.Rand
-	boot   uint64 // last one seen
-	ring   struct{ acked, sent uint64 }
-	cuts   int
-	skip   crashfs.Sync // left out; rare windows in which it alone would help are aimed at
+	fs      *crashfs.FS
+	shards  [crashShards]*shardModel
+	rng     *rand.Rand
+	boot    uint64 // last one seen
+	ring    struct{ acked, sent uint64 }
+	cuts    int
+	logFrom int          // cuts after which the store is upgraded to the log
+	skip    crashfs.Sync // left out; rare windows in which it alone would help are aimed at
 }
 
 func newWorld(seed uint64, skip crashfs.Sync) *world {
-	w := &world{fs: crashfs.New(seed), rng: rand.New(rand.NewPCG(seed, 1)), skip: skip}
+	w := &world{fs: crashfs.New(seed), rng: rand.New(rand.NewPCG(seed, 1)), skip: skip, logFrom: int(seed % 3)}
 	w.fs.Skip(skip)
 	for i := range w.shards {
 		w.shards[i] = &shardModel{id: i, rng: rand.New(rand.NewPCG(seed, uint64(10+i)))}
@@ -201,6 +205,10 @@ func (w *world) life() error {
 // work commits from all shards at once until the power goes.
 func (w *world) work(s *Store) {
 	var wg sync.WaitGroup
+	feature := hashring.FeatureMoves
+	if w.cuts >= w.logFrom {
+		feature = hashring.FeatureLog
+	}
 	for _, m := range w.shards {
 		wg.Go(func() {
 			for {
@@ -221,13 +229,16 @@ func (w *world) work(s *Store) {
 		ring := hashring.NewRing(st)
 		for v := max(w.ring.sent, 100) + 1; err == nil; v++ {
 			w.ring.sent = v
-			next := ring.Next(ringAt(v, hashring.FeatureMoves))
+			next := ring.Next(ringAt(v, feature))
 			change, _ := next.Change(ring) // none at first
 			if s.SaveRingChange(next.State, ring.Version, change) != nil {
 				return
 			}
 			ring = next
 			w.ring.acked = v
+			if v%32 == 0 && feature == hashring.FeatureLog {
+				err = s.db.Reclaim()
+			}
 		}
 	})
 	wg.Wait()
@@ -311,11 +322,15 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 }
 
 func allRows(s *Store) (map[string]string, error) {
-	it := s.db.NewIterator(nil, nil)
+	it := s.db.NewIterator(nil)
 	defer it.Release()
 	out := map[string]string{}
 	for it.Next() {
-		out[string(it.Key())] = string(it.Value())
+		row, err := it.Value()
+		if err != nil {
+			return nil, err
+		}
+		out[string(it.Key())] = string(row)
 	}
 	return out, it.Error()
 }

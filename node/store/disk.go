@@ -12,6 +12,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/logdb"
 )
 
 // Disk is where a store lives: a locked directory, or in tests one that loses power.
@@ -24,8 +25,8 @@ type Disk interface {
 	// ReplaceFile puts a synced file in the place of name, atomically; durable after SyncDir.
 	ReplaceFile(name string, b []byte) error
 	SyncDir() error
-	// Database opens the folder of the database; create makes it.
-	Database(create bool) (leveldisk.Base, error)
+	// Database opens the folders of goleveldb and of the log; create makes them.
+	Database(create bool) (tree, log leveldisk.Base, err error)
 	DropDatabase() error
 	// Spare gives way where the disk is full; nil: there is none.
 	Spare() *Spare
@@ -100,8 +101,18 @@ func (d *dirDisk) ReplaceFile(name string, b []byte) error {
 
 func (d *dirDisk) SyncDir() error { return leveldisk.SyncDir(d.dir) }
 
-func (d *dirDisk) Database(create bool) (leveldisk.Base, error) {
-	return leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create)
+func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
+	if tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create); err != nil {
+		return nil, nil, err
+	}
+	// Earlier formats have no log. If it has vanished, the database misses its segments.
+	if err = d.spare.Try(func() (err error) {
+		log, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName, logdb.SegmentsDir), true)
+		return err
+	}); err != nil {
+		return nil, nil, errors.Join(err, tree.Close())
+	}
+	return tree, log, nil
 }
 
 func (d *dirDisk) DropDatabase() error {

@@ -18,9 +18,11 @@ import (
 //   - 2: or is in a pack.
 //   - 3: the ring is at hashring.FeatureMoves, and is saved as changes, too. Only then is it
 //     written, so that the program may be exchanged for an older one until then.
+//   - 4: the ring is at hashring.FeatureLog, and writes go to the log (D8). Likewise only then.
 const (
 	Format      = 2
 	FormatMoves = 3
+	FormatLog   = 4
 )
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
@@ -93,9 +95,9 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if !ok || !is || err != nil {
 		return damaged(0, "the first line names no format")
 	}
-	if format > FormatMoves {
+	if format > FormatLog {
 		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads up to %d; upgrade quorate, or choose another directory",
-			ErrNewerFormat, format, FormatMoves)
+			ErrNewerFormat, format, FormatLog)
 	}
 	body, sum, ok := strings.Cut(rest, "\n")
 	at := len(b) - len(rest) + len(body) + 1

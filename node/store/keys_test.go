@@ -95,7 +95,7 @@ func TestCountersOfTheFirstFormat(t *testing.T) {
 		b.Records = append(b.Records, record(p, 9, "k", lasting), record(p, 9, "x", dead))
 		commitAll(t, s, 0, &b)
 		if p > 0 { // partition 0 has a row of now
-			if err := s.db.Put(appendCountersKey(nil, p), counters1(), s.sync); err != nil {
+			if err := s.put(appendCountersKey(nil, p), counters1()); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -2,11 +2,12 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
-	"github.com/syndtr/goleveldb/leveldb/iterator"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -51,7 +52,7 @@ func (s *Store) load(l core.Load) core.Loaded {
 		return s.loadStrongLive(&l)
 	}
 	var r util.Range
-	var row func(key, value []byte, brief bool) (core.Row, error)
+	var row func(it *logdb.Iterator, brief bool) (core.Row, error)
 	switch l.Kind {
 	case core.LoadRecords:
 		r, row = recordRange(&l), recordRow
@@ -60,21 +61,21 @@ func (s *Store) load(l core.Load) core.Loaded {
 	default:
 		return core.Loaded{Token: l.Token, Err: fmt.Errorf("unknown kind of load %d", l.Kind)}
 	}
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	out := walk(it, &l, row)
 	out.Token = l.Token
 	return out
 }
 
-func walk(it iterator.Iterator, l *core.Load, row func(key, value []byte, brief bool) (core.Row, error)) (out core.Loaded) {
+func walk(it *logdb.Iterator, l *core.Load, row func(it *logdb.Iterator, brief bool) (core.Row, error)) (out core.Loaded) {
 	size := 0
 	for it.Next() {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
-		r, err := row(it.Key(), it.Value(), l.Brief)
+		r, err := row(it, l.Brief)
 		if err != nil {
 			out.Err = err
 			return out
@@ -113,37 +114,33 @@ func hintRange(l *core.Load) util.Range {
 	return util.Range{Start: start, Limit: upper(prefix)}
 }
 
-func recordRow(key, value []byte, brief bool) (core.Row, error) {
-	k, err := DecodeKey(key)
+func recordRow(it *logdb.Iterator, brief bool) (core.Row, error) {
+	k, err := DecodeKey(it.Key())
 	if err != nil {
 		return core.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 	}
-	o, err := wire.DecodeRecord(own(value, brief))
+	o, err := decodeAt(it, brief, wire.DecodeRecord)
 	if err != nil {
 		return core.Row{}, err
 	}
 	return core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Object: trim(o, brief)}, nil
 }
 
-func hintRow(key, value []byte, brief bool) (core.Row, error) {
-	k, err := DecodeKey(key)
+func hintRow(it *logdb.Iterator, brief bool) (core.Row, error) {
+	k, err := DecodeKey(it.Key())
 	if err != nil {
 		return core.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 	}
 	cursor := appendBucketKey(nil, k.Bucket, k.Key)
-	o, gen, err := decodeHint(own(value, brief))
+	row, err := rowAt(it, brief)
+	if err != nil && !errors.Is(err, core.ErrCorrupt) {
+		return core.Row{}, err
+	}
+	o, gen, err := decodeHint(row)
 	if err != nil { // it must not keep those behind it
 		return core.Row{Bucket: k.Bucket, Key: cursor[8:], Target: k.Target, Cursor: cursor, Damaged: true}, nil
 	}
 	return core.Row{Bucket: k.Bucket, Key: cursor[8:], Object: trim(o, brief), Target: k.Target, Gen: gen, Cursor: cursor}, nil
-}
-
-// own copies what an iterator lends, unless the values will be dropped anyway.
-func own(value []byte, brief bool) []byte {
-	if brief {
-		return value
-	}
-	return bytes.Clone(value)
 }
 
 // trim drops the values of a freshly decoded object.

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/syndtr/goleveldb/leveldb/iterator"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -32,7 +32,7 @@ const (
 func (s *Store) loadLeafRows(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := leafRange(l)
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	left, skipped, size := l.Leaves, 0, 0
 	for ok := it.Next(); ok; {
@@ -69,12 +69,16 @@ func (s *Store) loadLeafRows(l *core.Load) core.Loaded {
 	return out
 }
 
-func leafRow(it iterator.Iterator) (Key, uint64, error) {
-	k, err := DecodeKey(it.Key())
-	if err != nil || len(it.Value()) != 8 || k.Leaf >= core.Leaves {
-		return k, 0, fmt.Errorf("%w: a leaf row of %d and %d bytes", core.ErrCorrupt, len(it.Key()), len(it.Value()))
+func leafRow(it *logdb.Iterator) (Key, uint64, error) {
+	row, err := rowAt(it, true)
+	if err != nil {
+		return Key{}, 0, err
 	}
-	return k, binary.BigEndian.Uint64(it.Value()), nil
+	k, err := DecodeKey(it.Key())
+	if err != nil || len(row) != 8 || k.Leaf >= core.Leaves {
+		return k, 0, fmt.Errorf("%w: a leaf row of %d and %d bytes", core.ErrCorrupt, len(it.Key()), len(row))
+	}
+	return k, binary.BigEndian.Uint64(row), nil
 }
 
 // leafRange is from behind LeafAfter, or from the first of Leaves if that is later, to LeafUpto.
@@ -99,14 +103,17 @@ func leafRange(l *core.Load) util.Range {
 // other with it.
 func (s *Store) loadObjects(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
-	size := 0
+	size, keep := 0, cacheNothing
+	if l.Brief { // a shard is about to merge these keys
+		keep = cacheAbsentToo
+	}
 	for i := range l.Keys {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
 		row := core.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
-		o, err := s.record(l.Partition, row.Bucket, row.Key, true)
+		o, err := s.record(l.Partition, row.Bucket, row.Key, keep)
 		switch {
 		case errors.Is(err, core.ErrCorrupt):
 			row.Damaged = true
@@ -135,7 +142,7 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := purgeRange(l)
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	walked, read, size := 0, 0, 0
 	for it.Next() {
@@ -148,14 +155,15 @@ func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 			out.Err = fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 			return out
 		}
-		walked, read = walked+1, read+len(it.Key())+len(it.Value())
+		brief, _ := rowAt(it, true) // an unreadable row fails to decode below
+		walked, read = walked+1, read+len(it.Key())+len(brief)
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Bucket: k.Bucket, Key: key}
-		o, err := wire.DecodeRecord(it.Value())
+		o, err := wire.DecodeRecord(brief)
 		if err != nil || !concernsPurge(o, l.AtMS) {
 			continue
 		}
-		if o, err = wire.DecodeRecord(own(it.Value(), l.Brief)); err != nil {
+		if o, err = decodeAt(it, l.Brief, wire.DecodeRecord); err != nil {
 			continue
 		}
 		size += len(key) + o.Size()

@@ -97,12 +97,12 @@ func TestLoadObjects(t *testing.T) {
 	}
 	commitAll(t, s, 0, batch)
 	at := appendRecordKey(nil, 7, 1, []byte("3"))
-	row, err := s.db.Get(at, nil)
+	row, err := s.db.Get(at)
 	if err != nil {
 		t.Fatal(err)
 	}
 	row[9] ^= 4
-	if err := s.db.Put(at, row, nil); err != nil {
+	if err := s.put(at, row); err != nil {
 		t.Fatal(err)
 	}
 	s.rows.drop(at)

@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -23,7 +23,7 @@ const scrubRows = 1024
 // there is wrong.
 func (s *Store) loadScrub(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
-	snap, err := s.db.GetSnapshot()
+	snap, err := s.db.Snapshot()
 	if err != nil {
 		out.Err = readError(err)
 		return out
@@ -42,14 +42,14 @@ func (s *Store) loadScrub(l *core.Load) core.Loaded {
 }
 
 type scrubber struct {
-	snap  *leveldb.Snapshot
+	snap  *logdb.Snapshot
 	l     *core.Load
 	names map[hashring.BucketID]string
 	room  []byte
 }
 
 func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
-	it := s.snap.NewIterator(r, nil)
+	it := s.snap.NewIterator(r)
 	defer it.Release()
 	for it.Next() {
 		if out.Walked >= scrubRows || out.Walked > 0 && out.Bytes >= uint64(max(s.l.MaxBytes, 1)) {
@@ -64,8 +64,9 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: key}
 		out.Walked++
-		out.Bytes += uint64(len(it.Key()) + len(it.Value()))
-		right, read := s.right(&k, it.Value(), &out.Counted)
+		row, _ := it.Value() // an unreadable value is reported as wrong, and so gets repaired
+		out.Bytes += uint64(len(it.Key()) + len(row))
+		right, read := s.right(&k, row, &out.Counted)
 		out.Bytes += uint64(read)
 		if !right {
 			out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Damaged: true})
@@ -89,11 +90,11 @@ func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bo
 			return err == nil, 0
 		}
 		s.room = appendLeafKey(s.room[:0], k.Partition, core.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
-		leaf, err = s.snap.Get(s.room, nil)
+		leaf, err = s.snap.Get(s.room)
 		read = len(leaf)
 	} else {
 		s.room = appendRecordKey(s.room[:0], k.Partition, k.Bucket, k.Key)
-		record, err = s.snap.Get(s.room, nil)
+		record, err = s.snap.Get(s.room)
 		read = len(record)
 	}
 	if err != nil || len(leaf) != 8 {

@@ -127,12 +127,12 @@ func TestADamagedHintIsARow(t *testing.T) {
 	}
 	commitAll(t, s, 0, batch)
 	at := appendHintKey(nil, 7, target, 2, []byte("b"))
-	v, err := s.db.Get(at, nil)
+	v, err := s.db.Get(at)
 	if err != nil {
 		t.Fatal(err)
 	}
 	v[len(v)/2] ^= 1
-	if err := s.db.Put(at, v, s.sync); err != nil {
+	if err := s.put(at, v); err != nil {
 		t.Fatal(err)
 	}
 	l := s.Load(core.Load{Kind: core.LoadHints, Partition: 7, Target: target})

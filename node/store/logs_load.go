@@ -58,7 +58,7 @@ func (s *Store) loadLogs() error {
 
 func (s *Store) loadBegins() error {
 	prefix := appendMetaKey(nil, metaLog)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)}, nil)
+	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	for it.Next() {
 		rest := it.Key()[len(prefix):]
@@ -66,7 +66,7 @@ func (s *Store) loadBegins() error {
 			return fmt.Errorf("%w: %w", core.ErrCorrupt, ErrKey)
 		}
 		p := binary.BigEndian.Uint32(rest)
-		n, err := decodeBegin(it.Value())
+		n, err := decodeAt(it, true, decodeBegin)
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (s *Store) loadBegins() error {
 // loadPacks reads all packs, oldest first, and gives the entries in them by partition.
 func (s *Store) loadPacks() (map[uint32][]found, error) {
 	prefix := appendHead(nil, NoPartition, KindPack)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)}, nil)
+	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	l, all := &s.logs, map[uint32][]found{}
 	for it.Next() {
@@ -86,7 +86,7 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 		}
-		row, err := openPack(it.Value(), key.Index)
+		row, err := decodeAt(it, true, func(row []byte) ([]byte, error) { return openPack(row, key.Index) })
 		if err != nil {
 			return nil, err
 		}
@@ -148,14 +148,14 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 // at the first row, since before it may lie the traces of a million deletions.
 func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	r := util.Range{Start: appendEntryKey(nil, p, base+1), Limit: upper(appendHead(nil, p, KindEntry))}
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	for it.Next() {
 		k, err := DecodeKey(it.Key())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 		}
-		e, err := wire.DecodeStrongEntry(it.Value())
+		e, err := decodeAt(it, true, wire.DecodeStrongEntry)
 		if err != nil {
 			return nil, err
 		}

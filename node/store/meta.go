@@ -21,10 +21,10 @@ func (s *Store) HLCBound() version.HLC { return s.hlcBound }
 
 func (s *Store) readBounds() (bound version.HLC, err error) {
 	prefix := appendMetaKey(nil, metaHLC)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)}, nil)
+	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	for it.Next() {
-		h, err := decodeBound(it.Value())
+		h, err := decodeAt(it, true, decodeBound)
 		if err != nil {
 			return 0, s.damagedRow("a clock bound", err)
 		}
@@ -54,8 +54,8 @@ func (s *Store) explain(what string, err error) error {
 
 // checkOwner compares the database's owner row with the identity file.
 func (s *Store) checkOwner(id Identity) error {
-	v, err := s.db.Get(appendMetaKey(nil, metaOwner), nil)
-	if errors.Is(err, leveldb.ErrNotFound) {
+	v, err := s.db.Get(appendMetaKey(nil, metaOwner))
+	if v == nil && err == nil {
 		return fmt.Errorf("%w: the database in %s names no store and the identity file names %v", ErrMismatch, s.disk.Path(), id.SID)
 	}
 	if err != nil {
@@ -76,5 +76,12 @@ func (s *Store) checkOwner(id Identity) error {
 }
 
 func (s *Store) putOwner(id Identity) error {
-	return s.db.Put(appendMetaKey(nil, metaOwner), appendOwner(nil, id.SID, id.Boot), s.sync)
+	return s.put(appendMetaKey(nil, metaOwner), appendOwner(nil, id.SID, id.Boot))
+}
+
+// put writes one row, durably.
+func (s *Store) put(key, row []byte) error {
+	var b leveldb.Batch
+	b.Put(key, row)
+	return s.db.Write(&b)
 }

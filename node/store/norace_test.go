@@ -16,7 +16,7 @@ import (
 // compaction still answers on: goleveldb catches the panic, but the race detector
 // rightly complains. So what makes compactions fail under a writer is tested
 // without it, and the power cuts run with it on a store that does not rotate.
-const powerCutsDefault = 500
+const powerCutsDefault = 560 // at least 500 of them after the upgrade to the log
 
 var crashOptions = tiny
 

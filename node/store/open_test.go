@@ -48,9 +48,6 @@ func TestOpenCounts(t *testing.T) {
 	if free, err := s.FreeBytes(); err != nil || free == 0 {
 		t.Fatal(free, err)
 	}
-	if s.Recovered().Records < 50 {
-		t.Fatalf("%+v", s.Recovered())
-	}
 	shut(t, s)
 	s = openAt(t, dir)
 	got := s.Identity()
@@ -106,7 +103,7 @@ func TestRefused(t *testing.T) {
 		}, ErrNoDatabase, "move the directory away"},
 		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "bring back what is missing"},
 		{"newer format", func(d string) {
-			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 4\nanything at all\n") })
+			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 5\nanything at all\n") })
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })

@@ -196,14 +196,14 @@ func TestPackDamage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs, s := twoPacks(t)
 			if c.row == nil {
-				row, err := s.db.Get(c.key, nil)
+				row, err := s.db.Get(c.key)
 				if err != nil {
 					t.Fatal(err)
 				}
 				row[len(row)/2] ^= 4
 				c.row = row
 			}
-			if err := s.db.Put(c.key, c.row, s.sync); err != nil {
+			if err := s.put(c.key, c.row); err != nil {
 				t.Fatal(err)
 			}
 			fs = fs.Reboot()
@@ -245,7 +245,7 @@ func TestPackDamage(t *testing.T) {
 // and goes on; to cut a log, it must not go on.
 func TestPackCannotBeMoved(t *testing.T) {
 	_, s := twoPacks(t)
-	if err := s.db.Put(appendPackKey(nil, 1), []byte("rot"), s.sync); err != nil {
+	if err := s.put(appendPackKey(nil, 1), []byte("rot")); err != nil {
 		t.Fatal(err)
 	}
 	s.logs.slack = -1000
@@ -320,7 +320,7 @@ func TestReadWhilePacksMove(t *testing.T) {
 	if b, err := s.entryFrom(lg, 1, 1, was); b == nil || err != nil {
 		t.Fatalf("an entry that has moved: %x, %v", b, err)
 	}
-	if err := s.db.Delete(appendPackKey(nil, lg.places[0].pack.number), s.sync); err != nil {
+	if err := deleteRow(s, appendPackKey(nil, lg.places[0].pack.number)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := s.entryFrom(lg, 1, 1, was); !errors.Is(err, core.ErrCorrupt) {

@@ -1,14 +1,13 @@
 package store
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
-	"github.com/syndtr/goleveldb/leveldb"
 	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -17,22 +16,25 @@ import (
 // keyRoom holds most keys on the stack of a read.
 const keyRoom = 128
 
-// largeRow is the size of a table's blocks. A row as large as that ends its block, so most of
-// the block is the row, and a copy would cost more than it frees.
-const largeRow = 16 << 10
-
 // Record is what the store holds of a key, nil if nothing. Errors: core.ErrCorrupt.
 func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
 	}
 	defer s.inUse.leave()
-	return s.record(p, b, key, false)
+	return s.record(p, b, key, cacheFound)
 }
 
-// record with absent also remembers that there is none: who asks for many at once does so
-// because they will be asked for again in a moment.
-func (s *Store) record(p uint32, b hashring.BucketID, key []byte, absent bool) (*version.Object, error) {
+// caching is what a read leaves in the row cache.
+type caching uint8
+
+const (
+	cacheNothing caching = iota // rows shipped to a peer must not push those of clients out
+	cacheFound
+	cacheAbsentToo // for keys that will be asked for again in a moment
+)
+
+func (s *Store) record(p uint32, b hashring.BucketID, key []byte, keep caching) (*version.Object, error) {
 	var room [keyRoom]byte
 	at := appendRecordKey(room[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
@@ -43,13 +45,13 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, absent bool) (
 		}
 	}
 	if v == nil {
-		if !ok && absent {
+		if !ok && keep == cacheAbsentToo {
 			s.rows.fill(at, nil, epoch)
 		}
 		return nil, nil
 	}
 	o, err := wire.DecodeRecord(v)
-	if err == nil && !ok {
+	if err == nil && !ok && keep != cacheNothing {
 		s.rows.fill(at, v, epoch)
 	}
 	return o, err
@@ -86,22 +88,16 @@ func (s *Store) get(key []byte) ([]byte, error) {
 }
 
 func (s *Store) row(key []byte) ([]byte, error) {
-	v, err := s.db.Get(key, nil)
-	if errors.Is(err, leveldb.ErrNotFound) {
-		return nil, nil
-	}
+	v, err := s.db.Get(key)
 	if err != nil {
 		s.met(err)
-	}
-	if len(v) < largeRow {
-		v = bytes.Clone(v) // of a larger block, which it would keep
 	}
 	return v, readError(err)
 }
 
-// readError makes damage in a table core.ErrCorrupt: quarantine, never "absent" (D4).
+// readError makes damage in a table or in the log core.ErrCorrupt: quarantine, never "absent" (D4).
 func readError(err error) error {
-	if err != nil && lverrors.IsCorrupted(err) {
+	if err != nil && (lverrors.IsCorrupted(err) || errors.Is(err, logdb.ErrDamagedValue)) {
 		return fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 	}
 	return err

@@ -71,14 +71,14 @@ func (s *Store) RingState() (*hashring.State, error) {
 }
 
 func (s *Store) ringChanges() (changes [][]byte, bytes int, err error) {
-	it := s.db.NewIterator(ringChangeRange(), nil)
+	it := s.db.NewIterator(ringChangeRange())
 	defer it.Release()
 	for it.Next() {
-		body, err := unseal(it.Value())
+		body, err := decodeAt(it, false, unseal)
 		if err != nil {
 			return nil, 0, fmt.Errorf("ring change: %w", err)
 		}
-		changes, bytes = append(changes, append([]byte(nil), body...)), bytes+len(it.Value())
+		changes, bytes = append(changes, body), bytes+len(body)+sealOverhead
 	}
 	if err := it.Error(); err != nil {
 		s.met(err)
@@ -110,7 +110,7 @@ func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) e
 	if err != nil {
 		return err
 	}
-	if err := s.db.Write(b, s.sync); err != nil {
+	if err := s.db.Write(b); err != nil {
 		err = s.explain("write the ring state", err)
 		s.fail(err)
 		return err
@@ -134,7 +134,7 @@ func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leve
 		return nil, saved, err
 	}
 	b.Put(appendMetaKey(nil, metaRing), sealed(body))
-	it := s.db.NewIterator(ringChangeRange(), nil)
+	it := s.db.NewIterator(ringChangeRange())
 	defer it.Release()
 	for it.Next() {
 		b.Delete(it.Key())
@@ -149,11 +149,32 @@ func sealed(body []byte) []byte {
 // formatFor makes older programs say that the directory is newer, before anything is in it
 // that they do not read.
 func (s *Store) formatFor(st *hashring.State) error {
-	if st.Feature < hashring.FeatureMoves || s.Identity().Format >= FormatMoves {
+	format := uint16(Format)
+	switch {
+	case st.Feature >= hashring.FeatureLog:
+		format = FormatLog
+	case st.Feature >= hashring.FeatureMoves:
+		format = FormatMoves
+	}
+	if s.Identity().Format >= format {
 		return nil
 	}
-	return s.changeIdentity(func(i *Identity) error {
-		i.Format = FormatMoves
+	if err := s.changeIdentity(func(i *Identity) error {
+		i.Format = max(i.Format, format)
 		return nil
-	})
+	}); err != nil {
+		return err
+	}
+	return s.startLog()
+}
+
+// startLog makes writes go to the log if the directory's format allows it.
+func (s *Store) startLog() error {
+	if s.Identity().Format < FormatLog {
+		return nil
+	}
+	if err := s.db.StartLog(); err != nil {
+		return s.explain("start the log", err)
+	}
+	return nil
 }

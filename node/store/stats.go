@@ -1,13 +1,13 @@
 package store
 
-import (
-	"time"
-
-	"github.com/syndtr/goleveldb/leveldb"
-)
+import "time"
 
 // Stats are for metrics; counts and times are since the start.
 type Stats struct {
+	LiveBytes, DeadBytes int64 // of tables and log, as last counted (D9)
+	ReclaimedBytes       int64
+	Reclaiming           bool
+
 	Tables     int
 	TableBytes int64
 	Levels     []int // tables per level
@@ -35,12 +35,10 @@ func (s *Store) Stats() (out Stats) {
 		return out
 	}
 	defer s.inUse.leave()
-	var db leveldb.DBStats
-	if s.db.Stats(&db) != nil {
-		return out
-	}
-	d := s.disc.Stats()
+	all := s.db.Stats()
+	db, d := all.Tree, all.Disk
 	out = Stats{
+		LiveBytes: all.Live, DeadBytes: all.Dead, ReclaimedBytes: all.Reclaimed, Reclaiming: all.Reclaiming,
 		TableBytes: db.LevelSizes.Sum(), Levels: db.LevelTablesCounts,
 		OpenTables: db.OpenedTablesCount, Iterators: int(db.AliveIterators),
 		Delays: int(db.WriteDelayCount), DelayTime: db.WriteDelayDuration, Paused: db.WritePaused,

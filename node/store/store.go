@@ -1,9 +1,9 @@
-// Package store keeps one node's data in one goleveldb behind core.Engine: the key
+// Package store keeps one node's data in one internal/logdb behind core.Engine: the key
 // layout, one synced write per commit, the identity of the data directory, and the
 // checks that a directory must pass before its store may serve (PROTOCOLS.md 0).
 //
 // A directory holds `identity` (store id, cluster, boot count), `lock`, and `data`,
-// the goleveldb that internal/leveldisk guards.
+// with goleveldb's files and the log in `data/segments`.
 package store
 
 import (
@@ -12,77 +12,21 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/syndtr/goleveldb/leveldb"
 	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
-	"github.com/syndtr/goleveldb/leveldb/opt"
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// Options of Open; the zero value is what a node runs with.
-type Options struct {
-	// WriteBuffer is the size of a memtable and its journal in bytes, 0: 4 MiB. Two
-	// are in memory while one is written to a table.
-	WriteBuffer int
-	// TableSize is the size of a table in bytes, 0: 8 MiB.
-	TableSize int
-	// OpenFiles is how many tables are kept open, 0: leveldisk.DefaultOpenFiles.
-	OpenFiles int
-	// OtherFiles is how many file descriptors the process needs beside those, 0: 256. With
-	// fewer the store is not opened.
-	OtherFiles int
-	// CacheBytes bounds the rows kept in memory, 0: 32 MiB.
-	CacheBytes int
-}
-
-func (o Options) database() *opt.Options {
-	do := leveldisk.Defaults()
-	if o.WriteBuffer > 0 {
-		do.WriteBuffer = o.WriteBuffer
-	}
-	if o.TableSize > 0 {
-		do.CompactionTableSize, do.CompactionTotalSize = o.TableSize, 8*o.TableSize
-	}
-	do.OpenFilesCacheCapacity = o.openFiles()
-	return do
-}
-
-// FilesLeft is how many file descriptors the process has beside those of the tables; at
-// most a million. Errors: ErrTooFewFiles.
-func (o Options) FilesLeft() (int, error) {
-	limit, err := fileLimit()
-	if err != nil {
-		return 0, fmt.Errorf("read the limit of open files: %w", err)
-	}
-	other := o.OtherFiles
-	if other == 0 {
-		other = otherFiles
-	}
-	if err := enoughFiles(limit, o.openFiles()+other); err != nil {
-		return 0, err
-	}
-	return int(min(limit, 1<<20)) - o.openFiles(), nil
-}
-
-func (o Options) openFiles() int {
-	if o.OpenFiles > 0 {
-		return o.OpenFiles
-	}
-	return leveldisk.DefaultOpenFiles
-}
 
 // Store is an open data directory. Its methods may be called from any goroutine;
 // Commit of one shard from one goroutine at a time. Objects it returns are fresh.
 type Store struct {
 	disk Disk
-	db   *leveldb.DB
-	base leveldisk.Base
-	disc *leveldisk.Storage
-	sync *opt.WriteOptions
+	db   *logdb.DB
 
 	identity atomic.Pointer[Identity]
 	writing  chan struct{} // one token: who holds it may replace the identity file
@@ -135,7 +79,7 @@ func OpenOn(d Disk, o Options) (*Store, error) {
 		return nil, err
 	}
 	if err := s.boot(id); err != nil {
-		return nil, errors.Join(err, s.closeDatabase())
+		return nil, errors.Join(err, s.db.Close())
 	}
 	return s, nil
 }
@@ -144,28 +88,25 @@ func newStore(d Disk, o Options) *Store {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = cacheBytes
 	}
-	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), sync: &opt.WriteOptions{Sync: true}, fatal: make(chan error, 1), ill: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
+	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), ill: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
 	s.inUse.idle = make(chan struct{}, 1)
 	s.writers.New = func() any { return &commit{} }
 	return s
 }
 
-func (s *Store) openDatabase(id Identity, o Options) (err error) {
+func (s *Store) openDatabase(id Identity, o Options) error {
 	if id.formatting {
 		// Nothing was ever promised from here: start again.
 		if err := s.disk.DropDatabase(); err != nil {
 			return fmt.Errorf("clear an interrupted format: %w", err)
 		}
 	}
-	if s.base, err = s.disk.Database(id.formatting); err == nil {
-		s.db, s.disc, err = leveldisk.OpenOn(s.base, leveldisk.Options{
-			Format: id.formatting, DB: o.database(), OnFatal: s.fail, Spare: s.disk.Spare()})
-		if err != nil {
-			err = errors.Join(err, s.base.Close())
-		}
-	}
+	tree, log, err := s.disk.Database(id.formatting)
 	if err == nil {
-		return nil
+		if s.db, err = logdb.Open(tree, log, s.databaseOptions(o, id.formatting)); err == nil {
+			return nil
+		}
+		err = errors.Join(err, tree.Close(), log.Close())
 	}
 	if errors.Is(err, leveldisk.ErrMissing) {
 		return fmt.Errorf("%w: %s has the identity of store %v and no database; bring back what is missing, or move the directory away to start empty, as a new store that the peers refill",
@@ -212,7 +153,7 @@ func (s *Store) boot(id Identity) error {
 		return s.explain("count this start", err)
 	}
 	s.identity.Store(&id)
-	return nil
+	return s.startLog()
 }
 
 // Fatal delivers the first failed write or sync; the process must end (D2).
@@ -237,6 +178,7 @@ func (s *Store) met(err error) {
 		err = table
 	case errors.As(err, &file):
 		err = file
+	case errors.As(err, new(*leveldisk.ErrDamaged)):
 	default:
 		return
 	}
@@ -253,9 +195,6 @@ func (s *Store) Doubt(why error) {
 	s.illOnce.Do(func() { s.ill <- &DamagedError{Dir: s.disk.Path(), File: databaseName, Reason: why.Error()} })
 }
 
-// Recovered is what the scan before opening found: replayed records, cut tails.
-func (s *Store) Recovered() leveldisk.Report { return s.disc.Report() }
-
 // Spare is kept for the moment when the disk is full; the Raft group beside the store
 // shares it. Nil: there is none.
 func (s *Store) Spare() *Spare { return s.disk.Spare() }
@@ -270,11 +209,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.sweeper.done.Wait()
-	return errors.Join(s.closeDatabase(), s.disk.Close())
-}
-
-func (s *Store) closeDatabase() error {
-	return errors.Join(s.db.Close(), s.disc.Close())
+	return errors.Join(s.db.Close(), s.disk.Close())
 }
 
 // gate lets calls in until it is closed, and closing waits for those inside:

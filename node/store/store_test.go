@@ -13,7 +13,6 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/storage"
-	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -23,7 +22,7 @@ import (
 )
 
 // tiny makes rotation and compaction as frequent as writes.
-var tiny = Options{WriteBuffer: 8 << 10, TableSize: 4 << 10}
+var tiny = Options{WriteBuffer: 8 << 10, TableSize: 4 << 10, LargeValue: 200}
 
 func openAt(t *testing.T, dir string) *Store {
 	t.Helper()
@@ -49,10 +48,22 @@ func object(counter uint64, value string) *version.Object {
 func openMem(t testing.TB, fs *crashfs.FS, o Options) *Store {
 	t.Helper()
 	s, err := OpenOn(memDisk{fs}, o)
+	if err == nil {
+		err = useLog(s)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
+}
+
+// useLog upgrades the store as the first ring of a new cluster does.
+func useLog(s *Store) error { return s.formatFor(&hashring.State{Feature: hashring.FeatureLog}) }
+
+func deleteRow(s *Store, key []byte) error {
+	var b leveldb.Batch
+	b.Delete(key)
+	return s.db.Write(&b)
 }
 
 func fresh(t testing.TB) *Store {
@@ -161,12 +172,12 @@ func TestCorruptRow(t *testing.T) {
 		Hints:    []core.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("b"), Object: object(3, "h")}},
 		Counters: []core.CountersWrite{{Partition: 1}}})
 	for _, key := range [][]byte{appendRecordKey(nil, 1, 2, []byte("b")), appendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), appendCountersKey(nil, 1)} {
-		v, err := s.db.Get(key, nil)
+		v, err := s.db.Get(key)
 		if err != nil {
 			t.Fatal(err)
 		}
 		v[len(v)/2] ^= 8
-		if err := s.db.Put(key, v, s.sync); err != nil {
+		if err := s.put(key, v); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -195,7 +206,7 @@ func TestRowsKeepNoBlocks(t *testing.T) {
 	for i := range 200 {
 		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), "value"))}})
 	}
-	if err := s.db.CompactRange(util.Range{}); err != nil {
+	if err := s.db.Compact(); err != nil {
 		t.Fatal(err)
 	}
 	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key-7")))
@@ -204,20 +215,20 @@ func TestRowsKeepNoBlocks(t *testing.T) {
 	}
 }
 
-// A large row is read, unpacked, and copied no more.
+// A large row is read from the log and not copied.
 func TestLargeRowsAreNotCopied(t *testing.T) {
 	s := fresh(t)
 	value := make([]byte, 1<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // as large when packed
 	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "key", object(1, string(value)))}})
-	if err := s.db.CompactRange(util.Range{}); err != nil {
+	if err := s.db.Compact(); err != nil {
 		t.Fatal(err)
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key")))
 	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; err != nil || len(row) < len(value) || n > uint64(len(value))*5/2 {
+	if n := after.TotalAlloc - before.TotalAlloc; err != nil || len(row) < len(value) || n > uint64(len(value))*3/2 {
 		t.Errorf("%d bytes were allocated for a row of %d, %v", n, len(row), err)
 	}
 }
@@ -227,7 +238,10 @@ func TestLargeRowsAreNotCopied(t *testing.T) {
 func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 	t.Helper()
 	fs := crashfs.New(1)
-	s := openMem(t, fs, o)
+	s, err := OpenOn(memDisk{fs}, o) // without the log, so that the values are in tables
+	if err != nil {
+		t.Fatal(err)
+	}
 	for i := range n {
 		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
 	}

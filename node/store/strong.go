@@ -119,9 +119,9 @@ func (s *Store) hard(p uint32) (*strong.Hard, error) {
 // generations there are rows of kind k of. Each costs one seek, and there are few.
 func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
 	head := appendHead(nil, p, k)
-	it := s.db.NewIterator(&util.Range{Start: head, Limit: upper(head)}, nil)
+	it := s.db.NewIterator(&util.Range{Start: head, Limit: upper(head)})
 	defer it.Release()
-	for ok := it.First(); ok; {
+	for ok := it.Next(); ok; {
 		at, err := DecodeKey(it.Key())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)

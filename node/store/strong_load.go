@@ -24,7 +24,7 @@ func (s *Store) loadStrong(l *core.Load) core.Loaded {
 	if len(l.After) > 0 {
 		r.Start = append(append(bytes.Clone(prefix), l.After...), 0)
 	}
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	size := 0
 	for it.Next() {
@@ -32,12 +32,14 @@ func (s *Store) loadStrong(l *core.Load) core.Loaded {
 			out.More = true
 			return out
 		}
-		row, err := strongRow(it.Key(), it.Value())
+		row, err := decodeAt(it, false, func(value []byte) (strong.Row, error) {
+			size += len(it.Key()) + len(value)
+			return strongRow(it.Key(), value)
+		})
 		if err != nil {
 			out.Err = err
 			return out
 		}
-		size += len(it.Key()) + len(it.Value())
 		out.Strong = append(out.Strong, row)
 		out.Next = append(out.Next[:0], it.Key()[len(prefix):]...)
 	}
@@ -57,7 +59,7 @@ func strongRow(key, value []byte) (strong.Row, error) {
 		}
 		return strong.Row{Done: c}, err
 	}
-	v, err := wire.DecodeStrongValue(bytes.Clone(value))
+	v, err := wire.DecodeStrongValue(value)
 	return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: v}, err
 }
 
@@ -66,7 +68,7 @@ func strongRow(key, value []byte) (strong.Row, error) {
 func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := liveRange(l)
-	it := s.db.NewIterator(&r, nil)
+	it := s.db.NewIterator(&r)
 	defer it.Release()
 	size := 0
 	for it.Next() {
@@ -75,7 +77,7 @@ func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 			out.Err = fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 			return out
 		}
-		v, err := wire.DecodeStrongValue(own(it.Value(), l.Brief))
+		v, err := decodeAt(it, l.Brief, wire.DecodeStrongValue)
 		if err != nil {
 			out.Err = err
 			return out

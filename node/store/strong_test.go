@@ -214,16 +214,16 @@ func TestStrongDamage(t *testing.T) {
 		fs := crashfs.New(1)
 		s := openMem(t, fs, Options{})
 		strongFixtureOf(t, s, largeValue)
-		v, err := s.db.Get(c.key, nil)
+		v, err := s.db.Get(c.key)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if v = c.change(v); v == nil {
-			err = s.db.Delete(c.key, s.sync)
+			err = deleteRow(s, c.key)
 		} else if c.at != nil {
-			err = s.db.Put(c.at, v, s.sync)
+			err = s.put(c.at, v)
 		} else {
-			err = s.db.Put(c.key, v, s.sync)
+			err = s.put(c.key, v)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -424,7 +424,7 @@ func TestUpgradeBesideStrongRows(t *testing.T) {
 	s := openMem(t, fs, Options{})
 	strongFixture(t, s)
 	for _, p := range []uint32{0, 1, 2} {
-		if err := s.db.Put(appendCountersKey(nil, p), counters1(), s.sync); err != nil {
+		if err := s.put(appendCountersKey(nil, p), counters1()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -138,7 +138,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 		return false
 	}
 	defer s.inUse.leave()
-	it := s.db.NewIterator(&util.Range{Start: r.start, Limit: r.limit}, nil)
+	it := s.db.NewIterator(&util.Range{Start: r.start, Limit: r.limit})
 	defer it.Release()
 	batch.Reset()
 	var at []byte
@@ -156,7 +156,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 		return true
 	}
 	if batch.Len() > 0 {
-		if err := s.db.Write(batch, s.sync); err != nil {
+		if err := s.db.Write(batch); err != nil {
 			s.fail(s.explain(fmt.Sprintf("delete %d rows of strong partition %d", batch.Len(), r.partition), err))
 			return false
 		}

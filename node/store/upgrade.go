@@ -17,7 +17,7 @@ import (
 // that is damaged stays, its reader says so; so does a record, which counts for nothing.
 func (s *Store) upgradeCounters() error {
 	var batch leveldb.Batch
-	it := s.db.NewIterator(nil, nil)
+	it := s.db.NewIterator(nil)
 	defer it.Release()
 	for p := uint64(0); p < math.MaxUint32; p++ {
 		if !it.Seek(appendHead(nil, uint32(p), 0)) {
@@ -33,7 +33,8 @@ func (s *Store) upgradeCounters() error {
 		if at, err := DecodeKey(it.Key()); err != nil || at.Kind != KindCounters || at.Partition != k.Partition {
 			continue
 		}
-		c, format, err := decodeCountersOf(it.Value())
+		row, _ := it.Brief() // counters are never in the log
+		c, format, err := decodeCountersOf(row)
 		if err != nil || format != countersFormat1 {
 			continue
 		}
@@ -48,7 +49,7 @@ func (s *Store) upgradeCounters() error {
 	if batch.Len() == 0 {
 		return nil
 	}
-	if err := s.db.Write(&batch, s.sync); err != nil {
+	if err := s.db.Write(&batch); err != nil {
 		return s.explain(fmt.Sprintf("upgrade %d counters rows", batch.Len()), err)
 	}
 	return nil
@@ -56,10 +57,10 @@ func (s *Store) upgradeCounters() error {
 
 func (s *Store) countExpiring(p uint32) (n uint64, err error) {
 	prefix := appendHead(nil, p, KindRecord)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)}, nil)
+	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	for it.Next() {
-		o, err := wire.DecodeRecord(it.Value())
+		o, err := decodeAt(it, true, wire.DecodeRecord)
 		if errors.Is(err, core.ErrCorrupt) {
 			continue
 		}

@@ -23,7 +23,7 @@ import (
 const (
 	// ProtocolMin and ProtocolMax are the message versions this binary speaks. The
 	// hello exchanges them.
-	ProtocolMin, ProtocolMax uint16 = 2, 8
+	ProtocolMin, ProtocolMax uint16 = 2, 9
 	// protocolConvergence brought exchanges, purge rounds and marks. The rest is as it
 	// was, so that a cluster can be upgraded node by node.
 	protocolConvergence uint16 = 3

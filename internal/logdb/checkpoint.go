@@ -1,0 +1,97 @@
+package logdb
+
+import (
+	"time"
+
+	"github.com/syndtr/goleveldb/leveldb"
+)
+
+// checkpointBatch bounds one write of a checkpoint to the tree: about a millisecond of work.
+const checkpointBatch = 128 << 10
+
+// checkpointRest is how many times as long as it works a checkpoint rests, unless writes
+// might have to wait for it. At full speed it would take a processor from clients.
+const checkpointRest = 3
+
+// Checkpoint ends the current segment and returns once the tree has all its rows.
+func (db *DB) Checkpoint() error {
+	db.writing.Lock()
+	err := db.err()
+	if err == nil && db.log.size > 0 {
+		err = db.rotate()
+	}
+	done := db.log.checkpointed
+	db.writing.Unlock()
+	if err != nil {
+		return err
+	}
+	return db.awaitCheckpoint(done)
+}
+
+func (db *DB) awaitCheckpoint(done <-chan struct{}) error {
+	if done != nil {
+		db.waiters.Add(1)
+		<-done
+		db.waiters.Add(-1)
+	}
+	return db.err()
+}
+
+// checkpoint copies the frozen buffer to the tree and marks its segment as covered.
+func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64) error {
+	segments := map[uint64]usage{id.number: {size: size}}
+	rest, err := db.copyToTree(frozen, segments, func(worked time.Duration) {
+		db.mu.RLock()
+		active := db.active
+		db.mu.RUnlock()
+		if db.waiters.Load() == 0 && db.fill(active) < 0.5 {
+			db.rest(checkpointRest * worked)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return db.cover(id, segments, rest)
+}
+
+// copyToTree writes the newest row of each key in key order, and counts the live bytes of
+// segments. It calls pause after each batch, and returns the last one unwritten.
+func (db *DB) copyToTree(from *buffer, segments map[uint64]usage, pause func(worked time.Duration)) (*leveldb.Batch, error) {
+	b, began := new(leveldb.Batch), time.Now()
+	c := cursor{view: from.view(), limit: []byte(reserved)}
+	for c.seek(nil); c.key != nil; c.next() {
+		row, _ := c.get(c.key)
+		if row == nil {
+			b.Delete(c.key)
+		} else {
+			b.Put(c.key, row)
+		}
+		if p, _, ok := db.pointerIn(c.key, row); ok {
+			count(segments, c.key, p)
+		}
+		if len(b.Dump()) < min(checkpointBatch, db.o.BufferSize/4) {
+			continue
+		}
+		if err := db.writeTree(b); err != nil {
+			return nil, err
+		}
+		pause(time.Since(began))
+		if err := db.err(); err != nil {
+			return nil, err
+		}
+		b.Reset()
+		began = time.Now()
+	}
+	return b, nil
+}
+
+// maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
+const maxRest = 100 * time.Millisecond
+
+// rest leaves the processor and the disk to clients for a while.
+func (db *DB) rest(d time.Duration) {
+	select {
+	case <-time.After(min(d, maxRest)):
+	case <-db.stopped:
+	}
+}

@@ -1,0 +1,138 @@
+package logdb
+
+import (
+	"bytes"
+
+	"github.com/syndtr/goleveldb/leveldb/iterator"
+	"github.com/syndtr/goleveldb/leveldb/util"
+)
+
+// Iterator walks forward over a range of a snapshot. It is not safe for concurrent use.
+type Iterator struct {
+	db      *DB
+	owned   *Snapshot // released with the iterator, or nil
+	start   []byte
+	buffers [2]cursor
+	tree    iterator.Iterator
+
+	started  bool
+	key, row []byte
+}
+
+// NewIterator iterates over a snapshot of its own. A nil range or limit is unbounded.
+func (db *DB) NewIterator(r *util.Range) *Iterator {
+	s, err := db.Snapshot()
+	if err != nil {
+		return &Iterator{tree: iterator.NewEmptyIterator(err)}
+	}
+	it := s.NewIterator(r)
+	it.owned = s
+	return it
+}
+
+// NewIterator is DB.NewIterator as of the snapshot.
+func (s *Snapshot) NewIterator(r *util.Range) *Iterator {
+	var bounds util.Range
+	if r != nil {
+		bounds = *r
+	}
+	if bounds.Limit == nil {
+		bounds.Limit = []byte(reserved)
+	}
+	if bytes.Compare(bounds.Start, bounds.Limit) >= 0 { // goleveldb does not expect a reversed range
+		return &Iterator{tree: iterator.NewEmptyIterator(nil)}
+	}
+	it := &Iterator{db: s.db, start: bounds.Start, tree: s.tree.NewIterator(&bounds, nil)}
+	for i, b := range s.buffers {
+		it.buffers[i] = cursor{view: b, limit: bounds.Limit}
+	}
+	return it
+}
+
+// Seek moves to the first key at or after key, and reports whether there is one.
+func (it *Iterator) Seek(key []byte) bool {
+	if bytes.Compare(key, it.start) < 0 {
+		key = it.start
+	}
+	it.started = true
+	for i := range it.buffers {
+		it.buffers[i].seek(key)
+	}
+	it.tree.Seek(key)
+	return it.settle()
+}
+
+// Next moves to the next key, or at first to the first one. After false, see Error.
+func (it *Iterator) Next() bool {
+	if !it.started {
+		return it.Seek(it.start)
+	}
+	if it.key == nil {
+		return false
+	}
+	it.skip()
+	return it.settle()
+}
+
+// skip moves all sources past the current key. The tree is last, since it reuses its key.
+func (it *Iterator) skip() {
+	for i := range it.buffers {
+		if c := &it.buffers[i]; bytes.Equal(c.key, it.key) {
+			c.next()
+		}
+	}
+	if bytes.Equal(it.tree.Key(), it.key) {
+		it.tree.Next()
+	}
+}
+
+// settle finds the least key that is not deleted. Of equal keys the newest counts.
+func (it *Iterator) settle() bool {
+	for ; it.tree.Error() == nil; it.skip() {
+		it.key, it.row = it.tree.Key(), it.tree.Value()
+		var from *cursor
+		for i := len(it.buffers) - 1; i >= 0; i-- {
+			if c := &it.buffers[i]; c.key != nil && (it.key == nil || bytes.Compare(c.key, it.key) <= 0) {
+				from, it.key = c, c.key
+			}
+		}
+		if from == nil {
+			return it.key != nil
+		}
+		if it.row, _ = from.get(it.key); it.row != nil {
+			return true
+		}
+	}
+	it.key = nil
+	return false
+}
+
+// Key is the current key. It is read-only and valid until the iterator moves.
+func (it *Iterator) Key() []byte { return it.key }
+
+// Value returns a copy of the current value. Errors are those of DB.Get, and do not end the iteration.
+func (it *Iterator) Value() ([]byte, error) { return it.db.valueOf(it.key, it.row) }
+
+// Brief returns the summary of the current value if it has one, and otherwise the value.
+// It is read-only and valid until the iterator moves.
+func (it *Iterator) Brief() ([]byte, error) {
+	p, summary, ok := it.db.pointerIn(it.key, it.row)
+	switch {
+	case !ok:
+		return it.row, nil
+	case len(summary) > 0:
+		return summary, nil
+	}
+	return it.db.values.read(p)
+}
+
+// Error is what ended the iteration early, or nil.
+func (it *Iterator) Error() error { return it.tree.Error() }
+
+// Release must be called once.
+func (it *Iterator) Release() {
+	it.tree.Release()
+	if it.owned != nil {
+		it.owned.Release()
+	}
+}

@@ -1,0 +1,158 @@
+// Package logdb is an ordered key-value store that writes large values once.
+//
+// A write appends one frame to a log and syncs it. Large values stay there. Keys, small
+// values and pointers to the large ones collect in a write buffer, which a checkpoint copies
+// to goleveldb (the tree) when its segment of the log is full. Keys and values are separated
+// as in WiscKey (Lu et al., FAST 2016). Rules D8 and D9; the crash argument is in
+// docs/design/2026-12-25-value-log.md.
+//
+// Until StartLog is called, a database is a plain goleveldb that older builds can open.
+package logdb
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/opt"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+)
+
+// Options of Open. All are required; sizes are in bytes.
+type Options struct {
+	// Tree configures goleveldb. Its OnFatal and Spare also apply to the log.
+	Tree leveldisk.Options
+	// A segment ends when it has SegmentSize bytes, or its write buffer has BufferSize.
+	// Two buffers are in memory during a checkpoint, and a start replays two segments.
+	SegmentSize, BufferSize int
+	// OpenSegments is how many segments are kept open for reading.
+	OpenSegments int
+	// LargeValue is the size from which the value of a separable key stays in the log.
+	LargeValue int
+	// Separable reports whether the values of keys with this prefix (PrefixSize bytes,
+	// big-endian) may stay in the log. Such values must not begin with the byte 0xff.
+	Separable func(prefix uint64) bool
+	// Summarize appends what Iterator.Brief returns in place of a large value, or nothing.
+	Summarize func(dst, key, value []byte) []byte
+	// Free returns the disk space that is left.
+	Free func() int64
+	// OnDamage is told of damaged tables that the reclaimer finds. It must not block.
+	OnDamage func(error)
+}
+
+var (
+	// ErrDamagedValue is a value in the log that fails its checksum. Other rows are not affected.
+	ErrDamagedValue = errors.New("a value in the log is damaged")
+	// ErrClosed ends what was waiting when the database was closed.
+	ErrClosed = errors.New("the database is closed")
+)
+
+var synced = &opt.WriteOptions{Sync: true}
+
+// DB is an open database. It is safe for concurrent use, except for Close.
+type DB struct {
+	o         Options
+	tree      *leveldb.DB
+	treeFiles *leveldisk.Storage
+	logFiles  *leveldisk.Storage
+	values    valueFiles
+
+	writing sync.Mutex
+	log     logWriter // guarded by writing
+
+	mu       sync.RWMutex
+	active   *buffer          // replaced only with writing held too
+	frozen   *buffer          // being checkpointed, or nil
+	readers  *sync.WaitGroup  // reads that began since segments were last removed
+	segments map[uint64]usage // the covered segments, by number
+
+	filter    atomic.Pointer[filter] // nil until the first walk has ended
+	written   atomic.Int64           // bytes that Write has appended to the log
+	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
+	waiters   atomic.Int32           // goroutines that wait for a checkpoint
+	reclaimer reclaimer
+
+	background sync.WaitGroup
+	stopOnce   sync.Once
+	stopped    chan struct{} // closed by the first failure, or by Close
+	stopErr    error
+}
+
+// Open opens the tree and replays the log. The two directories stay the caller's to close if
+// it fails. Errors: those of leveldisk.OpenOn, and *leveldisk.ErrDamaged for the log.
+func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
+	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
+	o.Tree.OnFatal = db.fail
+	err := log.SyncDir() // a killed process may have created a segment and not synced its name
+	if err != nil {
+		return nil, err
+	}
+	if db.tree, db.treeFiles, err = leveldisk.OpenOn(tree, o.Tree); err != nil {
+		return nil, err
+	}
+	db.logFiles = leveldisk.Guard(log, o.Tree)
+	db.values = newValueFiles(log, o.OpenSegments)
+	if err := db.recover(); err != nil {
+		return nil, errors.Join(err, db.shutDown())
+	}
+	return db, nil
+}
+
+// Close stops background work and closes both directories. No call may be in progress, and
+// all snapshots and iterators must be released.
+func (db *DB) Close() error {
+	var err error
+	db.writing.Lock()
+	if db.log.file != nil && db.err() == nil {
+		err = db.log.end()
+	}
+	db.stop(ErrClosed)
+	db.writing.Unlock()
+	return errors.Join(err, db.shutDown(), db.treeFiles.Close(), db.logFiles.Close())
+}
+
+func (db *DB) shutDown() (err error) {
+	db.stop(ErrClosed)
+	db.background.Wait()
+	db.values.close()
+	if db.log.file != nil {
+		err = db.log.file.Close()
+	}
+	return errors.Join(err, db.tree.Close())
+}
+
+// fail refuses all further writes (D2).
+func (db *DB) fail(err error) {
+	if db.stop(err) {
+		db.o.Tree.OnFatal(err)
+	}
+}
+
+func (db *DB) stop(err error) (first bool) {
+	db.stopOnce.Do(func() {
+		db.stopErr, first = err, true
+		close(db.stopped)
+	})
+	return first
+}
+
+// err is why the database has stopped, or nil.
+func (db *DB) err() error {
+	select {
+	case <-db.stopped:
+		return db.stopErr
+	default:
+		return nil
+	}
+}
+
+// writeTree is a synced write to the tree. Its failure stops the database.
+func (db *DB) writeTree(b *leveldb.Batch) error {
+	err := db.tree.Write(b, synced)
+	if err != nil {
+		db.fail(err)
+	}
+	return err
+}

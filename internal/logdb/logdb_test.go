@@ -1,0 +1,277 @@
+package logdb
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/util"
+	"go.uber.org/goleak"
+	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+)
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain"))
+}
+
+const summarySize = 4
+
+// small makes checkpoints frequent. Keys whose prefix ends in 'v' are separable.
+func small() Options {
+	tree := leveldisk.Defaults()
+	tree.WriteBuffer = 256 << 10
+	return Options{Tree: leveldisk.Options{DB: tree, OnFatal: func(error) {}},
+		SegmentSize: 8 << 10, BufferSize: 4 << 10, OpenSegments: 2, LargeValue: 100,
+		Separable: func(prefix uint64) bool { return byte(prefix) == 'v' },
+		Summarize: func(dst, _, value []byte) []byte { return append(dst, value[:summarySize]...) },
+		Free:      func() int64 { return 1 << 40 }, OnDamage: func(error) {}}
+}
+
+type failer interface {
+	Helper()
+	Fatal(...any)
+}
+
+func must(t failer, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(fs *crashfs.FS, o Options) (*DB, error) {
+	o.Tree.Format = len(fs.Dir("tree").Names()) == 0
+	return Open(fs.Dir("tree"), fs.Dir("log"), o)
+}
+
+func started(t failer, fs *crashfs.FS, o Options) *DB {
+	t.Helper()
+	db, err := open(fs, o)
+	must(t, err)
+	must(t, db.StartLog())
+	return db
+}
+
+func key(i int) string             { return fmt.Sprintf("%04dv%d", i%3, i) }
+func value(stamp, size int) string { return strings.Repeat(fmt.Sprint(stamp, " "), size)[:size] }
+
+// model is what a database must hold. As a batch, the value gone deletes its key.
+type model map[string]string
+
+const gone = "gone"
+
+func (m model) write(db *DB, batch model) error {
+	var b leveldb.Batch
+	for _, k := range slices.Sorted(maps.Keys(batch)) {
+		if m[k] = batch[k]; m[k] == gone {
+			b.Delete([]byte(k))
+			delete(m, k)
+		} else {
+			b.Put([]byte(k), []byte(m[k]))
+		}
+	}
+	return db.Write(&b)
+}
+
+func randomKey(rng *rand.Rand) string {
+	return fmt.Sprintf("%04d%c%d", rng.IntN(3), "avv"[rng.IntN(3)], rng.IntN(1+rng.IntN(40)))
+}
+
+func randomBatch(rng *rand.Rand) model {
+	b := model{}
+	for range 1 + rng.IntN(6) {
+		v := gone
+		if rng.IntN(5) > 0 {
+			v = value(rng.Int(), []int{0, 20, 99, 100, 700}[rng.IntN(5)])
+		}
+		b[randomKey(rng)] = v
+	}
+	return b
+}
+
+func readAll(it *Iterator) (model, error) {
+	defer it.Release()
+	out, last := model{}, ""
+	for it.Next() {
+		v, err := it.Value()
+		if err != nil {
+			return nil, err
+		}
+		if string(it.Key()) <= last {
+			return nil, fmt.Errorf("%q after %q", it.Key(), last)
+		}
+		last = string(it.Key())
+		out[last] = string(v)
+	}
+	return out, it.Error()
+}
+
+type reader interface {
+	Get([]byte) ([]byte, error)
+	NewIterator(*util.Range) *Iterator
+}
+
+func (m model) check(r reader) error {
+	got, err := readAll(r.NewIterator(nil))
+	if err != nil || !maps.Equal(got, m) {
+		return fmt.Errorf("iterating gives other rows: %d, want %d: %w", len(got), len(m), err)
+	}
+	for k, want := range m {
+		if v, err := r.Get([]byte(k)); v == nil || string(v) != want {
+			return fmt.Errorf("%s is %.20q, want %.20q: %w", k, v, want, err)
+		}
+	}
+	return nil
+}
+
+// checkRange also covers absent keys, seeks and reversed ranges.
+func (m model) checkRange(db *DB, from, to, seek string) error {
+	_, has := m[seek]
+	if v, err := db.Get([]byte(seek)); err != nil || has != (v != nil) {
+		return fmt.Errorf("%s is %q: %w", seek, v, err)
+	}
+	want := slices.DeleteFunc(slices.Sorted(maps.Keys(m)), func(k string) bool { return k < max(from, seek) || k >= to })
+	it := db.NewIterator(&util.Range{Start: []byte(from), Limit: []byte(to)})
+	defer it.Release()
+	var got []string
+	for ok := it.Seek([]byte(seek)); ok; ok = it.Next() {
+		got = append(got, string(it.Key()))
+	}
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("[%s, %s) from %s: %q, want %q", from, to, seek, got, want)
+	}
+	return it.Error()
+}
+
+// Whatever happens in the background, the database is a sorted map and a snapshot is a copy of it.
+func TestBehavesLikeAMap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rng, fs, m := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)), crashfs.New(1), model{}
+		db, err := open(fs, small())
+		must(t, err)
+		defer func() { _ = db.Close() }()
+		write := func(t *rapid.T) {
+			for range rng.IntN(20) {
+				must(t, m.write(db, randomBatch(rng)))
+			}
+		}
+		write(t) // in the earlier format
+		must(t, db.StartLog())
+		t.Repeat(map[string]func(*rapid.T){
+			"write":   write,
+			"compact": func(t *rapid.T) { must(t, db.Compact()) },
+			"restart": func(t *rapid.T) {
+				must(t, db.Close())
+				db = started(t, fs, small())
+			},
+			"snapshot": func(t *rapid.T) {
+				s, err := db.Snapshot()
+				must(t, err)
+				defer s.Release()
+				then := maps.Clone(m)
+				for range 2 {
+					write(t)
+					must(t, db.Reclaim())
+				}
+				must(t, then.check(s))
+			},
+			"": func(t *rapid.T) {
+				must(t, m.check(db))
+				must(t, m.checkRange(db, randomKey(rng), randomKey(rng), randomKey(rng)))
+			},
+		})
+	})
+}
+
+// Writers read their own writes while checkpoints run and values are moved.
+func TestConcurrentUse(t *testing.T) {
+	db := started(t, crashfs.New(1), small())
+	var writers, reclaimer sync.WaitGroup
+	for w := range 3 {
+		writers.Go(func() {
+			rng, m := rand.New(rand.NewPCG(uint64(w), 0)), model{}
+			for i := range 400 {
+				err := m.write(db, model{key(w + 3*rng.IntN(40)): value(i, 300)})
+				got, readErr := readAll(db.NewIterator(util.BytesPrefix([]byte(key(w)[:PrefixSize]))))
+				if err = errors.Join(err, readErr); err != nil || !maps.Equal(got, m) {
+					t.Errorf("writer %d sees other rows after write %d: %v", w, i, err)
+					return
+				}
+			}
+		})
+	}
+	reclaimer.Go(func() {
+		for db.Reclaim() == nil {
+		}
+	})
+	writers.Wait()
+	must(t, db.err())
+	db.stop(ErrClosed)
+	reclaimer.Wait()
+	must(t, db.Close())
+}
+
+func TestLargeValuesAreWrittenOnce(t *testing.T) {
+	o := small()
+	o.SegmentSize = 64 << 10
+	db, m := started(t, crashfs.New(1), o), model{}
+	defer db.Close()
+	const n, size = 200, 2000
+	for i := range n {
+		must(t, m.write(db, model{key(i): value(i, size)}))
+	}
+	must(t, errors.Join(db.Compact(), db.Reclaim(), m.check(db)))
+	if written := db.Stats().Disk.BytesWritten; written > n*size*11/10 {
+		t.Errorf("%d bytes written for %d", written, n*size)
+	}
+	it := db.NewIterator(nil)
+	defer it.Release()
+	for it.Next() {
+		if b, err := it.Brief(); err != nil || string(b) != m[string(it.Key())][:summarySize] {
+			t.Fatalf("the summary of %s is %.20q, %v", it.Key(), b, err)
+		}
+	}
+}
+
+func TestValueThatLooksLikeAPointer(t *testing.T) {
+	db, m := started(t, crashfs.New(1), small()), model{}
+	defer db.Close()
+	if (model{}).write(db, model{key(1): "\xff"}) == nil {
+		t.Error("it was accepted for a separable key")
+	}
+	must(t, m.write(db, model{"0000a": "\xff"}))
+	must(t, m.check(db))
+}
+
+// FuzzFrame gives arbitrary rows and values a valid header.
+func FuzzFrame(f *testing.F) {
+	b := frameBuilder{separable: small().Separable}
+	b.reset()
+	b.Put([]byte(key(1)), []byte("apart"))
+	b.Put([]byte("0000a"), []byte("inline"))
+	b.Delete([]byte(key(2)))
+	f.Add(bytes.Clone(b.head[headerSize:]), bytes.Clone(b.rows))
+	f.Fuzz(func(t *testing.T, values, rows []byte) {
+		b.reset()
+		b.head, b.rows = append(b.head, values...), append(b.rows, rows...)
+		frame := b.finish(segmentID{number: 1}, 0)
+		_ = frame.each(func(c change) {
+			if c.kind == rowApart && !bytes.Equal(frame.bytes[c.at.offset:][:c.at.size], c.value) {
+				t.Fatalf("%+v does not point to its value", c)
+			}
+		})
+		if p, _, _ := (&DB{o: small()}).pointerIn([]byte(key(1)), append([]byte{pointerTag}, rows...)); p.size > maxBatch {
+			t.Fatalf("%+v", p)
+		}
+	})
+}

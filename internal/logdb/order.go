@@ -1,0 +1,134 @@
+package logdb
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"sync"
+)
+
+// PrefixSize is how many bytes the keys of a group have in common. The write buffer sorts
+// group by group, so iterating is cheap when there are many groups.
+const PrefixSize = 5
+
+// prefixOf is the key's group as a number that sorts like the key.
+func prefixOf(key []byte) uint64 {
+	var b [8]byte
+	copy(b[8-PrefixSize:], key)
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// prefixKey is the inverse of prefixOf.
+func prefixKey(prefix uint64) []byte {
+	return binary.BigEndian.AppendUint64(nil, prefix)[8-PrefixSize:]
+}
+
+// group is the keys of a buffer that share a prefix, each by its first entry.
+type group struct {
+	prefix uint64
+	keys   []ref // in order of arrival; guarded by the buffer's lock
+
+	sorting sync.Mutex
+	sorted  []ref // the first len(sorted) of keys; replaced, never changed
+}
+
+// groupIndex is the index of the first group at or after prefix. The caller holds mu.
+func (b *buffer) groupIndex(prefix uint64) int {
+	i, _ := slices.BinarySearchFunc(b.ordered, prefix, func(g *group, p uint64) int { return cmp.Compare(g.prefix, p) })
+	return i
+}
+
+// groupOf finds or creates the key's group. The caller holds mu.
+func (b *buffer) groupOf(key []byte) *group {
+	prefix := prefixOf(key)
+	g := b.groups[prefix]
+	if g == nil {
+		g = &group{prefix: prefix}
+		b.groups[prefix], b.ordered = g, slices.Insert(b.ordered, b.groupIndex(prefix), g)
+	}
+	return g
+}
+
+// groupFrom is the first group at or after prefix, or nil.
+func (b *buffer) groupFrom(prefix uint64) *group {
+	if b == nil {
+		return nil
+	}
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if i := b.groupIndex(prefix); i < len(b.ordered) {
+		return b.ordered[i]
+	}
+	return nil
+}
+
+// sort returns the group's keys in order. It sorts only those that are new since the last
+// call, and does not hold up the writer.
+func (b *buffer) sort(g *group) ([]ref, entries) {
+	g.sorting.Lock()
+	defer g.sorting.Unlock()
+	b.mu.RLock()
+	added, e := slices.Clone(g.keys[len(g.sorted):]), b.entries
+	b.mu.RUnlock()
+	if len(added) == 0 {
+		return g.sorted, e
+	}
+	slices.SortFunc(added, func(x, y ref) int { return bytes.Compare(e.key(x), e.key(y)) })
+	old, merged := g.sorted, make([]ref, 0, len(g.sorted)+len(added))
+	for _, r := range added {
+		i := e.search(old, e.key(r))
+		merged, old = append(append(merged, old[:i]...), r), old[i:]
+	}
+	g.sorted = append(merged, old...)
+	return g.sorted, e
+}
+
+// search is the index of the first of the sorted entries at or after key.
+func (e entries) search(sorted []ref, key []byte) int {
+	i, _ := slices.BinarySearchFunc(sorted, key, func(r ref, key []byte) int { return bytes.Compare(e.key(r), key) })
+	return i
+}
+
+// cursor walks over the keys of a view in order, deleted ones included.
+type cursor struct {
+	view
+	limit []byte // exclusive
+	key   []byte // nil at the end
+
+	entries   entries
+	rest      []ref  // of the current group
+	nextGroup uint64 // prefix
+}
+
+func (c *cursor) seek(key []byte) {
+	c.rest, c.nextGroup = nil, prefixOf(key)
+	if c.enterGroup() {
+		c.rest = c.rest[c.entries.search(c.rest, key):]
+	}
+	c.next()
+}
+
+func (c *cursor) enterGroup() bool {
+	g := c.buffer.groupFrom(c.nextGroup)
+	if g == nil || g.prefix > prefixOf(c.limit) {
+		return false
+	}
+	c.rest, c.entries = c.buffer.sort(g)
+	c.nextGroup = g.prefix + 1
+	return true
+}
+
+func (c *cursor) next() {
+	c.key = nil
+	for len(c.rest) > 0 || c.enterGroup() {
+		r := c.rest[0]
+		if bytes.Compare(c.entries.key(r), c.limit) >= 0 {
+			return
+		}
+		if c.rest = c.rest[1:]; r < c.end {
+			c.key = c.entries.key(r)
+			return
+		}
+	}
+}

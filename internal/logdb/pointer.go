@@ -1,0 +1,104 @@
+package logdb
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/syndtr/goleveldb/leveldb/cache"
+	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+)
+
+// pointer is the place and checksum of a value in the log. As a row it is pointerTag, three
+// uvarints, the checksum, and the summary of the value.
+type pointer struct {
+	segment, offset, size uint64
+	sum                   uint32
+}
+
+const pointerTag = 0xff
+
+func isPointer(row []byte) bool { return len(row) > 0 && row[0] == pointerTag }
+
+func (p pointer) appendTo(dst []byte) []byte {
+	return binary.BigEndian.AppendUint32(appendUvarints(append(dst, pointerTag), p.segment, p.offset, p.size), p.sum)
+}
+
+func appendUvarints(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+// footprint is about what the value and its row take in a segment. Without the key, a segment
+// of long keys would look half dead however often it was rewritten.
+func (p pointer) footprint(key []byte) int64 { return int64(p.size) + int64(len(key)) + 8 }
+
+// pointerIn decodes a row; ok is false if the row is the value itself. A row that does not
+// decode points to segment 0, which never exists.
+func (db *DB) pointerIn(key, row []byte) (p pointer, summary []byte, ok bool) {
+	if !isPointer(row) || !db.o.Separable(prefixOf(key)) {
+		return p, nil, false
+	}
+	d := decoder{b: row[1:]}
+	p = pointer{d.uvarint(), d.uvarint(), d.uvarint(), d.uint32()}
+	if d.bad || p.size > maxBatch {
+		return pointer{}, nil, true
+	}
+	return p, d.b, true
+}
+
+// SegmentsDir is the log's directory inside the tree's, as errors name it.
+const SegmentsDir = "segments"
+
+func segmentFile(number uint64) storage.FileDesc {
+	return storage.FileDesc{Type: storage.TypeJournal, Num: int64(number)}
+}
+
+func segmentName(number uint64) string { return SegmentsDir + "/" + segmentFile(number).String() }
+
+// valueFiles reads values, and keeps the most recently used segments open.
+type valueFiles struct {
+	dir  leveldisk.Base
+	open *cache.Cache
+}
+
+type openSegment struct{ storage.Reader }
+
+// Release is called by the cache once the segment is evicted and no longer in use.
+func (s openSegment) Release() { _ = s.Close() } // it was only read
+
+func newValueFiles(dir leveldisk.Base, limit int) valueFiles {
+	return valueFiles{dir, cache.NewCache(cache.NewLRU(limit))}
+}
+
+func (v valueFiles) read(p pointer) (value []byte, err error) {
+	h := v.open.Get(0, p.segment, func() (int, cache.Value) {
+		var r storage.Reader
+		if r, err = v.dir.Open(segmentFile(p.segment)); err != nil {
+			return 0, nil
+		}
+		return 1, openSegment{r}
+	})
+	n := -1
+	if h != nil {
+		value = make([]byte, p.size)
+		n, err = h.Value().(openSegment).ReadAt(value, int64(p.offset))
+		h.Release()
+	}
+	switch {
+	case n == len(value) && checksum(value) == p.sum:
+		return value, nil
+	case err == nil, errors.Is(err, io.EOF), errors.Is(err, fs.ErrNotExist):
+		err = ErrDamagedValue
+	}
+	return nil, fmt.Errorf("%s at offset %d: %w", segmentName(p.segment), p.offset, err)
+}
+
+func (v valueFiles) evict(segment uint64) { v.open.Evict(0, segment) }
+func (v valueFiles) close()               { v.open.EvictAll() }

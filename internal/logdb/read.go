@@ -1,0 +1,93 @@
+package logdb
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+
+	"github.com/syndtr/goleveldb/leveldb"
+)
+
+// Snapshot is the database at one moment. No segment is removed until it is released.
+type Snapshot struct {
+	db      *DB
+	buffers [2]view // the newer one first
+	tree    leveldb.Reader
+	readers *sync.WaitGroup
+}
+
+// current reads the buffers as they are and the tree as it will be, which is enough for a
+// single key. The caller holds mu.
+func (db *DB) current() Snapshot {
+	db.readers.Add(1)
+	return Snapshot{db, [2]view{db.active.view(), db.frozen.view()}, db.tree, db.readers}
+}
+
+// Snapshot takes a snapshot, which the caller must release.
+func (db *DB) Snapshot() (*Snapshot, error) {
+	db.mu.RLock() // no later buffer can be frozen and reach the tree meanwhile
+	defer db.mu.RUnlock()
+	tree, err := db.tree.GetSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	s := db.current()
+	s.tree = tree
+	return &s, nil
+}
+
+// Release ends the snapshot.
+func (s *Snapshot) Release() {
+	if tree, ok := s.tree.(*leveldb.Snapshot); ok {
+		tree.Release()
+	}
+	s.readers.Done()
+}
+
+// Get returns a copy of the key's value, or nil if it has none. Errors: ErrDamagedValue,
+// goleveldb's for a damaged table, and those of the disk.
+func (db *DB) Get(key []byte) ([]byte, error) {
+	if db.o.Separable(prefixOf(key)) && db.filter.Load().excludes(key) {
+		return nil, nil
+	}
+	db.mu.RLock()
+	s := db.current()
+	db.mu.RUnlock()
+	defer s.Release()
+	return s.Get(key)
+}
+
+// Get is DB.Get as of the snapshot.
+func (s *Snapshot) Get(key []byte) ([]byte, error) {
+	row, err := s.row(key)
+	if err != nil {
+		return nil, err
+	}
+	return s.db.valueOf(key, row)
+}
+
+// row returns the key's value or pointer, which is shared, or nil.
+func (s *Snapshot) row(key []byte) ([]byte, error) {
+	for _, b := range s.buffers {
+		if row, found := b.get(key); found {
+			return row, nil
+		}
+	}
+	row, err := s.tree.Get(bytes.Clone(key), nil) // the copy lets callers keep their key on the stack
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return nil, nil
+	}
+	if row == nil && err == nil {
+		row = []byte{}
+	}
+	return row, err
+}
+
+// valueOf copies or reads the value of a row. The row is part of a buffer or of a table's
+// block, and would keep all of that in memory.
+func (db *DB) valueOf(key, row []byte) ([]byte, error) {
+	if p, _, ok := db.pointerIn(key, row); ok {
+		return db.values.read(p)
+	}
+	return bytes.Clone(row), nil
+}

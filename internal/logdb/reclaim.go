@@ -1,0 +1,160 @@
+package logdb
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+)
+
+const (
+	// reclaimEvery is how often the reclaimer checks whether a pass is due.
+	reclaimEvery = time.Second
+	// After few writes a pass waits at least minIdle, and idleFactor times as long as it takes
+	// to walk over the keys: 1 % of a processor.
+	minIdle    = 10 * time.Second
+	idleFactor = 100
+	// reclaimRest is how many times as long as it works a pass rests, unless it falls behind.
+	reclaimRest = 7
+)
+
+// reclaimer gives the space of dead rows back (D9).
+type reclaimer struct {
+	busy      atomic.Bool
+	reclaimed atomic.Int64
+
+	mu        sync.Mutex    // one pass at a time; guards the rest
+	written   int64         // DB.written when the last walk began
+	keys      int64         // separable ones, as it counted
+	live      int64         // in the log, as it counted
+	took      time.Duration // for its walk, without rests and moves
+	ended     time.Time
+	migrated  bool      // the tree has no large values
+	done      bool      // nothing is left to do until the next write
+	compactAt time.Time // the tree is not compacted before
+}
+
+func (db *DB) reclaimLoop() {
+	tick := time.NewTicker(reclaimEvery)
+	defer tick.Stop()
+	for opened := time.Now(); ; {
+		select {
+		case <-tick.C:
+		case <-db.stopped:
+			return
+		}
+		if time.Since(opened) < minIdle || !db.reclaimDue() {
+			continue
+		}
+		// A failed write has stopped the database; a failed read is tried again.
+		if d, is := leveldisk.AsDamaged(db.Reclaim()); is {
+			db.o.OnDamage(d)
+		}
+	}
+}
+
+func (db *DB) reclaimDue() bool {
+	r := &db.reclaimer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	written, idle := db.written.Load()-r.written, time.Since(r.ended)
+	switch {
+	case idle >= minIdle && db.filter.Load().full():
+		return true
+	case written == 0 && r.done:
+		return false
+	case idle >= max(minIdle, idleFactor*r.took):
+		return true
+	case idle >= max(minIdle, reclaimRest*r.took) && db.o.Free() < r.live/16:
+		return true // on a nearly full disk somebody is waiting for deletes to take effect
+	}
+	return written >= max(int64(db.o.SegmentSize), min(r.live+db.treeSize(), db.o.Free())/4)
+}
+
+// Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
+// much of it is deleted. The database calls it by itself when it is due.
+func (db *DB) Reclaim() error {
+	r := &db.reclaimer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer func() {
+		r.ended = time.Now()
+		r.busy.Store(false)
+	}()
+	r.done = false
+	if err := db.coverIfShort(); err != nil {
+		return err
+	}
+	var victims map[uint64]bool // none at first: choosing them needs fresh counts
+	for {
+		r.written = db.written.Load()
+		progress, err := db.walk(victims)
+		if err == nil {
+			err = db.compactIfStale()
+		}
+		if err != nil || victims != nil && !progress {
+			return err
+		}
+		segments := db.usage()
+		if victims = chooseVictims(segments, db.o.Free(), db.moveBudget()); len(victims) == 0 && r.migrated {
+			r.done = !db.treeIsStale() && len(chooseVictims(segments, db.o.Free(), maxBatch)) == 0
+			return nil
+		}
+	}
+}
+
+// coverIfShort ends the current segment early when its space matters: only covered segments
+// can be reclaimed.
+func (db *DB) coverIfShort() error {
+	db.mu.RLock()
+	size, rows := db.active.logged.Load(), int64(db.active.view().end)
+	db.mu.RUnlock()
+	if free := db.o.Free(); size > free/16 && 4*rows < free {
+		return db.Checkpoint()
+	}
+	return nil
+}
+
+// moveBudget is how many bytes a walk may copy before it frees any.
+func (db *DB) moveBudget() int64 {
+	return min(db.o.Free()/2, max(2*int64(db.o.SegmentSize), (db.reclaimer.live+db.treeSize())/4))
+}
+
+// chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes.
+func chooseVictims(segments map[uint64]usage, free, budget int64) map[uint64]bool {
+	threshold := 1.0 / 2 // copy at most one byte for each byte freed
+	if all := total(segments); free < all.size-all.live {
+		threshold = 7.0 / 8
+	}
+	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }
+	victims := map[uint64]bool{}
+	for _, n := range slices.SortedFunc(maps.Keys(segments), func(a, b uint64) int { return cmp.Compare(share(a), share(b)) }) {
+		if live := segments[n].live; share(n) <= threshold && live <= budget {
+			victims[n], budget = true, budget-live
+		}
+	}
+	return victims
+}
+
+// urgent reports whether the reclaimer must work without rests to keep up with writes.
+func (db *DB) urgent() bool {
+	r := &db.reclaimer
+	return db.written.Load()-r.written > min(r.live/4+int64(db.o.SegmentSize), db.o.Free()/8)
+}
+
+func (db *DB) usage() map[uint64]usage {
+	db.mu.RLock()
+	defer db.mu.RUnlock()
+	return maps.Clone(db.segments)
+}
+
+func total(segments map[uint64]usage) (all usage) {
+	for _, u := range segments {
+		all.size, all.live = all.size+u.size, all.live+u.live
+	}
+	return all
+}

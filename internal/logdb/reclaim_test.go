@@ -1,0 +1,232 @@
+package logdb
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+)
+
+var never = time.Now().AddDate(100, 0, 0)
+
+func logBytes(fs *crashfs.FS) (n int64) {
+	for _, name := range fs.Dir("log").Names() {
+		n += int64(fs.Dir("log").Written(name))
+	}
+	return n
+}
+
+// bubble runs a test on a fake clock, with a database whose log is not started.
+func bubble(t *testing.T, fs *crashfs.FS, o Options, test func(*testing.T, *DB, model)) {
+	synctest.Test(t, func(t *testing.T) {
+		db, err := open(fs, o)
+		must(t, err)
+		defer time.Sleep(time.Minute) // one goroutine of goleveldb outlives Close
+		defer db.Close()
+		m := model{}
+		test(t, db, m)
+		must(t, m.check(db))
+	})
+}
+
+// fill writes every step-th of 400 keys.
+func fill(t *testing.T, db *DB, m model, step int, v string) {
+	t.Helper()
+	for i := 0; i < 400; i += step {
+		must(t, m.write(db, model{key(i): v}))
+	}
+}
+
+// D9, without any further write or call.
+func TestSpaceIsGivenBack(t *testing.T) {
+	for name, v := range map[string]string{"deleted": gone, "overwritten": "small"} {
+		t.Run(name, func(t *testing.T) {
+			fs := crashfs.New(1)
+			bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+				must(t, db.StartLog())
+				fill(t, db, m, 1, value(1, 1000))
+				time.Sleep(time.Minute)
+				before := logBytes(fs)
+				fill(t, db, m, 2, v)
+				time.Sleep(minIdle + 2*reclaimEvery)
+				s := db.Stats()
+				if after := logBytes(fs); after > before*55/100 || s.Reclaimed < before*4/10 || s.Dead > before/20 || s.Live < 200_000 || s.Reclaiming {
+					t.Errorf("%d bytes of %d are left: %+v", after, before, s)
+				}
+				operations := fs.Total()
+				time.Sleep(time.Hour)
+				if fs.Total() != operations || db.reclaimDue() {
+					t.Error("an idle database keeps working")
+				}
+			})
+		})
+	}
+}
+
+func TestReclaimingOnANearlyFullDisk(t *testing.T) {
+	const capacity = 450_000
+	fs, o, least := crashfs.New(1), small(), int64(capacity)
+	o.Free = func() int64 {
+		free := capacity - logBytes(fs)
+		least = min(least, free)
+		return free
+	}
+	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 1000))
+		fill(t, db, m, 4, gone) // too few for a disk with room
+		time.Sleep(time.Minute)
+	})
+	if free := capacity - logBytes(fs); free < 60_000 || least <= 0 {
+		t.Errorf("%d bytes are free, %d at the worst moment", free, least)
+	}
+}
+
+func TestDeletedRowsLeaveTheTree(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 90))
+		must(t, db.Compact())
+		before := db.treeSize()
+		fill(t, db, m, 1, gone)
+		time.Sleep(time.Minute)
+		if after := db.treeSize(); after > before/4 {
+			t.Errorf("%d bytes of %d are left", after, before)
+		}
+	})
+}
+
+func TestEarlierFormatIsRewritten(t *testing.T) {
+	for _, free := range []int64{1 << 40, 50_000} {
+		fs, o := crashfs.New(1), small()
+		o.Free = func() int64 { return free }
+		bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
+			fill(t, db, m, 1, value(1, 1000))
+			must(t, errors.Join(db.Compact(), db.StartLog()))
+			before := db.treeSize()
+			time.Sleep(time.Minute)
+			log, tree := logBytes(fs), db.treeSize()
+			if roomy := free > 1<<30; roomy && (log < 400_000 || tree > before/2) || !roomy && log > 0 {
+				t.Errorf("with %d bytes free the log has %d, the tree %d of %d", free, log, tree, before)
+			}
+		})
+	}
+}
+
+// A write between reading a value and moving it must win.
+func TestMoveLosesToAWrite(t *testing.T) {
+	for _, checkpoint := range []bool{false, true} {
+		bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+			must(t, db.StartLog())
+			must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), key(3): value(3, 200)}), db.Checkpoint()))
+			s, err := db.Snapshot()
+			must(t, err)
+			defer s.Release()
+			w := walker{db: db, victims: map[uint64]bool{1: true}}
+			_, err = w.scan(s, nil)
+			w.readValues()
+			must(t, errors.Join(err, m.write(db, model{key(1): gone, key(2): value(4, 200)})))
+			if checkpoint {
+				must(t, db.Checkpoint())
+			}
+			if must(t, w.writeValues(s)); w.batch.Len() != 1 {
+				t.Errorf("%d values were moved", w.batch.Len())
+			}
+		})
+	}
+}
+
+func TestSegmentsOutliveTheirReaders(t *testing.T) {
+	fs := crashfs.New(1)
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 1000))
+		s, err := db.Snapshot()
+		must(t, err)
+		then := maps.Clone(m)
+		fill(t, db, m, 1, gone)
+		time.Sleep(time.Minute)
+		err = then.check(s)
+		s.Release()
+		if synctest.Wait(); err != nil || logBytes(fs) > 10_000 {
+			t.Errorf("%d bytes are left: %v", logBytes(fs), err)
+		}
+	})
+}
+
+func TestDamagedValueIsNotMoved(t *testing.T) {
+	fs := crashfs.New(1)
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		must(t, errors.Join(m.write(db, model{key(0): value(1, 200), key(1): value(2, 200), "0000a": value(3, 2000)}), db.Checkpoint()))
+		fs.Dir("log").Flip(firstSegment, headerSize, 0)
+		time.Sleep(time.Minute)
+		if _, err := db.Get([]byte(key(0))); !errors.Is(err, ErrDamagedValue) || fs.Dir("log").Size(firstSegment) < 0 {
+			t.Errorf("the damaged value was not left in place: %v", err)
+		}
+		must(t, m.write(db, model{key(0): "repaired"}))
+		if time.Sleep(time.Minute); fs.Dir("log").Size(firstSegment) >= 0 {
+			t.Error("its segment stays after the repair")
+		}
+	})
+}
+
+func TestLongKeysAreNotDeadBytes(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		for i := range 20 {
+			must(t, m.write(db, model{key(i) + strings.Repeat("k", 500): value(i, 100)}))
+		}
+		must(t, db.Checkpoint())
+		if victims := chooseVictims(db.usage(), 0, maxBatch); len(victims) > 0 {
+			t.Errorf("%v of %v would be rewritten", victims, db.usage())
+		}
+	})
+}
+
+func TestChooseVictims(t *testing.T) {
+	segments := map[uint64]usage{1: {100, 50}, 2: {100, 10}, 3: {100, 80}, 4: {100, 95}}
+	for _, c := range []struct {
+		free, budget int64
+		want         []uint64
+	}{{1000, 500, []uint64{1, 2}}, {1000, 55, []uint64{2}}, {1000, 5, nil}, {100, 500, []uint64{1, 2, 3}}} {
+		if got := slices.Sorted(maps.Keys(chooseVictims(segments, c.free, c.budget))); !slices.Equal(got, c.want) {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+// The filter grows with the database and never excludes a key that exists, also not one
+// that is written while a walk fills it.
+func TestFilter(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		const keys = 3000
+		for i := range keys {
+			must(t, m.write(db, model{key(i): "v"}))
+			time.Sleep(20 * time.Millisecond)
+		}
+		time.Sleep(time.Minute)
+		excluded := 0
+		for i := range 1000 {
+			if db.filter.Load().excludes([]byte(key(keys + i))) {
+				excluded++
+			}
+		}
+		if must(t, m.check(db)); excluded < 930 {
+			t.Errorf("%d of 1000 absent keys are excluded", excluded)
+		}
+		db.filter.Store(nil)
+		db.reclaimer.mu.Lock()
+		defer db.reclaimer.mu.Unlock()
+		next := db.beginFilter()
+		if must(t, m.write(db, model{key(keys): "v"})); next.excludes([]byte(key(keys))) {
+			t.Error("a key written during the walk is excluded")
+		}
+	})
+}

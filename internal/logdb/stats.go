@@ -1,0 +1,38 @@
+package logdb
+
+import (
+	"github.com/syndtr/goleveldb/leveldb"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+)
+
+// Stats describe a database. Counts and times are since it was opened.
+type Stats struct {
+	Tree leveldb.DBStats
+	Disk leveldisk.Stats // of tree and log together
+
+	// Live and Dead add up to the bytes of tables and segments. What was deleted or
+	// overwritten counts as live until the reclaimer's next walk.
+	Live, Dead int64
+	Reclaiming bool  // values are being moved, or the tree compacted
+	Reclaimed  int64 // bytes
+}
+
+// Stats reads the counters.
+func (db *DB) Stats() (s Stats) {
+	_ = db.tree.Stats(&s.Tree) // zero once it is closed
+	tree, log := db.treeFiles.Stats(), db.logFiles.Stats()
+	s.Disk = leveldisk.Stats{Syncs: tree.Syncs + log.Syncs, DirSyncs: tree.DirSyncs + log.DirSyncs,
+		BytesWritten: tree.BytesWritten + log.BytesWritten, SyncTime: tree.SyncTime + log.SyncTime}
+	s.Reclaiming, s.Reclaimed = db.reclaimer.busy.Load(), db.reclaimer.reclaimed.Load()
+
+	db.mu.RLock()
+	defer db.mu.RUnlock()
+	covered, tables := total(db.segments), s.Tree.LevelSizes.Sum()
+	s.Dead = covered.size - covered.live + min(db.stale.Load(), tables)
+	s.Live = covered.size + tables + db.active.logged.Load() - s.Dead
+	if db.frozen != nil {
+		s.Live += db.frozen.logged.Load()
+	}
+	return s
+}

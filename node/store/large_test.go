@@ -1,0 +1,69 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/logdb"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// Listings of keys do not read the log. Whatever reads a damaged value there reports that
+// record, and the store as a whole stays sound.
+func TestLargeValueIsDamaged(t *testing.T) {
+	fs := crashfs.New(1)
+	s := openMem(t, fs, Options{})
+	defer shut(t, s)
+	value := strings.Repeat("large", 10_000) // too large for the row cache
+	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, value)), record(1, 2, "b", object(2, value))}})
+	log := fs.Dir(logdb.SegmentsDir)
+	segment, _ := log.ReadFile("000001.log")
+	log.Flip("000001.log", bytes.Index(segment, []byte(value)), 0)
+
+	list := core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 2}
+	if _, err := s.Record(1, 2, []byte("a")); !errors.Is(err, core.ErrCorrupt) || !errors.Is(s.Load(list).Err, core.ErrCorrupt) {
+		t.Error("the damage was not reported:", err)
+	}
+	list.Brief = true
+	if out := s.Load(list); out.Err != nil || len(out.Rows) != 2 || out.Rows[0].Object.Hash() != object(1, value).Hash() {
+		t.Errorf("keys: %+v", out)
+	}
+	if out := s.Load(core.Load{Kind: core.LoadScrubRecords, Partition: 1}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
+		t.Errorf("scrub: %+v", out)
+	}
+	if len(s.Damaged()) > 0 {
+		t.Error(<-s.Damaged())
+	}
+}
+
+// Until every node is upgraded, the build before must be able to open the directory.
+func TestLogWaitsForTheFeatureLevel(t *testing.T) {
+	fs := crashfs.New(1)
+	s, err := OpenOn(memDisk{fs}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shut(t, s)
+	for segments, c := range []struct{ feature, format uint16 }{{hashring.FeatureMoves, FormatMoves}, {hashring.FeatureLog, FormatLog}} {
+		err := s.SaveRingState(ringAt(100+uint64(c.feature), c.feature))
+		if names := fs.Dir(logdb.SegmentsDir).Names(); err != nil || s.Identity().Format != c.format || len(names) != segments {
+			t.Errorf("level %d: format %d, segments %v, %v", c.feature, s.Identity().Format, names, err)
+		}
+	}
+}
+
+func TestShippedRowsAreNotCached(t *testing.T) {
+	s := fresh(t)
+	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, "v"))}})
+	s.rows = newRowCache(0)
+	for _, merging := range []bool{false, true} {
+		s.Load(core.Load{Kind: core.LoadObjects, Partition: 1, Keys: []core.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging})
+		if _, _, cached := s.rows.get(appendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
+			t.Errorf("merging %v, cached %v", merging, cached)
+		}
+	}
+}

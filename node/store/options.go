@@ -1,0 +1,82 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/logdb"
+)
+
+// Options of Open; the zero value is what a node runs with. Sizes are in bytes.
+type Options struct {
+	// WriteBuffer is the size of goleveldb's memtable, 0: 4 MiB. The write buffer of the log
+	// is four times as large, and a segment sixteen times.
+	WriteBuffer int
+	// TableSize is the size of a table, 0: 8 MiB.
+	TableSize int
+	// LargeValue is the size from which an encoded record stays in the log, 0: 384.
+	LargeValue int
+	// OpenFiles is how many tables and segments are kept open, half each. 0: an eighth of
+	// the process's limit, from 256 to 4,096.
+	OpenFiles int
+	// OtherFiles is how many file descriptors the process needs beside those, 0: 256. With
+	// fewer the store is not opened.
+	OtherFiles int
+	// CacheBytes bounds the rows kept in memory, 0: 32 MiB.
+	CacheBytes int
+}
+
+const (
+	// defaultLargeValue was measured: docs/design/2026-12-25-value-log.md.
+	defaultLargeValue = 384
+	// maxOpenFiles bounds memory too: an open table keeps its index and filter.
+	maxOpenFiles = 4096
+)
+
+func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
+	tree := leveldisk.Defaults()
+	tree.WriteBuffer = cmp.Or(o.WriteBuffer, tree.WriteBuffer)
+	if o.TableSize > 0 {
+		tree.CompactionTableSize, tree.CompactionTotalSize = o.TableSize, 8*o.TableSize
+	}
+	files := max(1, o.openFiles()/2)
+	tree.OpenFilesCacheCapacity = files
+	return logdb.Options{
+		Tree:       leveldisk.Options{Format: format, DB: tree, Spare: s.disk.Spare(), OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) }},
+		BufferSize: 4 * tree.WriteBuffer, SegmentSize: 16 * tree.WriteBuffer, OpenSegments: files,
+		LargeValue: cmp.Or(o.LargeValue, defaultLargeValue), Separable: separable, Summarize: summarize,
+		Free: s.usableBytes, OnDamage: s.met,
+	}
+}
+
+// usableBytes is what reclaiming may use: it is one of the things the spare is kept for (D3).
+func (s *Store) usableBytes() int64 {
+	free, _ := s.disk.FreeBytes() // if it is unknown, nothing is free
+	return int64(min(free, 1<<62)) + s.disk.Spare().Held()
+}
+
+// FilesLeft is how many file descriptors the process has beside those of the tables; at
+// most a million. Errors: ErrTooFewFiles.
+func (o Options) FilesLeft() (int, error) {
+	limit, err := fileLimit()
+	if err != nil {
+		return 0, fmt.Errorf("read the limit of open files: %w", err)
+	}
+	other := o.OtherFiles
+	if other == 0 {
+		other = otherFiles
+	}
+	if err := enoughFiles(limit, o.openFiles()+other); err != nil {
+		return 0, err
+	}
+	return int(min(limit, 1<<20)) - o.openFiles(), nil
+}
+
+func (o Options) openFiles() int {
+	if o.OpenFiles > 0 {
+		return o.OpenFiles
+	}
+	limit, _ := fileLimit() // FilesLeft reports the error
+	return int(min(max(limit/8, leveldisk.DefaultOpenFiles), maxOpenFiles))
+}
