@@ -174,8 +174,8 @@ func (o options) check() error {
 		}
 	}
 	for _, p := range o.phases {
-		if p.Mode == "load" {
-			return errors.New("-phases: every key is loaded first anyway; no load phase")
+		if p.Sweeps() {
+			return errors.New("-phases: every key is loaded first and must stay; no load or del phase")
 		}
 	}
 	if err := o.checkAbreast(); err != nil {

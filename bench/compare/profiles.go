@@ -57,7 +57,7 @@ func profilePass(ctx context.Context, o options, f *field, ks *load.Keyspace, ph
 
 func profileOne(ctx context.Context, o options, f *field, c contender, ks *load.Keyspace, p load.Phase) (profiled, error) {
 	out := profiled{System: c.name, Phase: p.String()}
-	if err := settle(ctx, f.pids(), o.settle); err != nil {
+	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
 		return out, err
 	}
 	// The run lasts as long as the profiles, which come in whole seconds.

@@ -18,8 +18,6 @@ const (
 
 	// Before each run the servers must have calmed down: what one system still
 	// compacts or snapshots would be paid by the next one.
-	settleStep  = 500 * time.Millisecond
-	settleCores = 0.10 // of all servers together
 	settleMax   = 15 * time.Second
 	settleQuick = time.Second // in a quick run
 )
@@ -104,7 +102,7 @@ func valueSizes(phases []load.Phase) []int {
 
 // one runs a phase on a contender once everything has calmed down.
 func one(ctx context.Context, o options, f *field, c contender, ks *load.Keyspace, p load.Phase, round int, l *load.Ledger) (load.Result, error) {
-	if err := settle(ctx, f.pids(), o.settle); err != nil {
+	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
 		return load.Result{}, err
 	}
 	r, err := load.Run(ctx, c.driver, ks, p, load.Options{System: c.name, Round: round, Warm: o.warm, Dur: o.dur, Pids: c.cluster.Pids(),
@@ -119,7 +117,7 @@ func one(ctx context.Context, o options, f *field, c contender, ks *load.Keyspac
 // abreast runs a phase on all contenders at the same time, once everything has calmed
 // down. Each has clients of its own.
 func abreast(ctx context.Context, o options, f *field, ks *load.Keyspace, p load.Phase, round int) ([]load.Result, error) {
-	if err := settle(ctx, f.pids(), o.settle); err != nil {
+	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
 		return nil, err
 	}
 	out := make([]load.Result, len(f.contenders))
@@ -140,22 +138,4 @@ func abreast(ctx context.Context, o options, f *field, ks *load.Keyspace, p load
 		fmt.Fprintln(os.Stderr, r)
 	}
 	return out, nil
-}
-
-// settle returns once the servers are idle, or after limit.
-func settle(ctx context.Context, pids []int, limit time.Duration) error {
-	until := time.Now().Add(limit)
-	for before := load.SampleProcs(pids).CPU; time.Now().Before(until); {
-		select {
-		case <-time.After(settleStep):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		now := load.SampleProcs(pids).CPU
-		if now-before < settleCores*settleStep.Seconds() {
-			return nil
-		}
-		before = now
-	}
-	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/bench/load"
@@ -26,25 +24,7 @@ type metrics map[string]float64
 
 // scrape reads /metrics of node i; lines with labels are added up under their name.
 func scrape(ctx context.Context, q *servers.Quorate, i int) (metrics, error) {
-	status, body, err := q.Get(ctx, i, "/metrics")
-	if err != nil || status != 200 {
-		return nil, fmt.Errorf("metrics of node %d: status %d: %w", i+1, status, err)
-	}
-	m := metrics{}
-	for line := range strings.SplitSeq(string(body), "\n") {
-		name, rest, ok := strings.Cut(line, " ")
-		if strings.HasPrefix(line, "#") || !ok {
-			continue
-		}
-		if name, _, _ = strings.Cut(name, "{"); strings.HasPrefix(name, "quorate_") {
-			v, err := strconv.ParseFloat(rest[strings.LastIndexByte(rest, ' ')+1:], 64)
-			if err != nil {
-				return nil, fmt.Errorf("metrics of node %d: %q: %w", i+1, line, err)
-			}
-			m[strings.TrimPrefix(name, "quorate_")] += v
-		}
-	}
-	return m, nil
+	return q.Metrics(ctx, i)
 }
 
 // sum adds up the metrics of all nodes, sumOf of the first few.

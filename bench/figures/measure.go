@@ -49,15 +49,20 @@ func Measure(f Figure, rounds []Runs) Measured {
 			m.Why = fmt.Sprintf("round %d: %s", i+1, why)
 		}
 	}
+	return m.Judged()
+}
+
+// Judged returns m with the median, the range and the verdict of its Rounds.
+func (m Measured) Judged() Measured {
 	if len(m.Rounds) == 0 {
 		m.Verdict = Unmeasured
 		return m
 	}
 	sorted := slices.Sorted(slices.Values(m.Rounds))
 	m.Median, m.Min, m.Max = Median(sorted), sorted[0], sorted[len(sorted)-1]
-	m.Verdict = f.judge(m.Median)
-	if f.ID == "overload-lost" { // one lost write in one round is one too many
-		m.Verdict = f.judge(m.Max)
+	m.Verdict = m.judge(m.Median)
+	if m.ID == "overload-lost" { // one lost write in one round is one too many
+		m.Verdict = m.judge(m.Max)
 	}
 	return m
 }

@@ -95,6 +95,11 @@ func (w *framesWorker) Put(key, val []byte) error {
 	return w.do()
 }
 
+func (w *framesWorker) Delete(key []byte) error {
+	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientDelete, key, nil, 2, 0
+	return w.do()
+}
+
 func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
 	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientGet, key, nil, 0, 2
 	if stale {

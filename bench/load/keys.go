@@ -16,16 +16,17 @@ const (
 // Keyspace picks keys uniformly or by a scrambled zipfian (alias method, O(1)).
 // It is read only once made.
 type Keyspace struct {
-	n     int
-	prob  []float64
-	alias []int32
-	perm  []int32
-	fill  []byte
+	n           int
+	first, step int // key i is named first + i*step
+	prob        []float64
+	alias       []int32
+	perm        []int32
+	fill        []byte
 }
 
 // NewKeyspace makes n keys; the same n gives the same order of popularity always.
 func NewKeyspace(n int) *Keyspace {
-	k := &Keyspace{n: n, fill: make([]byte, valueMax+64)}
+	k := &Keyspace{n: n, step: 1, fill: make([]byte, valueMax+64)}
 	rng := rand.New(rand.NewPCG(42, 42))
 	const abc = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	for i := range k.fill {
@@ -41,6 +42,20 @@ func NewKeyspace(n int) *Keyspace {
 	}
 	return k
 }
+
+// KeyRange makes the n keys first, first+step, and so on. They are always picked
+// uniformly, and their values are cut from random bytes instead of random text.
+func KeyRange(first, n, step int) *Keyspace {
+	k := &Keyspace{n: n, first: first, step: step, fill: make([]byte, valueMax+64)}
+	rng := rand.New(rand.NewPCG(42, uint64(first)))
+	for i := range k.fill {
+		k.fill[i] = byte(rng.Uint32())
+	}
+	return k
+}
+
+// scatter permutes the key numbers: the factor is a prime above any number of keys.
+func (k *Keyspace) scatter(i int) int { return int(uint64(i) * 2654435761 % uint64(k.n)) }
 
 // zipfWeights returns the weight of each rank, scaled so that the mean is 1.
 func zipfWeights(n int) []float64 {
@@ -107,6 +122,7 @@ func (k *Keyspace) key(dst []byte, n int, large bool) {
 	if large {
 		copy(dst, "qlarge")
 	}
+	n = k.first + n*k.step
 	for i := keyLen - 1; n > 0; i-- {
 		dst[i] = byte('0' + n%10)
 		n /= 10

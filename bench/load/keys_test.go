@@ -68,3 +68,16 @@ func TestParseStat(t *testing.T) {
 		t.Errorf("garbage read as %v %v %v", u, s, rss)
 	}
 }
+
+func TestScatteredRangeHasEachKeyOnce(t *testing.T) {
+	all, odd := NewKeyspace(2000), KeyRange(1, 1000, 2)
+	seen := map[string]int{}
+	for i := range odd.n {
+		seen[string(odd.Key(odd.scatter(i), 80))]++
+	}
+	for i := range all.n {
+		if got := seen[string(all.Key(i, 80))]; got != i%2 {
+			t.Fatalf("key %d was visited %d times", i, got)
+		}
+	}
+}

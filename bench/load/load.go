@@ -37,6 +37,11 @@ type Swapper interface {
 	Swap(key, val []byte) (refused bool, err error)
 }
 
+// A Deleter is a Worker that can delete a key.
+type Deleter interface {
+	Delete(key []byte) error
+}
+
 // A Driver makes workers for one system.
 type Driver interface {
 	// Worker makes worker number id. When ctx ends, a request under way ends too.

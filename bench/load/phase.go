@@ -12,6 +12,7 @@ import (
 //	get   strong reads                sget stale (the weakest offered) reads
 //	mix   half writes, half get       smix half writes, half sget
 //	rN    N percent get, the rest writes (YCSB A is r50, B is r95, C is get)
+//	del   delete every key once, in a scattered order
 //	cas   compares and sets, on the first casKeys keys
 //
 // DIST is uniform or zipf (theta 0.99, scrambled). With a rate the loop is open:
@@ -63,8 +64,8 @@ func ParsePhase(s string) (Phase, error) {
 		if p.Rate, err = strconv.ParseFloat(rate, 64); err != nil || p.Rate <= 0 || p.Rate > 1e7 {
 			return bad("rate must be above 0")
 		}
-		if p.Mode == "load" {
-			return bad("a load has no rate")
+		if p.Sweeps() {
+			return bad("a " + p.Mode + " has no rate")
 		}
 	}
 	return p, nil
@@ -85,7 +86,7 @@ func ParsePhases(s string) ([]Phase, error) {
 
 func readPercent(mode string) (int, error) {
 	switch mode {
-	case "load", "put", "cas":
+	case "load", "del", "put", "cas":
 		return 0, nil
 	case "get", "sget":
 		return 100, nil
@@ -101,6 +102,11 @@ func readPercent(mode string) (int, error) {
 }
 
 func (p Phase) stale() bool { return p.Mode == "sget" || p.Mode == "smix" }
+
+// Sweeps reports whether the phase visits every key once, however long that takes.
+func (p Phase) Sweeps() bool { return p.Mode == "load" || p.deletes() }
+
+func (p Phase) deletes() bool { return p.Mode == "del" }
 
 func (p Phase) swaps() bool { return p.Mode == "cas" }
 

@@ -52,7 +52,7 @@ const (
 func Run(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (Result, error) {
 	for try := 1; ; try++ {
 		r, err := runOnce(ctx, d, ks, p, o)
-		if err != nil || o.Quiet == 0 || r.Other <= o.Quiet || p.Mode == "load" || try == quietTries {
+		if err != nil || o.Quiet == 0 || r.Other <= o.Quiet || p.Sweeps() || try == quietTries {
 			return r, err
 		}
 		if o.Note != nil {
@@ -86,10 +86,14 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 			w.Close()
 			return Result{}, fmt.Errorf("phase %s: this driver cannot compare and set", p)
 		}
+		if _, can := w.(Deleter); p.deletes() && !can {
+			w.Close()
+			return Result{}, fmt.Errorf("phase %s: this driver cannot delete", p)
+		}
 		workers = append(workers, w)
 	}
 	runtime.GC()
-	if p.Mode == "load" {
+	if p.Sweeps() {
 		run.phase.Store(measuring)
 	}
 	before := readMeter(o.Pids)
@@ -104,7 +108,7 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 	go func() { wg.Wait(); close(finished) }()
 
 	var err error
-	if p.Mode == "load" {
+	if p.Sweeps() {
 		err = run.awaitLoad(ctx, finished, o)
 	} else if err = sleep(ctx, o.Warm); err == nil {
 		before = readMeter(o.Pids)
@@ -185,6 +189,8 @@ func (r *run) work(id int, w Worker, t *tally) {
 		refused := false
 		if r.p.swaps() {
 			refused, err = w.(Swapper).Swap(key, val)
+		} else if r.p.deletes() {
+			err = w.(Deleter).Delete(key)
 		} else if write {
 			err = w.Put(key, val)
 			page.settle(n, err)
@@ -209,10 +215,13 @@ func (r *run) pick(rng *rand.Rand) int {
 	if r.p.swaps() {
 		return rng.IntN(min(casKeys, r.ks.n))
 	}
-	if r.p.Mode != "load" {
+	if !r.p.Sweeps() {
 		return r.ks.pick(rng, r.p.Dist == "zipf")
 	}
 	if n := int(r.next.Add(1) - 1); n < r.ks.n {
+		if r.p.deletes() {
+			return r.ks.scatter(n)
+		}
 		return n
 	}
 	return -1

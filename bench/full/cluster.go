@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/bench/servers"
+)
+
+const (
+	nodes      = 3 // each holds a replica of every key
+	bucket     = "bench"
+	valueBytes = 1024
+	clients    = 64
+	mib        = 1 << 20
+)
+
+// cluster is the nodes of one build in one round.
+type cluster struct {
+	*servers.Quorate
+	name     string
+	http     load.Driver
+	unloaded uint64 // keys whose write failed, and which reads may therefore miss
+}
+
+// withCluster runs use on fresh nodes, and frees their disk space before the next ones start.
+func withCluster(ctx context.Context, o options, name, bin string, use func(*cluster) error) (err error) {
+	dir := filepath.Join(o.dir, name)
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	if !o.keep {
+		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	}
+	c := &cluster{name: name}
+	if c.Quorate, err = servers.StartQuorate(ctx, bin, dir, nodes, true); err != nil {
+		return err
+	}
+	defer c.Stop()
+	if err := c.CreateBucket(ctx, servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: nodes, R: 2, W: 2}); err != nil {
+		return err
+	}
+	// A write that a stalled store refuses is retried, so the stall shows as latency.
+	const path = "/v1/kv/" + bucket + "/%s"
+	if c.http, err = load.Open("http", c.Addrs(), load.Opts{"put": path, "get": path, "retry": "50"}); err != nil {
+		return err
+	}
+	defer c.http.Close()
+	return use(c)
+}
+
+// phase is a uniform load with values of 1 KiB.
+func phase(mode string, workers int) string {
+	return fmt.Sprintf("%s:%d:%d:uniform", mode, workers, valueBytes)
+}
+
+// drive runs a phase. A wrong or missing value is an error.
+func (c *cluster) drive(ctx context.Context, d load.Driver, keys *load.Keyspace, spec string, o load.Options) (load.Result, error) {
+	p, err := load.ParsePhase(spec)
+	if err != nil {
+		return load.Result{}, err
+	}
+	o.System, o.Pids = c.name, c.Pids()
+	r, err := load.Run(ctx, d, keys, p, o)
+	if failed(r) > 0 {
+		c.say("%s: %d of %d operations failed or were shed %s", spec, failed(r), r.Ops, r.FirstErr)
+	}
+	if err == nil && (r.Wrong > 0 || r.Missing > 0 && c.unloaded == 0) {
+		err = fmt.Errorf("%s %s: %d wrong values and %d missing ones", c.name, spec, r.Wrong, r.Missing)
+	}
+	return r, err
+}
+
+func failed(r load.Result) uint64 { return r.Errs + r.Shed }
+
+func (c *cluster) say(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, c.name, fmt.Sprintf(format, args...))
+}
+
+// dirMiB is the mean size of the data directories.
+func (c *cluster) dirMiB() (float64, error) {
+	var sum int64
+	for i := range nodes {
+		err := filepath.Walk(c.Data(i), func(_ string, info fs.FileInfo, err error) error {
+			if errors.Is(err, fs.ErrNotExist) { // the node removed it meanwhile
+				return nil
+			}
+			if err == nil && !info.IsDir() {
+				sum += info.Size()
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return float64(sum) / nodes / mib, nil
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quoratedb/quorate/bench/load"
+)
+
+const (
+	deleters  = 256              // over frames: the deletes only set the scene, so they take the fastest way
+	settleMax = 10 * time.Second // for what the load and the restart left to do
+	pointsMin = 1000             // operations; a p99 of fewer is chance
+	sayEvery  = 10               // readings
+)
+
+// reclaim is what deleting half of the keys led to. Sizes are MiB a node.
+type reclaim struct {
+	Done        bool        `json:"done"`
+	Remark      string      `json:"remark,omitempty"`
+	Baseline    load.Result `json:"baseline"`
+	Deletes     load.Result `json:"deletes"`
+	After       load.Result `json:"after"`
+	IdleP99     float64     `json:"undisturbed_p99_ms"` // 0: too few operations
+	BusyP99     float64     `json:"reclaiming_p99_ms"`  // likewise
+	BusySeconds float64     `json:"reclaiming_seconds"`
+	DirBefore   float64     `json:"directory_before_mib"`
+	DirAfter    float64     `json:"directory_after_mib"`
+	Early       float64     `json:"reclaimed_during_deletes_mib"`
+	Late        float64     `json:"reclaimed_after_deletes_mib"`
+	Dead        float64     `json:"dead_at_end_mib"`
+}
+
+// measure compares the clients' latency before the deletes with that after them, while a
+// node reclaims. The time of the deletes does not count: they saturate the machine.
+func (r *reclaim) measure(ctx context.Context, o options, c *cluster) error {
+	if _, err := c.space(ctx); errors.Is(err, errNoMetrics) {
+		r.Remark = err.Error()
+		return nil
+	}
+	err := load.Settle(ctx, c.Pids(), settleMax)
+	if err != nil {
+		return err
+	}
+	var before, after history
+	if r.Baseline, before, err = c.watch(ctx, o, o.baseline, func(history) bool { return false }); err != nil {
+		return err
+	}
+	if r.DirBefore, err = c.dirMiB(); err != nil {
+		return err
+	}
+	if r.Deletes, err = c.deleteHalf(ctx, o.keys); err != nil {
+		return err
+	}
+	c.say("%d deletes in %.0f s", r.Deletes.Ops, r.Deletes.Seconds)
+	if r.After, after, err = c.watch(ctx, o, o.reclaimWait, func(h history) bool { return h.over(before.last()) }); err != nil {
+		return err
+	}
+	if r.DirAfter, err = c.dirMiB(); err != nil {
+		return err
+	}
+	r.summarise(o, before, after)
+	c.say("p99 %.1f ms undisturbed, %.1f ms in %.0f s of reclaiming; directory from %.0f to %.0f MiB %s",
+		r.IdleP99, r.BusyP99, r.BusySeconds, r.DirBefore, r.DirAfter, r.Remark)
+	return nil
+}
+
+func (r *reclaim) summarise(o options, before, after history) {
+	_, idle := before.split(r.Baseline.Curve)
+	busy, _ := after.split(r.After.Curve)
+	r.Done, r.IdleP99, r.BusyP99, r.BusySeconds = true, p99(idle), p99(busy), float64(len(busy))/float64(o.rate)
+	r.Early, r.Late = after[0].reclaimed-before.last().reclaimed, after.last().reclaimed-after[0].reclaimed
+	r.Dead = after.last().dead
+	switch {
+	case r.IdleP99 == 0 || r.BusyP99 == 0:
+		r.Remark = fmt.Sprintf("too few operations: %d undisturbed, %d while reclaiming", len(idle), len(busy))
+	case !after.over(before.last()):
+		r.Remark = fmt.Sprintf("reclaiming had not ended %v after the deletes", o.reclaimWait)
+	}
+}
+
+func p99(c load.Curve) float64 {
+	if len(c) < pointsMin {
+		return 0
+	}
+	return c.P99().Seconds() * 1e3
+}
+
+// deleteHalf deletes the odd keys. That leaves every file half alive, so none can be
+// dropped without copying.
+func (c *cluster) deleteHalf(ctx context.Context, keys int) (load.Result, error) {
+	d, err := load.Open("frames", c.FrameAddrs(), load.Opts{"bucket": bucket})
+	if err != nil {
+		return load.Result{}, err
+	}
+	defer d.Close()
+	return c.drive(ctx, d, load.KeyRange(1, keys/2, 2), phase("del", deleters), load.Options{})
+}
+
+// watch runs the fixed-rate load on the even keys and reads the metrics meanwhile, until
+// enough says so or limit has passed.
+func (c *cluster) watch(ctx context.Context, o options, limit time.Duration, enough func(history) bool) (r load.Result, h history, err error) {
+	group, ctx := errgroup.WithContext(ctx)
+	stop := make(chan struct{})
+	group.Go(func() (err error) {
+		spec := fmt.Sprintf("%s@%d", phase("mix", clients), o.rate)
+		r, err = c.drive(ctx, c.http, load.KeyRange(0, o.keys/2, 2), spec, load.Options{Dur: limit + sampleEvery, Until: stop, Curve: true})
+		return err
+	})
+	group.Go(func() error {
+		defer close(stop)
+		for tick := time.Tick(sampleEvery); ; <-tick {
+			s, err := c.space(ctx)
+			if err != nil {
+				return err
+			}
+			if h = append(h, s); enough(h) || s.at.Sub(h[0].at) >= limit {
+				return nil
+			}
+			if len(h)%sayEvery == 1 {
+				c.say("live %.0f, dead %.0f, reclaimed %.0f MiB a node; reclaiming: %t", s.live, s.dead, s.reclaimed, s.reclaiming)
+			}
+		}
+	})
+	err = group.Wait()
+	return r, h, err
+}

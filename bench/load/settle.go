@@ -1,0 +1,29 @@
+package load
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	settleStep  = 500 * time.Millisecond
+	settleCores = 0.10 // of all servers together
+)
+
+// Settle returns once the servers are idle, or after limit.
+func Settle(ctx context.Context, pids []int, limit time.Duration) error {
+	until := time.Now().Add(limit)
+	for before := SampleProcs(pids).CPU; time.Now().Before(until); {
+		select {
+		case <-time.After(settleStep):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		now := SampleProcs(pids).CPU
+		if now-before < settleCores*settleStep.Seconds() {
+			return nil
+		}
+		before = now
+	}
+	return nil
+}
