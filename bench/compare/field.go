@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-var known = map[string]bool{"quorate": true, "siblings": true, "strong": true, "lease": true, "old": true, "oldstrong": true, "etcd": true, "redis": true}
+var known = map[string]bool{"quorate": true, "siblings": true, "strong": true, "lease": true, "old": true, "oldstrong": true, "etcd": true, "redis": true, "cassandra": true}
 
 const (
 	nodes  = 3 // of quorate and of etcd, where nothing else is said
@@ -77,6 +77,8 @@ func assemble(ctx context.Context, o options, dir string) (*field, error) {
 			err = f.addOld(ctx, o, dir, name, strongBucket, "", "?consistency=stale")
 		case "etcd":
 			err = f.addEtcd(ctx, o, dir)
+		case "cassandra":
+			err = f.addCassandra(ctx, o, dir)
 		case "redis":
 			err = f.addRedis(ctx, o, dir)
 		}

@@ -38,7 +38,7 @@ func measureFigures(ctx context.Context, o options, dir string, rep *report) err
 		rounds[i] = figures.Runs{}
 	}
 	var failed error
-	for _, scene := range []int{figures.SceneThree, figures.SceneFive} {
+	for _, scene := range []int{figures.SceneThree, figures.SceneFive, figures.SceneCassandra} {
 		steps := figures.Plan(figs, scene)
 		if len(steps) == 0 || failed != nil {
 			continue
@@ -175,6 +175,8 @@ func assembleScene(ctx context.Context, o options, dir string, scene int, system
 		switch name {
 		case figures.Etcd:
 			err = f.addEtcd(ctx, o, dir)
+		case figures.Cassandra:
+			err = f.addCassandra(ctx, o, dir)
 		case figures.Redis:
 			err = f.addRedis(ctx, o, dir)
 		default:

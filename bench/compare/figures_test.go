@@ -65,7 +65,7 @@ func TestDoc(t *testing.T) {
 	}
 	rounds := []figures.Runs{{}}
 	rep := &report{Options: map[string]string{"rounds": "1", "dur": "1s"}}
-	for system, rate := range map[string]float64{"http": 30, "etcd": 10} {
+	for system, rate := range map[string]float64{"http": 50, "etcd": 10} {
 		r := load.Result{System: system, Phase: "put:64:80:zipf", Good: rate, Rate: rate}
 		rounds[0][figures.Need{System: system, Phase: r.Phase}] = r
 		rep.Runs = append(rep.Runs, r)
@@ -82,7 +82,7 @@ func TestDoc(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(b)
-	if strings.Count(text, "3.00x") != 1 || strings.Contains(text, "not measured yet") || !strings.HasPrefix(text, "# Title\n") || !strings.HasSuffix(text, docEnd+"\n\n## After\n") {
+	if strings.Count(text, "5.00x") != 1 || strings.Contains(text, "not measured yet") || !strings.HasPrefix(text, "# Title\n") || !strings.HasSuffix(text, docEnd+"\n\n## After\n") {
 		t.Errorf("the document is\n%s", text)
 	}
 	if !strings.Contains(text, "| put:64:80:zipf | etcd | 10 (10 to 10) |") || !strings.Contains(text, "1 at their aim") {

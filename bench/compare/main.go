@@ -36,6 +36,7 @@ type options struct {
 	rounds, keys  int
 	redisReplicas int
 	warm, dur     time.Duration
+	jvmWarm       time.Duration
 	quiet         float64
 	repo, bin     string
 	old           string
@@ -55,7 +56,7 @@ type options struct {
 func parse(args []string) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("compare", flag.ContinueOnError)
-	systems := fs.String("systems", "quorate,etcd,siblings", "systems to measure, comma separated: quorate (conflict: lww), siblings (the same cluster, conflict: siblings and resolve=newest), strong (the same cluster, a strong bucket), lease (another one, read by lease: all nodes lend theirs for a second), old and oldstrong (a cluster of the binary of -old, as quorate and strong), etcd, redis")
+	systems := fs.String("systems", "quorate,etcd,siblings", "systems to measure, comma separated: quorate (conflict: lww), siblings (the same cluster, conflict: siblings and resolve=newest), strong (the same cluster, a strong bucket), lease (another one, read by lease: all nodes lend theirs for a second), old and oldstrong (a cluster of the binary of -old, as quorate and strong), etcd, redis, cassandra")
 	redis := fs.Bool("redis", false, "measure redis too")
 	phases := fs.String("phases", "put:64:80:zipf,get:64:80:zipf,mix:64:80:zipf", "phases, MODE:WORKERS:VALUEBYTES:DIST[@RATE]; modes put, get, sget (quorate r=1, etcd serializable), mix, smix, rN, cas (strong and etcd: compare-and-set on 1,000 keys)")
 	wide := fs.Bool("wide", false, "add put, get and mix with 256 clients")
@@ -65,6 +66,8 @@ func parse(args []string) (options, error) {
 	fs.IntVar(&o.redisReplicas, "redis-replicas", 2, "replicas beside the redis primary; every write waits for one of them (WAIT 1)")
 	fs.DurationVar(&o.warm, "warm", 2*time.Second, "warm-up before each run")
 	fs.DurationVar(&o.dur, "dur", 10*time.Second, "measured time of each run")
+	fs.DurationVar(&o.jvmWarm, "jvm-warm", 2*time.Minute, "reads and writes that warm up cassandra once, before the keys are loaded")
+	fs.DurationVar(&o.settle, "settle", settleMax, "longest wait before each run for the servers to become idle")
 	fs.Float64Var(&o.quiet, "quiet", 0, "repeat a run, up to twice, while anything else uses more than this many cores (0: never)")
 	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
@@ -76,9 +79,9 @@ func parse(args []string) (options, error) {
 	fs.StringVar(&o.md, "md", "", "write the report as markdown to this file too")
 	fs.StringVar(&o.json, "json", "", "write every run and the summary as JSON to this file")
 	fs.StringVar(&o.profiles, "profiles", "", "after the measured rounds run each phase (with -figures: PUT and GET) once more, write CPU profiles of every server of quorate and etcd into this folder, and report where the time goes; redis has none")
-	fs.BoolVar(&o.figures, "figures", false, "measure the whole table of figures the project wants to reach, on three and on five nodes, with etcd and redis; -systems, -phases, -wide, -rates and -redis have no say")
+	fs.BoolVar(&o.figures, "figures", false, "measure the whole table of figures the project wants to reach, on three and on five nodes, with etcd, redis and cassandra; -systems, -phases, -wide, -rates and -redis have no say")
 	fs.StringVar(&o.only, "only", "", "with -figures: only those whose name this regular expression matches, such as put-etcd")
-	fs.BoolVar(&o.quick, "quick", false, "a smoke run of a minute or two: one round, tiny runs, few keys, where these are not given; its numbers prove nothing")
+	fs.BoolVar(&o.quick, "quick", false, "a smoke run of a few minutes: one round, tiny runs, few keys, where these are not given; its numbers prove nothing")
 	fs.StringVar(&o.svg, "svg", "", "with -figures: write the plot to this file")
 	fs.StringVar(&o.doc, "doc", "", "with -figures: write the table into this document between its marks, and the plot beside it")
 	if err := fs.Parse(args); err != nil {
@@ -123,11 +126,15 @@ func (o *options) preset(fs *flag.FlagSet) {
 	if o.figures && !given["dur"] {
 		o.dur = figureDur
 	}
-	o.settle = settleMax
 	if !o.quick {
 		return
 	}
-	o.settle = settleQuick
+	if !given["settle"] {
+		o.settle = settleQuick
+	}
+	if !given["jvm-warm"] {
+		o.jvmWarm = quickDur
+	}
 	if !given["rounds"] {
 		o.rounds = 1
 	}

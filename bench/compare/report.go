@@ -81,7 +81,7 @@ func (rep *report) summarise(o options) {
 			rep.Summary = append(rep.Summary, r)
 		}
 		for _, ours := range []string{"quorate", "siblings", "strong"} {
-			for _, peer := range []string{"etcd", "redis", "old", "oldstrong"} {
+			for _, peer := range []string{"etcd", "redis", "cassandra", "old", "oldstrong"} {
 				a, okA := byName[ours]
 				b, okB := byName[peer]
 				if !okA || !okB {

@@ -20,6 +20,9 @@ const (
 
 	Redis = "redis"
 
+	Cassandra       = "cassandra"
+	BesideCassandra = "http-beside" // as HTTP, in the rounds of Cassandra
+
 	Five   = "five"   // five quorate nodes, HTTP, each client at a node of its own
 	Spread = "spread" // five nodes, quorate's Go client: every request to any node, as a load balancer sends it
 	Owner  = "owner"  // five nodes, quorate's Go client: every request to an owner of its key
@@ -34,6 +37,8 @@ const (
 const (
 	SceneThree = 3 // three nodes of quorate, three members of etcd, three servers of Redis
 	SceneFive  = 5 // five nodes of quorate
+	// Three nodes each of quorate and Cassandra, apart because idle JVMs would disturb the rest.
+	SceneCassandra = 6
 )
 
 // Scene tells where a system is measured.
@@ -41,6 +46,8 @@ func Scene(system string) int {
 	switch system {
 	case Five, Spread, Owner, BareSpread, BareOwner:
 		return SceneFive
+	case Cassandra, BesideCassandra:
+		return SceneCassandra
 	}
 	return SceneThree
 }
@@ -125,6 +132,10 @@ func part(id, what string, ours, other Need, get func(load.Result) float64, floo
 		value: func(r Runs) (float64, error) { return divide(get(r[ours]), get(r[other])) }}
 }
 
+func cassandra(id, what, phase string) Figure {
+	return known(ratio(id, what, Need{BesideCassandra, phase}, Need{Cassandra, phase}, 0, 0))
+}
+
 func known(f Figure) Figure { f.Better, f.Floor, f.Aim = Published, 0, 0; return f }
 
 func mean(r load.Result) float64 { return r.Mean }
@@ -143,8 +154,8 @@ func All() []Figure {
 	spread, owner := Need{Spread, open5k}, Need{Owner, open5k}
 	bareSpread, bareOwner := Need{BareSpread, open5k}, Need{BareOwner, open5k}
 	out := []Figure{
-		ratio("put-etcd-64", "HTTP PUT against etcd, 64 clients", http(put64), etcd(put64), 1.8, 2.4),
-		ratio("put-etcd-256", "HTTP PUT against etcd, 256 clients", http(put256), etcd(put256), 1.5, 2.0),
+		ratio("put-etcd-64", "HTTP PUT against etcd, 64 clients", http(put64), etcd(put64), 3, 4),
+		ratio("put-etcd-256", "HTTP PUT against etcd, 256 clients", http(put256), etcd(put256), 2.5, 3.5),
 		ratio("get-etcd-64", "HTTP quorum GET against etcd's linearizable GET, 64 clients", http(get64), etcd(get64), 1.3, 1.7),
 		ratio("get-etcd-256", "HTTP quorum GET against etcd's linearizable GET, 256 clients", http(get256), etcd(get256), 1.0, 1.4),
 		ratio("mix-etcd-64", "HTTP half and half against etcd, 64 clients", http(mix64), etcd(mix64), 1.8, 2.4),
@@ -159,16 +170,21 @@ func All() []Figure {
 		known(of("strong-cpu-put", "server CPU of a strong PUT, 64 clients", "us", strong(put64), cpu, 0, 0)),
 		known(of("strong-cpu-get", "server CPU of a strong leader GET, 64 clients", "us", strong(get64), cpu, 0, 0)),
 		ratio("put-redis-64", "frames PUT against Redis with appendfsync always and WAIT 1, 64 clients", frames(put64), redis(put64), 1.1, 1.4),
-		ratio("put-redis-256", "frames PUT against Redis with appendfsync always and WAIT 1, 256 clients", frames(put256), redis(put256), 1.4, 2.0),
+		ratio("put-redis-256", "frames PUT against Redis with appendfsync always and WAIT 1, 256 clients", frames(put256), redis(put256), 1.3, 2.0),
 		ratio("get-redis-64", "frames quorum GET against a Redis primary's GET, 64 clients", frames(get64), redis(get64), 0.5, 0.7),
 		ratio("get-redis-256", "frames quorum GET against a Redis primary's GET, 256 clients", frames(get256), redis(get256), 0.7, 1.0),
-		of("cpu-put", "server CPU of an HTTP PUT, 64 clients", "us", http(put64), cpu, 80, 65),
-		of("cpu-get", "server CPU of an HTTP quorum GET, 64 clients", "us", http(get64), cpu, 60, 50),
+		cassandra("put-cassandra-64", "HTTP PUT against Cassandra with commitlog_sync batch, 64 clients", put64),
+		cassandra("put-cassandra-256", "HTTP PUT against Cassandra with commitlog_sync batch, 256 clients", put256),
+		cassandra("get-cassandra-64", "HTTP quorum GET against Cassandra's QUORUM read, 64 clients", get64),
+		of("cpu-put", "server CPU of an HTTP PUT, 64 clients", "us", http(put64), cpu, 80, 60),
+		of("cpu-get", "server CPU of an HTTP quorum GET, 64 clients", "us", http(get64), cpu, 35, 28),
 		of("cpu-get-r1", "server CPU of an HTTP GET with r=1, 64 clients", "us", http(sget64), cpu, 32, 26),
 		of("open-5k", "p99, HTTP open loop half and half, 5,000/s", "ms", http(open5k), p99, 8, 5),
 		of("open-10k", "p99, HTTP open loop half and half, 10,000/s", "ms", http(open10k), p99, 15, 9),
 		part("open-5k-etcd", "the p99 at 5,000/s as a part of etcd's", http(open5k), etcd(open5k), p99, 1.0/3, 1.0/3),
 		of("five-10k", "p99, five nodes, HTTP open loop half and half, 10,000/s", "ms", Need{Five, open10k}, p99, 20, 12),
+		ofCapacity("five-core-rate", "five nodes: rate a core at which p99 reaches 20 ms (2,500 to 20,000/s tried)", "a second", func(v float64) (float64, error) { return v, nil }),
+		ofCapacity("five-cores", "cores that 20,000/s need at that rate, clients included", "cores", func(v float64) (float64, error) { return divide(targetRate, v) }),
 		known(of("spread-mean", "five nodes, Go client to any node, 5,000/s: mean", "ms", spread, mean, 0, 0)),
 		known(of("owner-mean", "five nodes, Go client straight to an owner, 5,000/s: mean", "ms", owner, mean, 0, 0)),
 		known(of("spread-p99", "five nodes, Go client to any node, 5,000/s: p99", "ms", spread, p99, 0, 0)),

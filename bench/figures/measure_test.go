@@ -46,9 +46,9 @@ func find(t *testing.T, id string) Figure {
 }
 
 func TestMeasure(t *testing.T) {
-	rounds := []Runs{roundOf(map[string]float64{HTTP: 200, Etcd: 100}), roundOf(map[string]float64{HTTP: 500, Etcd: 100}), roundOf(map[string]float64{HTTP: 170, Etcd: 100})}
+	rounds := []Runs{roundOf(map[string]float64{HTTP: 300, Etcd: 100}), roundOf(map[string]float64{HTTP: 500, Etcd: 100}), roundOf(map[string]float64{HTTP: 170, Etcd: 100})}
 	m := Measure(find(t, "put-etcd-64"), rounds)
-	if m.Median != 2 || m.Min != 1.7 || m.Max != 5 || m.Verdict != FloorMet || len(m.Rounds) != 3 || m.Why != "" || m.Other != 0.1 {
+	if m.Median != 3 || m.Min != 1.7 || m.Max != 5 || m.Verdict != FloorMet || len(m.Rounds) != 3 || m.Why != "" || m.Other != 0.1 {
 		t.Errorf("%+v", m)
 	}
 	if m = Measure(find(t, "get-etcd-64"), rounds); m.Verdict != AimMet {
@@ -155,7 +155,7 @@ func TestPlan(t *testing.T) {
 			at[n] = i
 		}
 	}
-	for _, s := range Plan(All(), SceneFive) {
+	for _, s := range append(Plan(All(), SceneFive), Plan(All(), SceneCassandra)...) {
 		for _, name := range s.Systems {
 			at[Need{name, s.Phase}] = 0
 		}
@@ -183,7 +183,7 @@ func TestTable(t *testing.T) {
 	r := roundOf(map[string]float64{HTTP: 150, Etcd: 100})
 	text := Table(measured(r, r))
 	for _, want := range []string{
-		"| HTTP PUT against etcd, 64 clients | 1.80x | 2.40x | 1.50x (1.50 to 1.50) | **missed** | 0.10 |",
+		"| HTTP PUT against etcd, 64 clients | 3.00x | 4.00x | 1.50x (1.50 to 1.50) | **missed** | 0.10 |",
 		"| server CPU of an HTTP GET with r=1, 64 clients | at most 32 us | at most 26 us | 30 us (30 to 30) | floor met | 0.10 |",
 		"| acknowledged writes lost in the overload | at most 0 keys | at most 0 keys | 0 keys (0 to 0) | aim met | 0.10 |",
 		"| five nodes, Go client to any node, 5,000/s: mean |  |  | 2 ms (2 to 2) | published | 0.10 |",
@@ -195,7 +195,7 @@ func TestTable(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
-	if got := Counts(measured(Runs{})); !strings.Contains(got, "0 missed, 38 not measured") {
+	if got := Counts(measured(Runs{})); !strings.Contains(got, "0 missed, 43 not measured") {
 		t.Errorf("%q", got)
 	}
 }
@@ -234,7 +234,7 @@ func TestPlot(t *testing.T) {
 	if bars != want || want < 10 {
 		t.Errorf("%d bars for %d figures", bars, want)
 	}
-	for _, want := range []string{"A &lt; B", "1.50x (1.80 / 2.40) missed", "not measured"} {
+	for _, want := range []string{"A &lt; B", "1.50x (3.00 / 4.00) missed", "not measured"} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("no %q in\n%s", want, svg)
 		}

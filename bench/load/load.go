@@ -55,11 +55,12 @@ type driver struct {
 }
 
 var drivers = map[string]driver{
-	"http":   {newHTTP, []string{"put", "get", "sget", "method", "retry", "route", "bucket"}},
-	"etcd":   {newEtcd, []string{"conns"}},
-	"redis":  {newRedis, []string{"wait"}},
-	"frames": {newFrames, []string{"bucket", "conns"}},
-	"client": {newClient, []string{"bucket", "transport", "route"}},
+	"http":      {newHTTP, []string{"put", "get", "sget", "method", "retry", "route", "bucket"}},
+	"etcd":      {newEtcd, []string{"conns"}},
+	"cassandra": {newCassandra, nil},
+	"redis":     {newRedis, []string{"wait"}},
+	"frames":    {newFrames, []string{"bucket", "conns"}},
+	"client":    {newClient, []string{"bucket", "transport", "route"}},
 }
 
 // Drivers lists the names that Open takes, sorted.

@@ -14,10 +14,12 @@ import (
 // ErrMissing says that a server to compare with is not installed, and how to get it.
 var ErrMissing = errors.New("not installed")
 
-func find(binary, pkg string) (string, error) {
+const installPeers = "run bench/install-peers.sh DIR and put DIR/bin first in PATH"
+
+func find(binary, advice string) (string, error) {
 	path, err := exec.LookPath(binary)
 	if err != nil {
-		return "", fmt.Errorf("%s is %w; on Debian and Ubuntu: apt-get install %s", binary, ErrMissing, pkg)
+		return "", fmt.Errorf("%s is %w; %s", binary, ErrMissing, advice)
 	}
 	return path, nil
 }
@@ -31,7 +33,7 @@ type Etcd struct {
 // StartEtcd starts n members with fresh data under dir and waits until each is healthy.
 // extra is added to the arguments of each.
 func StartEtcd(ctx context.Context, dir string, n int, extra ...string) (*Etcd, error) {
-	bin, err := find("etcd", "etcd-server")
+	bin, err := find("etcd", installPeers)
 	if err != nil {
 		return nil, err
 	}

@@ -88,7 +88,12 @@ func (p *Proc) Stop() {
 // until polls ready until it returns nil; it fails with what the server last logged
 // when the process ends, ctx ends or readyMax passes.
 func (p *Proc) until(ctx context.Context, what string, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, readyMax)
+	return p.within(ctx, readyMax, what, ready)
+}
+
+// within is until with another limit.
+func (p *Proc) within(ctx context.Context, limit time.Duration, what string, ready func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -107,7 +112,7 @@ func (p *Proc) until(ctx context.Context, what string, ready func(context.Contex
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%s was not %s within %v: %w; its log ends:\n%s", p.Name, what, readyMax, err, p.tail())
+			return fmt.Errorf("%s was not %s within %v: %w; its log ends:\n%s", p.Name, what, limit, err, p.tail())
 		}
 	}
 }

@@ -20,7 +20,7 @@ type Redis struct {
 // StartRedis starts a primary and its replicas with fresh data under dir and waits
 // until a write reaches them all.
 func StartRedis(ctx context.Context, dir string, replicas int) (*Redis, error) {
-	bin, err := find("redis-server", "redis-server")
+	bin, err := find("redis-server", "on Debian and Ubuntu: apt-get install redis-server")
 	if err != nil {
 		return nil, err
 	}
