@@ -6,7 +6,7 @@
 #   If the commit was a memtable flush, its journal is removed all the same. Unless a later write is in the next journal, Open starts from the old number and
 #   takes the flushed rows for the future: they are absent, and no call fails. Later writes use the same numbers
 #   again, so the hidden rows reappear, even over a newer value. A limit of 1 byte makes every commit rotate; with the default it takes a long-lived process.
-# Why it matters here: a store whose journal is discarded never has that later write, so quorate must keep goleveldb from rotating its manifest
+# Why it matters here: a store that stops after such a flush would miss rows, or a journal that its manifest names. So quorate must keep goleveldb from rotating its manifest
 #   (internal/leveldisk). Open writes a fresh manifest anyway, and does so correctly.
 set -euo pipefail
 dir=$(mktemp -d); trap 'rm -rf "$dir"' EXIT; cd "$dir"

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syndtr/goleveldb/leveldb/util"
+
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 )
@@ -66,8 +68,7 @@ func TestEverySyncIsNeeded(t *testing.T) {
 		var err error
 		for seed := uint64(0); seed < 50 && err == nil; seed++ {
 			fs := crashfs.New(seed)
-			fs.Skip(c.class)
-			fs.SkipOnlyIn(c.dir)
+			fs.SkipIn(c.dir, c.class)
 			err = survive(t, fs, seed, 10)
 		}
 		if err == nil {
@@ -151,11 +152,18 @@ func TestLostFiles(t *testing.T) {
 		{func(fs *crashfs.FS) { fs.Dir("log").Delete(name(2)); fs.Dir("log").Delete(name(3)) }, "missing"},
 		{func(fs *crashfs.FS) { fs.Dir("log").Truncate(name(2), 0) }, "cut off, and a later one was written"},
 		{func(fs *crashfs.FS) { fs.Dir("tree").Clear() }, "no record of this log"},
+		{func(fs *crashfs.FS) {
+			for _, name := range fs.Dir("tree").Names() {
+				if strings.HasSuffix(name, ".ldb") {
+					fs.Dir("tree").Flip(name, 5, 0)
+				}
+			}
+		}, "checksum mismatch"},
 	} {
 		fs, m := crashfs.New(1), model{}
 		db := started(t, fs, small())
 		for i := range 2 {
-			must(t, errors.Join(m.write(db, model{key(i): value(i, 500)}), db.Checkpoint()))
+			must(t, errors.Join(m.write(db, model{key(i): value(i, 500)}), db.Checkpoint(), db.tree.CompactRange(util.Range{})))
 		}
 		// As if the second checkpoint had not finished.
 		must(t, db.tree.Put([]byte(keyCovered), appendUvarints(nil, 1, uint64(db.log.id.salt)), synced))

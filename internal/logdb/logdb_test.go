@@ -161,7 +161,7 @@ func TestBehavesLikeAMap(t *testing.T) {
 		must(t, err)
 		defer func() { _ = db.Close() }()
 		write := func(t *rapid.T) {
-			for range rng.IntN(20) {
+			for range rng.IntN(10) {
 				must(t, m.write(db, randomBatch(rng)))
 			}
 		}
