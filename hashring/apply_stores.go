@@ -121,12 +121,19 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	switch {
 	case c.Boot != 0 && s.Feature < FeatureRefound:
 		return refuse(ErrNotSupported, "a boot count needs feature level %d, the cluster is at %d", FeatureRefound, s.Feature)
+	case c.Alone && s.Feature < FeatureLog:
+		return refuse(ErrNotSupported, "draining alone needs feature level %d, the cluster is at %d", FeatureLog, s.Feature)
 	case c.Boot != 0 && c.Boot != st.Boot:
 		return refuse(ErrStaleEpoch, "store %s is at boot %d, %d was expected", c.SID.Short(), st.Boot, c.Boot)
 	case st.State == c.State:
 		return refuse(ErrSame, "store %s is %s", c.SID.Short(), c.State)
 	case st.State == StoreRetired:
 		return refuse(ErrRetired, "store %s of node %s", c.SID.Short(), st.Node)
+	}
+	if c.Alone {
+		if why := s.OtherDrain(c.SID); why != nil {
+			return why
+		}
 	}
 	was := st.State
 	st.State = c.State

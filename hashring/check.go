@@ -244,6 +244,9 @@ func (s *State) Check() error {
 	if s.Version == 0 || s.Group > s.Version || s.Group != 0 && s.Feature < FeatureRefound {
 		return refuse(ErrInvalid, "ring version %d, Raft group %d", s.Version, s.Group)
 	}
+	if s.RecoveredFrom != 0 && (s.RecoveredFrom >= s.Group || s.Feature < FeatureLog) {
+		return refuse(ErrInvalid, "Raft group %d was recovered from ring version %d at feature level %d", s.Group, s.RecoveredFrom, s.Feature)
+	}
 	if s.Fewer < 0 || s.Fewer >= s.Replicas || s.Fewer != 0 && s.Feature < FeatureMoves {
 		return refuse(ErrInvalid, "%d replicas are to become %d at feature level %d", s.Replicas, s.Fewer, s.Feature)
 	}

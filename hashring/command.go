@@ -92,7 +92,8 @@ const FeatureRefound uint16 = 7
 // stores, lists shrink, and stores have a capacity.
 const FeatureMoves uint16 = 8
 
-// FeatureLog is the feature level from which stores write a value log (D8).
+// FeatureLog is the feature level from which stores write a value log (D8), a drain may
+// ask to be the only one (SetStoreState.Alone), and a recovery records State.RecoveredFrom.
 const FeatureLog uint16 = 9
 
 // FeatureNonce is the feature level from which registrations carry the nonce of their
@@ -180,6 +181,9 @@ type SetStoreState struct {
 	// Boot is the registered boot count that the proposer saw; another one is
 	// ErrStaleEpoch. 0: not checked, as below FeatureRefound.
 	Boot uint64 `json:"boot,omitempty"`
+	// Alone refuses the command while another store is being drained (State.OtherDrain). From
+	// FeatureLog on.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // SetFeature raises the feature level; all stores in service must speak it.

@@ -40,6 +40,22 @@ func (s *State) mayDrain(sid SID) error {
 	return nil
 }
 
+// OtherDrain refuses to drain sid while partitions count on another store that is draining;
+// nil: there is none.
+func (s *State) OtherDrain(sid SID) *Refusal {
+	for i := range s.Stores {
+		st := &s.Stores[i]
+		if st.SID == sid || st.State != StoreDraining {
+			continue
+		}
+		if n := s.Holding(st.SID).Counted; n > 0 {
+			return refuse(ErrUnsettled, "node %s is draining and %d of %d partitions still count on it: nodes drain one at a time, so wait for it or undrain it",
+				st.Node, n, len(s.Partitions))
+		}
+	}
+	return nil
+}
+
 // Holding is what a store has to do with partitions.
 type Holding struct {
 	Places  int // in replica lists

@@ -59,3 +59,30 @@ func TestDrainsLeaveEnoughStores(t *testing.T) {
 		t.Errorf("%+v", s.Holding(sidOf("c")))
 	}
 }
+
+func TestADrainAlone(t *testing.T) {
+	drain := func(name string) Command {
+		return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf(name), State: StoreDraining, Alone: true}}
+	}
+	s := movingRing(t, 3)
+	if _, err := s.Apply(s.Version+1, drain("c")); !errors.Is(err, ErrNotSupported) {
+		t.Errorf("below its feature level: %v", err)
+	}
+	s = must(t, atFeatureLog(t, s), drain("c"))
+	for name, want := range map[string]error{"c": ErrSame, "a": ErrUnsettled} {
+		if _, err := s.Apply(s.Version+1, drain(name)); !errors.Is(err, want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for _, kind := range []PlaceKind{PlaceCopy, PlaceJoint, PlaceGone} {
+		s = step(t, s, kind, "c", "f")
+	}
+	must(t, s, drain("a"))
+}
+
+func atFeatureLog(t *testing.T, s *State) *State {
+	for i := range s.Stores {
+		s.Stores[i].FeatureMax = FeatureLog
+	}
+	return must(t, s, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureLog}})
+}

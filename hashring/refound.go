@@ -38,6 +38,9 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 	}
 	next := *s
 	next.Version, next.Group = version, version
+	if s.Group == 0 && s.Feature >= FeatureLog {
+		next.RecoveredFrom = s.Version
+	}
 	next.Stores = slices.Clone(s.Stores)
 	// There is nobody who could raise the level before. Nodes of older builds are refused
 	// until they are upgraded.

@@ -146,3 +146,32 @@ func TestRefoundKeepsPlacesOfStoresThatAreAway(t *testing.T) {
 		t.Error(after.Picture())
 	}
 }
+
+// D10: a bucket that is newer than the ring, or that a recovery has lost, was not deleted.
+func TestDeletedBuckets(t *testing.T) {
+	drop := Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"strong"}}
+	s := atFeatureLog(t, refoundable(t))
+	id, newer := s.Buckets["strong"].ID, BucketID(s.Version+1)
+	recovered := refound(t, s, nil, nil)
+	twice, err := recovered.Refounded(2000, &Refound{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		s    *State
+		id   BucketID
+		want bool
+	}{
+		"exists":                      {s, id, false},
+		"newer":                       {s, newer, false},
+		"deleted":                     {must(t, s, drop), id, true},
+		"lost":                        {recovered, newer, false},
+		"lost by an earlier recovery": {twice, newer, false},
+		"lost by an older build":      {refound(t, refoundable(t), nil, nil), newer, false},
+		"deleted after the recovery":  {must(t, recovered, drop), id, true},
+	} {
+		if got := NewRing(c.s).Deleted(c.id); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

@@ -121,6 +121,15 @@ func (r *Ring) KeptBuckets(old *Ring) bool { return r.cameOf(old) && r.since.buc
 
 func (r *Ring) cameOf(old *Ring) bool { return old != nil && old.Version < r.Version }
 
+// Deleted tells whether the bucket with this id was certainly deleted (D10). An id is the ring
+// version of the bucket's creation. So the ring may also lack a bucket because that is newer,
+// or because a recovery lost the version that created it.
+func (r *Ring) Deleted(id BucketID) bool {
+	_, exists := r.BucketByID(id)
+	lost := r.RecoveredFrom < uint64(id) && uint64(id) < r.Group
+	return !exists && !lost && uint64(id) <= r.Version
+}
+
 // Majority of n stores.
 func Majority(n int) int { return n/2 + 1 }
 

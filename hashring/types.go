@@ -217,6 +217,9 @@ type State struct {
 	// Group is the ring version at which the Raft group was founded anew (Refounded); 0: it
 	// is the first one. Votes and logs of a former group are void.
 	Group uint64 `json:"group,omitempty"`
+	// RecoveredFrom is the version of the ring that the first such recovery began with: versions
+	// between it and Group may be lost. 0: there was none, or it was below FeatureLog.
+	RecoveredFrom uint64 `json:"recovered_from,omitempty"`
 	// Paused: an operator wants no further move to begin. From FeatureMoves on, like the next one.
 	Paused bool `json:"paused,omitempty"`
 	// Accepted: an operator has accepted that places move until the lists are even, where

@@ -94,7 +94,7 @@ func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 			break
 		}
 		size += leafRowBytes + len(at.Key)
-		out.Rows = append(out.Rows, core.Row{Bucket: at.Bucket, Key: at.Key, Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version})
+		out.Rows = append(out.Rows, core.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version})
 		out.Last = at
 	}
 	return out

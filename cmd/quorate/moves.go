@@ -132,7 +132,7 @@ plan out; without --rebalance manual the cluster does so by itself, but for what
 			g := d.grid()
 			return a.show(view{doc: doc, rows: items(d.Moves), raw: g.raw, table: func() string { return d.head() + "\n" + g.String() + d.tail() }})
 		}}
-	c.Flags().StringSliceVar(&drain, "drain", nil, "as if these nodes were to be emptied, comma separated")
+	c.Flags().StringSliceVar(&drain, "drain", nil, "as if these nodes were to be emptied, comma separated; only a plan for one can be applied")
 	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "partitions may end in fewer zones than now")
 	a.clientFlags(c, asTable)
 	return c

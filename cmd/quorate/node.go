@@ -83,7 +83,8 @@ func newNodeDrain(a *app) *cobra.Command {
 		Long: `Move everything that a node holds to other nodes. It serves all the while, no request fails, and
 "node undrain" takes it back at any time. When it is done, "node remove" takes the node out.
 
-It is refused, and nothing changes, if the other nodes could not take the data.`,
+It is refused, and nothing changes, if the other nodes could not take the data, or while another
+node is draining.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			d, doc, err := a.changeNode(c.Context(), args[0], "drain", map[string]bool{"fewer_zones": fewerZones})
 			if err != nil {

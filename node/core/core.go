@@ -127,6 +127,8 @@ type Core struct {
 	strong strongs
 	heard  uint64 // the newest ring version that anybody spoke of
 
+	reclaim reclaim
+
 	batch       *Batch
 	lastSeq     uint64 // of the newest batch handed out or being filled
 	lastRecords int    // in the batch before

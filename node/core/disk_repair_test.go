@@ -48,7 +48,7 @@ func (d *disk) loadLeafRows(l Load) (out Loaded) {
 		}
 		size += 23 + len(at.Key)
 		out.Last = at
-		out.Rows = append(out.Rows, Row{Bucket: at.Bucket, Key: at.Key, Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version})
+		out.Rows = append(out.Rows, Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version})
 	}
 	return out
 }

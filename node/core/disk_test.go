@@ -64,9 +64,11 @@ func (d *disk) apply(batches []*Batch) {
 		for _, r := range b.Records {
 			k := rowKey{partition: r.Partition, bucket: r.Bucket, key: string(r.Key)}
 			delete(d.corrupt, k)
-			d.records[k], d.leaves[k] = r.Object, leafRow{r.Leaf, r.LeafVersion()}
-			if r.Object == nil {
-				delete(d.records, k)
+			if r.Object != nil {
+				d.records[k], d.leaves[k] = r.Object, leafRow{r.Leaf, r.LeafVersion()}
+				continue
+			}
+			if delete(d.records, k); d.leaves[k].leaf == r.Leaf { // the leaf is part of the row's key
 				delete(d.leaves, k)
 			}
 		}

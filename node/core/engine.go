@@ -124,7 +124,7 @@ const (
 	LoadHints                       // of one partition for one target, in (bucket, key) order
 	// LoadLeafRows: leaf rows of one partition in the order of antientropy.Pos, behind
 	// LeafAfter, up to LeafUpto; of Leaves, which rise, or of all if there are none.
-	// Rows have Bucket, Key and Version.
+	// Rows have Leaf, Bucket, Key and Version.
 	LoadLeafRows
 	// LoadObjects: the records of Keys, in their order; Object is nil where there is
 	// none. One that cannot be trusted is a Damaged row and does not end the slice.
@@ -159,7 +159,7 @@ type Load struct {
 	Bucket    hashring.BucketID
 	Prefix    []byte
 	Start     []byte // records: inclusive key
-	After     []byte // records: exclusive key; hints: opaque cursor; nil: from the start
+	After     []byte // records: exclusive key; hints, strong values: bucket id (big-endian) and key; nil: from the start
 	Target    hashring.SID
 	MaxRows   int
 	MaxBytes  int

@@ -49,7 +49,7 @@ func (c *Core) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.part(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
 		each := int64(p.counters.Bytes/max(1, p.counters.Keys+p.counters.Tombstones)) + leafRowBytes
-		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*rowCost
+		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*RowCost
 	}
 	cost := int64(0)
 	if t := p.treeOf(pair.N); t != nil {
@@ -73,7 +73,7 @@ func (c *Core) loadObjects(pair antientropy.Pair, class antientropy.Class, cost 
 		size := int64(0)
 		for i := range rows {
 			rows[i] = c.newest(pair.Partition, &l.Keys[i], &in.Rows[i], staged[i])
-			size += int64(rows[i].RecordSize()) + rowCost
+			size += int64(rows[i].RecordSize()) + RowCost
 		}
 		c.repair.pace.charge(class, size-cost)
 		if alive() {
@@ -99,7 +99,7 @@ func (c *Core) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool)
 func (c *Core) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
 	cost, keys := int64(0), make([]Row, len(rows))
 	for i := range rows {
-		cost += int64(rows[i].RecordSize()) + rowCost
+		cost += int64(rows[i].RecordSize()) + RowCost
 		keys[i] = Row{Bucket: rows[i].Bucket, Key: rows[i].Key}
 	}
 	epoch, generation := c.ring.Partitions[pair.Partition].PlanEpoch(), c.ring.Purge(pair.Partition).Generation

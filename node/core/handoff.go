@@ -35,6 +35,7 @@ func (c *Core) tick() {
 		}
 	}
 	c.purgeTick()
+	c.reclaimTick()
 	c.sweep()
 	c.makeUp()
 }
@@ -188,7 +189,7 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 			if n > 0 {
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
 			}
-			c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*rowCost-pullCost)
+			c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*RowCost-pullCost)
 			c.send(&Message{Kind: MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
 			if plant.Is(plant.HintDroppedOnSend) {
 				c.onHintDone(&Message{From: from, Partition: p, Rows: l.Rows})
@@ -249,7 +250,7 @@ func (p *pullOp) onMessage(c *Core, m *Message) {
 	if m.Kind != MsgHintPage || m.From != p.holder || p.waits {
 		return
 	}
-	c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*rowCost-pullCost)
+	c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*RowCost-pullCost)
 	p.waits = true
 	c.warm(p.partition, m.Rows, func() {
 		if c.ops[p.id] != nil {

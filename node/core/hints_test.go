@@ -381,7 +381,7 @@ func TestBothEndsPayForAHandOff(t *testing.T) {
 	w.until("handed off", func() bool { return w.keeps("d") == "" })
 	w.run(time.Second)
 	for _, n := range []*wnode{w.node("c"), w.node("d")} {
-		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*rowCost || got > 20*rowCost+2*pullCost {
+		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*RowCost || got > 20*RowCost+2*pullCost {
 			t.Errorf("%s paid for %d bytes", n.name, got)
 		}
 	}

@@ -87,7 +87,7 @@ func (c *Core) leaveNext() {
 }
 
 func (w *leaveWalk) read(c *Core) {
-	cost := int64(min(w.part.counters.Keys+w.part.counters.Tombstones, leaveRows)) * rowCost
+	cost := int64(min(w.part.counters.Keys+w.part.counters.Tombstones, leaveRows)) * RowCost
 	c.pay(antientropy.ClassExchange, cost, func() {
 		switch {
 		case c.leave.walk != w:
@@ -136,12 +136,13 @@ func (w *leaveWalk) dropBucket(c *Core, rows []Row) {
 	c.awaitSync(c.lastSeq, w.id)
 }
 
+// dropAll zeroes the counters at the end, which saves reading what goes.
 func (w *leaveWalk) dropAll(c *Core, rows []Row) {
 	seq := c.lastSeq
 	for i := range rows {
 		r := &rows[i]
-		if bucket, ok := c.ring.BucketByID(r.Bucket); ok { // what is left of deleted buckets is nobody's
-			seq = c.stageGone(w.part, r.Bucket, r.Key, hashring.Hash(bucket.Name, r.Key))
+		if _, ok := c.ring.BucketByID(r.Bucket); ok || c.ring.Deleted(r.Bucket) {
+			seq = c.stageGone(w.part, r.Bucket, r.Key, r.Leaf)
 		}
 	}
 	if n := &w.part.counters; !w.more && n.Keys+n.Tombstones+n.Bytes+n.Expiring > 0 {

@@ -129,6 +129,7 @@ type Row struct {
 	Cursor []byte       // hints: where the next pull goes on; opaque
 
 	Version uint64 // leaf rows: of the record, as its Object.Hash() was when it was written
+	Leaf    uint16 // leaf rows
 	Damaged bool   // objects, hints: there is a record and it cannot be trusted (D4)
 
 	Strong *strong.Value // rows of strong buckets: instead of Object

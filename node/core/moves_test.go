@@ -42,6 +42,8 @@ var moveStories = []struct {
 	{"values older than the purge clock reach a bucket's new owner (V15)", resizeAfterPurge, []plant.Bug{plant.ResizeStrips}},
 	{"what only a bucket's leaving owner has goes to the others (V15)", resizeKeepsLoneWrites, []plant.Bug{plant.ResizeLeaverSuffices, plant.LeavingUnproven}},
 	{"a store that has left a bucket mints with other actors (E1)", resizeMintsAnew, []plant.Bug{plant.LeaverKeepsActor}},
+	{"tombstones that a fill brought after a purge are dropped (V15)", fillBringsTombstones, nil},
+	{"old hints are not swept to a store that may drop them (V8)", sweepWaitsForLeaver, nil},
 	{"the last copy is read before the other one is dropped (V12, V15)", lastCopyIsRead, nil},
 	{"the last store of a list that gets shorter takes no hints (V8)", leaverTakesNoHints, []plant.Bug{plant.JointPullsHints}},
 	{"buckets that come to one n with fewer replicas are all compared (V12)", treesMerge, []plant.Bug{plant.ResizeKeepsTrees}},

@@ -91,17 +91,18 @@ func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64
 	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, c.treePut(p, b, hash, old, now, batch.Seq)})
 	c.overlay.putRecord(p.id, b, key, now, batch.Seq)
 	p.staged++
+	c.noteRow(p, b)
 	p.countRecord(old, -1)
 	p.countRecord(now, +1)
 	c.touch(p)
 	return batch.Seq
 }
 
-// stageGone drops the record of a partition that this store has left. The counters follow
-// when all of it is gone: that saves reading what goes.
-func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, hash uint64) uint64 {
+// stageGone drops a record that is in no tree: of a partition that this store has left, or
+// of a deleted bucket. The caller sees to the counters.
+func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) uint64 {
 	batch := c.open()
-	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: LeafOf(hash)})
+	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
 	c.overlay.putRecord(p.id, b, key, nil, batch.Seq)
 	p.staged++
 	return batch.Seq
@@ -112,6 +113,7 @@ func (c *Core) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
 	batch := c.open()
 	batch.Hints = append(batch.Hints, w)
 	c.overlay.putHint(&w, batch.Seq)
+	c.noteRow(p, w.Bucket)
 	c.book.Kept(p.id, w.Target, uint64(w.Object.Size()), uint64(old.Size()), version.HLC(w.Gen).MS())
 	c.rehint(p)
 	return batch.Seq

@@ -27,6 +27,8 @@ type part struct {
 	purge  *hashring.Purge // of which clock is the clock
 	clock  version.Vector
 	rounds purgePart
+
+	leftovers leftovers
 }
 
 // actor is one of a partition's minting identities (E1). There are several because

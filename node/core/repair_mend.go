@@ -261,7 +261,7 @@ func (c *Core) mendAlone(o *mendOp) {
 // which they may err, until the scrub has counted the partition.
 func (c *Core) stageMended(o *mendOp, now *version.Object) {
 	name := o.d.name
-	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.repair.mend.keys[name] != o.d {
+	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.repair.mend.keys[name] != o.d || c.ring.Deleted(name.bucket) {
 		return
 	}
 	if c.ring.Partitions[name.part].PlanEpoch() != o.epoch {

@@ -253,6 +253,9 @@ func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, siz
 	for i := range rows {
 		bucket, ok := c.ring.BucketByID(rows[i].Bucket)
 		size += int64(leafRowBytes + len(rows[i].Key))
+		if !ok {
+			c.noteRow(c.part(p), rows[i].Bucket)
+		}
 		if !ok || c.ring.Width(bucket, p) != n {
 			continue
 		}

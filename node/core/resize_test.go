@@ -135,3 +135,36 @@ func lastCopyIsRead(w *fillWorld) {
 	w.until("b has left", w.settled)
 	w.expect("get", w.show(w.get("a", "sloppy", "k")), "v")
 }
+
+// fillBringsTombstones: a streams a tombstone that it has not dropped yet, when b has
+// long finished its own walk for that purge round.
+func fillBringsTombstones(w *fillWorld) {
+	w.purges = true
+	a := w.node("a")
+	a.core.part(0).rounds.retry = w.now + time.Hour // as after a walk that failed
+	w.del("a", "single", "k", having(w.put("a", "single", "k", "v")))
+	w.until("a round is committed", func() bool { return w.ring.Purge(0).Generation > 0 })
+	w.purges = false
+	w.stays(hashring.PlaceResized)
+	w.setN("single", 2)
+	w.until("b has the tombstone", func() bool { return w.atOwners("single", "k") == "xx-" })
+	w.decide = nil
+	w.until("b is full", w.settled)
+	a.core.part(0).rounds.retry = 0
+	w.run(5 * time.Second)
+	w.expect("in the end", w.atOwners("single", "k"), "---")
+}
+
+// sweepWaitsForLeaver: a hint for b grows too old while c is giving up its place.
+func sweepWaitsForLeaver(w *fillWorld) {
+	w.node("d").hintAge = 10 * time.Second
+	w.again("d")
+	w.run(2 * suspectFor)
+	w.view("", "acd")
+	w.expect("put", w.show(w.put("a", "sloppy", "k", "v", wOf(3))), "applied")
+	w.twoReplicas()
+	w.run(time.Minute)
+	w.expect("the hint", w.keeps("d"), "b=v")
+	w.place(hashring.PlaceStay, "c", "")
+	w.until("it is swept", func() bool { return w.keeps("d") == "" })
+}

@@ -35,6 +35,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	c.fillRing()
 	c.leaveRing()
 	c.strongRing(old)
+	c.reclaimRing(old)
 	c.replanRing()
 	parked := c.parked
 	c.parked = nil

@@ -70,6 +70,8 @@ type strongPart struct {
 	wake   time.Duration // wants a step by then; 0: never
 	at     int           // in wakes
 	held   held          // applied, and in no batch yet
+
+	leftovers leftovers
 }
 
 // strongRing takes what has changed in the ring state. A store that is not confirmed
@@ -85,7 +87,7 @@ func (c *Core) strongRing(old *hashring.Ring) {
 		}
 		sp := c.strong.parts[uint32(id)]
 		if sp == nil {
-			sp = &strongPart{c: c, id: uint32(id)}
+			sp = &strongPart{c: c, id: uint32(id), leftovers: leftovers{maybe: true}}
 			c.strong.parts[sp.id] = sp
 		}
 		if (c.confirmed || plant.Is(plant.StrongUnconfirmed)) && !sameStrong(sp.conf, p.Strong) {

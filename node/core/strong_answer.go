@@ -11,6 +11,9 @@ import (
 // strongReplies hands out what replicas answer.
 func (c *Core) strongReplies(replies []strong.Reply) {
 	for i := range replies {
+		if w, ok := replies[i].Waiter.(*strongReclaim); ok {
+			w.replied(&replies[i])
+		}
 		o, ok := replies[i].Waiter.(*strongOp)
 		if !ok {
 			continue

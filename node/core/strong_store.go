@@ -26,6 +26,9 @@ func (sp *strongPart) into(w strong.Write) *Batch {
 
 // Stage puts an effect into the step's batch, or, if it is lazy, into a later one.
 func (sp *strongPart) Stage(w strong.Write) {
+	if w.Kind == strong.PutValue {
+		sp.noteValue(&w.Row)
+	}
 	if w.Lazy {
 		sp.hold(&w)
 		return

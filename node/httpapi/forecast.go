@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 // forecast is what is left to do until the replica lists are as they should be, with what it
@@ -16,6 +17,7 @@ type forecast struct {
 	r        *hashring.Ring
 	building int   // replicas that are being built
 	place    int64 // bytes of one replica
+	records  int64 // of one replica
 	rate     int64 // bytes a second that a node may use, the least of those that answered; 0: not known
 	nodes    []nodeForecast
 	manual   bool // an even load waits for "ring apply"
@@ -38,18 +40,18 @@ type nodeForecast struct {
 // forecast looks ahead from the ring s, which may be another one than what is.
 func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual}
-	rooms, disk, places := map[string]*int64{}, int64(0), 0
+	rooms, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
 	for i := range nodes {
 		n := &nodes[i]
 		rooms[n.SID] = n.Room
 		if n.Room != nil {
-			disk, places = disk+n.Disk-n.Dead, places+n.Partitions
+			disk, keys, places = disk+n.Disk-n.Dead, keys+int64(n.Keys), places+n.Partitions
 		}
 		if n.Rate > 0 && (f.rate == 0 || n.Rate < f.rate) {
 			f.rate = n.Rate
 		}
 	}
-	f.place = disk / int64(max(1, places))
+	f.place, f.records = disk/int64(max(1, places)), keys/int64(max(1, places))
 	alive := Serving(nodes)
 	f.Forecast = hashring.ForecastBalance(s, hashring.Aims{Alive: alive}, hashring.Disks{
 		Bytes: func(uint32) int64 { return f.place },
@@ -86,11 +88,14 @@ func (f *forecast) takes() (time.Duration, bool) {
 	return f.lasts(busiest)
 }
 
+// lasts is how long so many bytes of replicas take. The pacer also charges for each record,
+// which is most of the cost of small ones.
 func (f *forecast) lasts(bytes int64) (time.Duration, bool) {
 	if f.rate == 0 {
 		return 0, false
 	}
-	return time.Duration(float64(bytes) / float64(f.rate) * float64(time.Second)), true
+	records := float64(bytes) / float64(max(1, f.place)) * float64(f.records)
+	return time.Duration((float64(bytes) + records*core.RowCost) / float64(f.rate) * float64(time.Second)), true
 }
 
 // objection is why it cannot be carried out, with the numbers; "": nothing speaks against it.

@@ -328,3 +328,48 @@ func TestMoreReplicasThanFitOnTheDisks(t *testing.T) {
 	room = 1 << 20
 	r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)
 }
+
+func TestOneDrainAtATime(t *testing.T) {
+	r := movingRig(t)
+	s := *r.b.ring.State
+	s.Stores = append(s.Stores, s.Stores[3])
+	s.Stores[4].SID, s.Stores[4].Node, s.Feature = testSID(5), "n5", hashring.FeatureLog
+	r.b.ring = hashring.NewRing(&s)
+	refused := func(want, path string, headers ...string) {
+		t.Helper()
+		before := r.b.ring.Version
+		if a := r.want(409, "conflict", "POST", path, "", headers...); !strings.Contains(a.problem(t).Detail, want) || r.b.ring.Version != before {
+			t.Errorf("%s", a.body)
+		}
+	}
+	refusedPlan := func(want, body string) {
+		t.Helper()
+		plan := decodeInto[planJSON](t, r.want(200, "", "POST", "/v1/cluster/plans", body))
+		refused("cannot be carried out: "+want, "/v1/cluster/plans/"+plan.ID+":apply", fmt.Sprint("If-Match: ", plan.RingVersion))
+	}
+	refusedPlan("it drains 2 nodes", `{"drain":["n1","n2"]}`)
+	r.want(202, "", "POST", "/v1/nodes/n1:drain", "")
+	if !r.b.proposed[0].SetStoreState.Alone {
+		t.Error("the ring would not refuse the loser of a race")
+	}
+	r.want(202, "", "POST", "/v1/nodes/n1:drain", "")
+	const why = "node n1 is draining and 8 of 8 partitions"
+	refused("cannot be drained: "+why, "/v1/nodes/n2:drain")
+	refusedPlan(why, `{"drain":["n2"]}`)
+	r.settle()
+	r.want(202, "", "POST", "/v1/nodes/n2:drain", "")
+}
+
+func TestEstimatesCountRecords(t *testing.T) {
+	r := movingRig(t)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	room := int64(1 << 30)
+	for i := range nodes[:3] { // a second for the bytes, eight for the records
+		nodes[i].Room, nodes[i].Disk, nodes[i].Keys, nodes[i].Rate = &room, 1<<20, 8<<10, 1<<20
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	a := r.want(200, "", "POST", "/v1/cluster/plans", `{"drain":["n1"]}`)
+	if plan := decodeInto[planJSON](t, a); plan.Bytes != 1<<20 || *plan.TakesMS != 9000 {
+		t.Errorf("%s", a.body)
+	}
+}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -132,11 +133,25 @@ func (c *call) drain(st *hashring.Store, fewerZones bool) *fault {
 	if st.State == hashring.StoreDraining {
 		return nil
 	}
-	ahead := c.a.forecast(withDraining(c.a.b.Ring().State, st.SID), c.clusterNodes())
-	if why := ahead.objection(fewerZones); why != "" {
+	s := c.a.b.Ring().State
+	ahead := c.a.forecast(withDraining(s, st.SID), c.clusterNodes())
+	if why := cmp.Or(ahead.objection(fewerZones), secondDrain(s, st)); why != "" {
 		return refuse(codeConflict, "node "+st.Node+" cannot be drained: "+why)
 	}
 	return c.setStore(st, hashring.StoreDraining)
+}
+
+// secondDrain is the objection if draining these stores would make two drains at once.
+func secondDrain(s *hashring.State, stores ...*hashring.Store) string {
+	if len(stores) > 1 {
+		return fmt.Sprintf("it drains %d nodes, and nodes drain one at a time", len(stores))
+	}
+	if len(stores) == 1 && stores[0].State != hashring.StoreDraining {
+		if why := s.OtherDrain(stores[0].SID); why != nil {
+			return why.Detail
+		}
+	}
+	return ""
 }
 
 func (c *call) undrain(st *hashring.Store) *fault {
@@ -189,7 +204,8 @@ func hintsAt(nodes []NodeStatus, sid hashring.SID) uint64 {
 
 // setStore has the ring take over a store's state; that it has it already is as good.
 func (c *call) setStore(st *hashring.Store, state hashring.StoreState) *fault {
-	_, err := c.propose(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state, Boot: st.Boot}})
+	alone := state == hashring.StoreDraining && c.a.b.Ring().Feature >= hashring.FeatureLog // two operators may race
+	_, err := c.propose(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state, Boot: st.Boot, Alone: alone}})
 	return movesFault(err)
 }
 

@@ -565,6 +565,7 @@ paths:
       tags: [buckets]
       operationId: deleteBucket
       summary: Delete a bucket and all its keys
+      description: The keys are unreachable at once. The nodes delete them from their disks in the background.
       parameters: [*timeout]
       responses:
         '204': {description: Deleted., headers: *localHeaders}
@@ -1041,7 +1042,7 @@ paths:
       operationId: changeNode
       summary: Drain a node, take that back, or remove it
       description: |
-        `drain`: its replicas move to other nodes while it serves; refused where these cannot take them. `undrain`: it keeps what
+        `drain`: its replicas move to other nodes while it serves; refused where these cannot take them, or while another node drains. `undrain`: it keeps what
         it has and takes its share again. `decommission`: a drained node leaves the cluster for good, and its process ends; so does a lost
         one, with accept_loss.
       parameters: [*timeout]

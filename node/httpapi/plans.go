@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"hash/fnv"
@@ -89,7 +90,7 @@ func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Sto
 		ms := d.Milliseconds()
 		out.TakesMS = &ms
 	}
-	if why := ahead.objection(fewerZones); why != "" {
+	if why := cmp.Or(ahead.objection(fewerZones), secondDrain(r.State, stores...)); why != "" {
 		out.Refused = &why
 	}
 	out.ID = planID(out, drain, fewerZones)

@@ -59,7 +59,7 @@ func (s *Store) loadLeafRows(l *core.Load) core.Loaded {
 			out.More = true
 			return out
 		}
-		row := core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version}
+		row := core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version, Leaf: k.Leaf}
 		size += headSize + 2 + 8 + 8 + len(row.Key)
 		out.Rows = append(out.Rows, row)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: row.Key}

@@ -63,7 +63,7 @@ func TestLoadLeafRows(t *testing.T) {
 				t.Fatalf("%+v", out)
 			}
 			for _, r := range out.Rows {
-				pos := antientropy.Pos{Leaf: leafOf(all, r), Bucket: r.Bucket, Key: r.Key}
+				pos := antientropy.Pos{Leaf: r.Leaf, Bucket: r.Bucket, Key: r.Key}
 				if r.Version != versions[pos.String()] {
 					t.Fatalf("%v has version %x, not %x", pos, r.Version, versions[pos.String()])
 				}
@@ -81,11 +81,6 @@ func TestLoadLeafRows(t *testing.T) {
 			t.Fatalf("got %v\nwant %v", got, want)
 		}
 	})
-}
-
-func leafOf(all []antientropy.Pos, r core.Row) uint16 {
-	i := slices.IndexFunc(all, func(p antientropy.Pos) bool { return p.Bucket == r.Bucket && bytes.Equal(p.Key, r.Key) })
-	return all[i].Leaf
 }
 
 // Objects come in the order of the keys, absent ones without, damaged ones marked.

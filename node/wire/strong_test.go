@@ -320,14 +320,14 @@ func TestStrongRefused(t *testing.T) {
 }
 
 // Whoever adds a field to what this codec carries finds it here, and says in the codec
-// which kinds have it. A Reply's AtMS stays at the node.
+// which kinds have it. A Reply's AtMS and a Row's Leaf stay at the node.
 func TestFieldsAreKnown(t *testing.T) {
 	for _, c := range []struct {
 		of     any
 		fields int
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 6}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
-		{core.Request{}, 26}, {core.Reply{}, 18}, {core.StrongReply{}, 6}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 9}, {core.Message{}, 29},
+		{core.Request{}, 26}, {core.Reply{}, 18}, {core.StrongReply{}, 6}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 29},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

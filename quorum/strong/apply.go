@@ -95,7 +95,7 @@ func (r *Replica) compact() {
 		}
 		to = min(to, r.hard.Applied)
 	}
-	if to < base+uint64(o.CutEntries) {
+	if asked := base < r.cutSoon && r.cutSoon <= to; !asked && to < base+uint64(o.CutEntries) {
 		return
 	}
 	r.dropTombstones(base+1, to)

@@ -17,6 +17,10 @@ func (r *Replica) Commit() uint64 { return r.hard.Commit }
 // Generation is that of the values that count.
 func (r *Replica) Generation() uint64 { return r.hard.Generation }
 
+// CutSoon has the log cut as soon as every store has applied this index, however few entries
+// that frees. It may be called from Storage.Stage.
+func (r *Replica) CutSoon(index uint64) { r.cutSoon = index }
+
 // HandOver has a primary ask out, for prefer if that is set, and lead on until another
 // one is named. It ends with the epoch. Its lease ends now.
 func (r *Replica) HandOver(prefer hashring.SID) {

@@ -43,6 +43,7 @@ type Replica struct {
 	wakeAt    time.Duration // when this store wanted its next step; 0: at no time
 	expireMS  int64         // completion records stamped before may go already
 	safe      uint64        // every store that holds the log has applied this much
+	cutSoon   uint64        // see CutSoon
 
 	lentUntil time.Duration // in Now.Mono; until then the promise does not rise (S11)
 	lendSeq   uint64        // batch of the bound on what is lent

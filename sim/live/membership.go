@@ -82,14 +82,14 @@ func (m *membership) grow(ctx context.Context, node *child) error {
 	return m.post(ctx, node, "undrain", "is not draining")
 }
 
-// shrink drains the spares and node at the same time, and removes them.
+// shrink drains the spares and node one after the other, and removes them.
 func (m *membership) shrink(ctx context.Context, node *child) error {
 	leavers := slices.Clone(m.r.cluster.spares)
 	if m.r.o.Nodes > fewestNodes {
 		leavers = append(leavers, node)
 	}
 	for _, c := range leavers {
-		if err := m.post(ctx, c, "drain", ""); err != nil {
+		if err := m.post(ctx, c, "drain", ""); err != nil { // refused while the one before drains
 			return err
 		}
 	}

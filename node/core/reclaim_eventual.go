@@ -1,0 +1,114 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/antientropy"
+)
+
+// eventualReclaim counts a partition's records of deleted buckets, deletes them, and then
+// their hints (D10). No hash tree has them, so replicas need not agree on when.
+//
+// It goes by leaf rows: a key's leaf follows from its bucket's name, which is gone.
+type eventualReclaim struct {
+	reclaimWalk
+	part *part
+	// uncounted: the partition's counters lack some of these records, so nothing is
+	// subtracted. Older builds kept them when they left a partition, and zeroed the counters.
+	uncounted bool
+	damaged   bool // a record could not be read, so the counters still have it
+}
+
+// leaves reads a slice of leaf rows, and keeps those of deleted buckets.
+func (w *eventualReclaim) leaves(after antientropy.Pos, then func(*Loaded)) {
+	w.read(Load{Kind: LoadLeafRows, LeafAfter: after, LeafUpto: antientropy.End, MaxRows: reclaimRows}, func(l *Loaded) {
+		l.Rows = slices.DeleteFunc(l.Rows, func(r Row) bool { return !w.c.ring.Deleted(r.Bucket) })
+		then(l)
+	})
+}
+
+func (w *eventualReclaim) count(after antientropy.Pos, found uint64) {
+	w.leaves(after, func(l *Loaded) {
+		switch found += uint64(len(l.Rows)); {
+		case l.More:
+			w.count(l.Last, found)
+		case found == 0:
+			w.hints(w.c.book.Lines(w.partition), nil, 1)
+		case !w.part.treesKnown():
+			w.fail()
+		default:
+			w.uncounted = w.part.counters.Keys+w.part.counters.Tombstones < w.part.treeKeys()+found
+			w.records(antientropy.Pos{})
+		}
+	})
+}
+
+func (w *eventualReclaim) records(after antientropy.Pos) { w.leaves(after, w.drop) }
+
+// drop deletes the records of a slice of leaf rows. The counters need their sizes, so the
+// store first reads them beside the shard, a bounded number of bytes at a time.
+func (w *eventualReclaim) drop(slice *Loaded) {
+	switch c := w.c; {
+	case len(slice.Rows) > 0:
+		w.read(Load{Kind: LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows)}, func(l *Loaded) {
+			for i := range l.Rows {
+				w.dropRecord(&slice.Rows[i])
+			}
+			slice.Rows = slice.Rows[len(l.Rows):]
+			c.whenDurable(c.lastSeq, func() { w.drop(slice) })
+		})
+	case slice.More:
+		w.records(slice.Last)
+	default:
+		if w.uncounted || w.damaged {
+			c.recount(w.part)
+		}
+		w.hints(c.book.Lines(w.partition), nil, 1)
+	}
+}
+
+func (w *eventualReclaim) dropRecord(r *Row) {
+	if !w.uncounted {
+		old, _, err := w.c.record(w.partition, r.Bucket, r.Key)
+		w.damaged = w.damaged || err != nil
+		w.part.countRecord(old, -1)
+		w.c.touch(w.part)
+	}
+	w.c.stageGone(w.part, r.Bucket, r.Key, r.Leaf)
+	w.charge(RowCost)
+}
+
+// hints walks the first of the lines from a cursor on, and then the others.
+func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows int) {
+	if len(lines) == 0 {
+		w.end()
+		return
+	}
+	c := w.c
+	w.read(Load{Kind: LoadHints, Target: lines[0].Target, After: after, MaxRows: rows}, func(l *Loaded) {
+		if l.More {
+			last := &l.Rows[len(l.Rows)-1]
+			after, rows = w.onward(last.Bucket, last.Cursor)
+		} else {
+			lines, after, rows = lines[1:], nil, 1
+		}
+		gone := slices.DeleteFunc(l.Rows, func(r Row) bool { return !c.ring.Deleted(r.Bucket) })
+		for _, r := range c.soundHints(w.part, gone) {
+			c.dropHint(w.part, &r, false)
+			w.charge(RowCost)
+		}
+		c.whenDurable(c.lastSeq, func() { w.hints(lines, after, rows) })
+	})
+}
+
+func (p *part) treesKnown() bool {
+	return !slices.ContainsFunc(p.trees, func(t treeOf) bool { return !t.tree.Known() })
+}
+
+// treeKeys counts the records in the partition's trees.
+func (p *part) treeKeys() (n uint64) {
+	for _, t := range p.trees {
+		n += uint64(t.tree.Root().Keys)
+	}
+	return n
+}

@@ -1,0 +1,72 @@
+package core
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// reclaimTimeout bounds how long a primary without a majority holds up other partitions.
+const reclaimTimeout = 2 * time.Second
+
+// strongReclaim has a primary delete the values of deleted buckets as a client would (D10).
+// If each member dropped them by itself, their sums would differ meanwhile (D5). Ordinary
+// entries also reach members that are away, and those of older builds.
+type strongReclaim struct {
+	reclaimWalk
+	sp      *strongPart
+	slice   *Loaded
+	waiting int // deletes of the slice without a reply
+	failed  bool
+}
+
+func (w *strongReclaim) values(after []byte, rows int) {
+	c, r := w.c, w.sp.r
+	generation := r.Generation()
+	w.read(Load{Kind: LoadStrong, Part: strong.PartValues, Generation: generation, After: after, MaxRows: rows}, func(l *Loaded) {
+		if r.Generation() != generation || c.overlay.bytes > MaxOverlay {
+			w.fail()
+			return
+		}
+		w.slice = l
+		for _, row := range l.Strong {
+			w.charge(int64(row.Value.Size()) + RowCost)
+			if row.Value.Live() && c.ring.Deleted(row.Bucket) {
+				w.waiting++
+				c.touchStrong(w.sp)
+				r.Submit(&strong.Op{Kind: strong.OpDelete, Bucket: row.Bucket, Key: row.Key, Deadline: c.now.Mono + reclaimTimeout, Waiter: w})
+			}
+		}
+		w.next()
+	})
+}
+
+func (w *strongReclaim) replied(r *strong.Reply) {
+	w.waiting--
+	w.failed = w.failed || r.Outcome != strong.OK
+	w.next()
+}
+
+func (w *strongReclaim) next() {
+	switch l := w.slice; {
+	case w.waiting > 0:
+	case w.failed:
+		w.fail()
+	case l.More:
+		w.values(w.onward(l.Strong[len(l.Strong)-1].Bucket, l.Next))
+	default:
+		w.end()
+	}
+}
+
+// noteValue sees each value that a member stores. One of a deleted bucket may come late, by
+// the log or a snapshot. Once it is deleted the log is cut, since it may hold the value too.
+func (sp *strongPart) noteValue(row *strong.Row) {
+	switch {
+	case !sp.c.ring.Deleted(row.Bucket):
+	case row.Value.Live():
+		sp.leftovers.maybe = true
+	default:
+		sp.r.CutSoon(row.Value.Version.Index)
+	}
+}

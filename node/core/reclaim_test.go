@@ -1,0 +1,235 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+const doomedKeys = 3 * reclaimRows
+
+// rowsOf counts the rows of all kinds that the disks have of a bucket.
+func (w *world) rowsOf(b hashring.BucketID) int {
+	rows := map[hashring.BucketID]int{}
+	for _, n := range w.nodes {
+		for k := range n.disk.records {
+			rows[k.bucket]++
+		}
+		for k := range n.disk.leaves {
+			rows[k.bucket]++
+		}
+		for k := range n.disk.hints {
+			rows[k.bucket]++
+		}
+		for _, s := range n.disk.strong {
+			for _, e := range s.entries {
+				rows[e.Bucket]++
+			}
+			for _, g := range s.gens {
+				for _, row := range g.values {
+					rows[row.Bucket]++
+				}
+			}
+		}
+	}
+	return rows[b]
+}
+
+func (w *fillWorld) deleteBucket(name string) {
+	w.mustApply(hashring.Command{Kind: hashring.KindDeleteBucket, DeleteBucket: &hashring.DeleteBucket{Name: name}})
+}
+
+// D10: each story deletes bucket "lww". Nothing of it stays, and all of the others does.
+func TestDeletedBucketsLoseTheirRows(t *testing.T) {
+	const id = 4
+	for name, tell := range map[string]func(w *fillWorld){
+		"at once": func(w *fillWorld) { w.deleteBucket("lww") },
+		"a store was away": func(w *fillWorld) {
+			w.crash(w.node("b"), false)
+			w.deleteBucket("lww")
+			w.start(w.node("b"), true)
+		},
+		"a store is killed half-way": func(w *fillWorld) {
+			w.deleteBucket("lww")
+			w.until("b has begun", func() bool { return len(w.node("b").disk.records) < doomedKeys })
+			w.again("b")
+		},
+		"a record is damaged": func(w *fillWorld) {
+			w.node("b").disk.corrupt[rowKey{bucket: id, key: "k7"}] = true
+			w.deleteBucket("lww")
+		},
+		"an older build left the records uncounted": func(w *fillWorld) {
+			var n Counters
+			for k, o := range w.node("b").disk.records {
+				if k.bucket != id {
+					n.Count(o)
+				}
+			}
+			w.node("b").disk.counters[0] = n
+			w.deleteBucket("lww")
+			w.again("b")
+		},
+		"a store leaves the partition first": func(w *fillWorld) {
+			w.node("a").core.reclaim.busy = true
+			w.deleteBucket("lww")
+			w.place(hashring.PlaceCopy, "a", "d")
+			w.until("a has left", w.settled)
+		},
+		"rows are written after the walk": func(w *fillWorld) {
+			w.deleteBucket("lww")
+			w.run(5 * time.Second)
+			w.view("", "abde")
+			a, d := w.node("a").core, w.node("d").core
+			a.stageRecord(a.part(0), id, []byte("late"), 77, nil, valueOf(7, 1, "v"))
+			d.stageHint(d.part(0), HintWrite{0, id, []byte("late"), sidOf("c"), d.generation(), valueOf(7, 1, "v")}, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newMoveWorld(t)
+			for i := range doomedKeys {
+				w.put("a", "lww", fmt.Sprint("k", i), "", sized(4000), wOf(3))
+			}
+			w.del("a", "lww", "k0", wOf(3))
+			w.put("a", "strict", "k1", "v", wOf(3))
+			w.put("a", "single", "k1", "v")
+			w.onStep = func(n *wnode, r *Ready) {
+				if r.Batch != nil && len(r.Batch.Records) > leaveRows {
+					t.Errorf("%s drops %d records at once", n.name, len(r.Batch.Records))
+				}
+			}
+			tell(w)
+			w.run(10 * time.Second)
+			w.expect("rows", fmt.Sprint(w.rowsOf(id), w.rowsOf(3), w.rowsOf(5)), "0 6 2")
+			for _, n := range w.nodes {
+				if n.disk.checkCounters(t, n.name); n.core.part(0).treeKeys() != uint64(len(n.disk.records)) {
+					t.Errorf("%s: the trees have %d keys", n.name, n.core.part(0).treeKeys())
+				}
+			}
+		})
+	}
+}
+
+func TestHintsOfADeletedBucketDoNotWaitForTheirTarget(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		w := newMoveWorld(t)
+		w.crash(w.node("c"), false)
+		w.view("", "abd")
+		for i := range doomedKeys {
+			w.put("a", "lww", fmt.Sprint("k", i), "gone", wOf(3))
+			w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
+		}
+		if w.deleteBucket("lww"); restart {
+			w.again("d")
+			w.run(reclaimFirst)
+		}
+		w.run(5 * time.Second)
+		w.expect("rows", fmt.Sprint(w.rowsOf(4), len(w.node("d").disk.hints)), fmt.Sprint(0, doomedKeys))
+		w.node("d").disk.checkCounters(t, "d")
+	}
+}
+
+// A store starts with a ring that lacks a bucket which nobody has deleted.
+func TestUnknownBucketsKeepTheirRows(t *testing.T) {
+	for _, recovered := range []bool{false, true} {
+		w := newMoveWorld(t)
+		w.put("a", "lww", "k", "v", wOf(3))
+		w.deleteBucket("lww")
+		s := *w.ring.State
+		w.mustApply(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "new"}})
+		id := w.ring.Buckets["new"].ID
+		if w.put("a", "new", "k", "v", wOf(3)); recovered {
+			s.RecoveredFrom, s.Version, s.Group = s.Version, 1000, 1000
+		}
+		w.ring = hashring.NewRing(&s)
+		for _, n := range w.nodes {
+			w.again(n.name)
+		}
+		w.run(2 * reclaimFirst)
+		w.expect("rows", fmt.Sprint(w.rowsOf(4), w.rowsOf(id)), "0 6")
+	}
+}
+
+// D10: each story deletes the strong bucket "t", which follows "s" in the order of rows.
+func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
+	for name, tell := range map[string]func(w *strongWorld){
+		"at once": func(w *strongWorld) { w.remake("t", hashring.Strong) },
+		"the primary is killed half-way": func(w *strongWorld) {
+			a := w.node("a")
+			w.remake("t", hashring.Strong)
+			from := a.core.strong.parts[0].r.Commit()
+			w.until("a has begun", func() bool { return a.core.strong.parts[0].r.Commit() > from+1 })
+			w.crash(a, false)
+			w.run(10 * time.Second)
+			w.start(a, true)
+		},
+		"all were away": func(w *strongWorld) {
+			w.remake("t", hashring.Strong)
+			for _, n := range w.nodes {
+				w.crash(n, false)
+				w.start(n, true)
+			}
+			w.run(reclaimFirst)
+		},
+		"a write is applied behind the walk": func(w *strongWorld) {
+			w.frozen, w.fate = true, cut(hold, "a", "bc", MsgStrong)
+			w.startPut("a", "t", "a", "v")
+			w.remake("t", hashring.Strong)
+			w.run(1100 * time.Millisecond)
+			w.letGo()
+		},
+		"there is no majority at first": func(w *strongWorld) {
+			w.frozen, w.fate = true, cut(drop, "a", "bc", MsgStrong)
+			w.remake("t", hashring.Strong)
+			w.run(5 * time.Second)
+			w.frozen, w.fate = false, nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newStrongWorldAt(t, "abc", 1, hashring.FeatureMoves, 0)
+			w.active()
+			for i := range doomedKeys {
+				w.put("a", "s", fmt.Sprint("k", i), "v")
+				w.put("a", "t", fmt.Sprint("k", i), "v")
+			}
+			w.run(2 * reclaimFirst) // past the search after a start
+			tell(w)
+			w.run(30 * time.Second)
+			w.expect("rows", fmt.Sprint(w.rowsOf(6), w.rowsOf(5)), fmt.Sprint(0, 3*doomedKeys))
+			w.checkStrong()
+			for _, n := range w.nodes {
+				d, sum := n.disk.strongPart(0), uint64(0)
+				for _, row := range d.gen(d.hard.Generation).values {
+					sum += strong.SumOf(row.Bucket, row.Key, row.Value)
+				}
+				if s := n.core.strong.parts[0].r.Status(); sum != d.hard.Sum || s.Conflicts > 0 {
+					t.Errorf("%s: sum %x, its values add up to %x; %+v", n.name, d.hard.Sum, sum, s)
+				}
+			}
+		})
+	}
+}
+
+func TestALeftStrongPartitionLosesItsRows(t *testing.T) {
+	w := newStrongWorld(t, "abc", 1)
+	w.active()
+	w.put("a", "s", "k", "v")
+	w.run(5 * time.Second)
+	w.expect("a value and an entry each", fmt.Sprint(w.rowsOf(5)), "6")
+	w.change(0, func(part *hashring.Partition, conf *hashring.StrongConfig) {
+		part.Epoch++
+		conf.Epoch, conf.Activated, conf.Sets = part.Epoch, false, [][]hashring.SID{conf.Sets[0][:2]}
+	})
+	w.run(5 * time.Second)
+	w.expect("without c", fmt.Sprint(w.rowsOf(5)), "4")
+}
+
+func TestExpiredValuesLoseTheirRows(t *testing.T) {
+	w := newMoveWorld(t)
+	w.purges = true
+	w.put("a", "strict", "k", "v", wOf(3), func(r *Request) { r.TTL = time.Second })
+	w.expect("a record and a leaf row each", fmt.Sprint(w.rowsOf(3)), "6")
+	w.until("all are gone", func() bool { return w.rowsOf(3) == 0 })
+}
