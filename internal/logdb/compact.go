@@ -13,6 +13,9 @@ import (
 // compactBytes is about how much of the tree one call of goleveldb compacts. Close waits for it.
 const compactBytes = 32 << 20
 
+// idlePerByte is how long the next compaction waits for each byte of the tree: about 2 s a MiB.
+const idlePerByte = 2 * time.Microsecond
+
 // deletedSize estimates what a deletion leaves in the tree: its marker and the old row.
 func deletedSize(key []byte) int64 { return int64(2*len(key) + 64) }
 
@@ -28,16 +31,15 @@ func (db *DB) treeIsStale() bool {
 
 // compactIfStale is called with reclaimer.mu held.
 func (db *DB) compactIfStale() error {
-	r, began := &db.reclaimer, time.Now()
-	free := db.o.Free()
-	early := began.Before(r.compactAt) && db.stale.Load() < free/4
+	r, free := &db.reclaimer, db.o.Free()
+	early := time.Now().Before(r.compactAt) && db.stale.Load() < free/4
 	if !db.treeIsStale() || early || free < min(db.treeSize()+2*int64(db.o.BufferSize), 3*compactBytes) {
 		return nil
 	}
 	r.busy.Store(true)
 	before := db.treeSize()
 	err := db.Compact()
-	r.compactAt = time.Now().Add(idleFactor * time.Since(began))
+	r.compactAt = time.Now().Add(time.Duration(before) * idlePerByte)
 	r.reclaimed.Add(max(0, before-db.treeSize()))
 	return err
 }

@@ -30,14 +30,18 @@ func (f *filter) bits(key []byte) (*atomic.Uint64, uint64) {
 	return &f.words[(h>>32)*uint64(len(f.words))>>32], 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)
 }
 
-func (f *filter) add(key []byte) {
+// add reports whether the key is certainly new.
+func (f *filter) add(key []byte) bool {
 	if f == nil {
-		return
+		return false
 	}
-	if word, mask := f.bits(key); word.Load()&mask != mask {
-		word.Or(mask)
-		f.keys.Add(1)
+	word, mask := f.bits(key)
+	if word.Load()&mask == mask {
+		return false
 	}
+	word.Or(mask)
+	f.keys.Add(1)
+	return true
 }
 
 func (f *filter) excludes(key []byte) bool {

@@ -69,7 +69,8 @@ type DB struct {
 	segments map[uint64]usage // the covered segments, by number
 
 	filter    atomic.Pointer[filter] // nil until the first walk has ended
-	written   atomic.Int64           // bytes that Write has appended to the log
+	written   atomic.Int64           // bytes that Write has appended since the last walk began
+	inserted  atomic.Int64           // the part of them that is values of new keys
 	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
 	waiters   atomic.Int32           // goroutines that wait for a checkpoint
 	reclaimer reclaimer

@@ -14,10 +14,10 @@ import (
 const (
 	// reclaimEvery is how often the reclaimer checks whether a pass is due.
 	reclaimEvery = time.Second
-	// After few writes a pass waits at least minIdle, and idleFactor times as long as it takes
-	// to walk over the keys: 1 % of a processor.
+	// After few writes a pass waits at least minIdle, and idlePerKey for each key. Walking
+	// over them then takes about 2 % of a processor.
 	minIdle    = 10 * time.Second
-	idleFactor = 100
+	idlePerKey = 30 * time.Microsecond
 	// reclaimRest is how many times as long as it works a pass rests, unless it falls behind.
 	reclaimRest = 7
 )
@@ -27,11 +27,9 @@ type reclaimer struct {
 	busy      atomic.Bool
 	reclaimed atomic.Int64
 
-	mu        sync.Mutex    // one pass at a time; guards the rest
-	written   int64         // DB.written when the last walk began
-	keys      int64         // separable ones, as it counted
-	live      int64         // in the log, as it counted
-	took      time.Duration // for its walk, without rests and moves
+	mu        sync.Mutex // one pass at a time; guards the rest
+	keys      int64      // separable ones, as the last walk counted
+	live      int64      // bytes in the log, likewise
 	ended     time.Time
 	migrated  bool      // the tree has no large values
 	done      bool      // nothing is left to do until the next write
@@ -61,18 +59,30 @@ func (db *DB) reclaimDue() bool {
 	r := &db.reclaimer
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	written, idle := db.written.Load()-r.written, time.Since(r.ended)
+	written, idle := db.written.Load(), time.Since(r.ended)
+	wait := time.Duration(r.keys) * idlePerKey
 	switch {
 	case idle >= minIdle && db.filter.Load().full():
 		return true
 	case written == 0 && r.done:
 		return false
-	case idle >= max(minIdle, idleFactor*r.took):
+	case idle >= max(minIdle, wait):
 		return true
-	case idle >= max(minIdle, reclaimRest*r.took) && db.o.Free() < r.live/16:
+	case idle >= max(minIdle, wait/8) && db.o.Free() < r.live/16:
 		return true // on a nearly full disk somebody is waiting for deletes to take effect
 	}
-	return written >= max(int64(db.o.SegmentSize), min(r.live+db.treeSize(), db.o.Free())/4)
+	return db.behind()
+}
+
+// behind reports whether so much may have died since the last walk began that the next one is
+// due, and that one in progress must not rest. New keys replace nothing, but may soon be deleted.
+func (db *DB) behind() bool {
+	written := db.written.Load()
+	if written < int64(db.o.SegmentSize) {
+		return false
+	}
+	size := db.reclaimer.live + db.treeSize()
+	return written-db.inserted.Load() >= size/4 || written >= min(size, db.o.Free()/4)
 }
 
 // Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
@@ -91,7 +101,8 @@ func (db *DB) Reclaim() error {
 	}
 	var victims map[uint64]bool // none at first: choosing them needs fresh counts
 	for {
-		r.written = db.written.Load()
+		db.written.Store(0)
+		db.inserted.Store(0)
 		progress, err := db.walk(victims)
 		if err == nil {
 			err = db.compactIfStale()
@@ -138,12 +149,6 @@ func chooseVictims(segments map[uint64]usage, free, budget int64) map[uint64]boo
 		}
 	}
 	return victims
-}
-
-// urgent reports whether the reclaimer must work without rests to keep up with writes.
-func (db *DB) urgent() bool {
-	r := &db.reclaimer
-	return db.written.Load()-r.written > min(r.live/4+int64(db.o.SegmentSize), db.o.Free()/8)
 }
 
 func (db *DB) usage() map[uint64]usage {

@@ -30,7 +30,6 @@ type walker struct {
 	budget  int64 // for large values that are in the tree
 	left    bool  // some of those did not fit
 	moved   int64
-	took    time.Duration
 
 	moves []move
 	batch leveldb.Batch
@@ -60,14 +59,14 @@ func (db *DB) walk(victims map[uint64]bool) (progress bool, err error) {
 		if from, err = w.slice(from); err != nil {
 			return false, err
 		}
-		if from != nil && !db.urgent() {
+		if from != nil && !db.behind() {
 			db.rest(reclaimRest * time.Since(began))
 		}
 	}
 	if filter != nil {
 		db.filter.Store(filter)
 	}
-	r.keys, r.live, r.took, r.migrated = w.keys, total(w.counted).live+w.moved, w.took, !w.left
+	r.keys, r.live, r.migrated = w.keys, total(w.counted).live+w.moved, !w.left
 	maps.DeleteFunc(w.counted, func(number uint64, u usage) bool { return u == before[number] })
 	if len(w.counted) == 0 {
 		return w.moved > 0, nil
@@ -92,9 +91,7 @@ func (w *walker) slice(from []byte) (next []byte, err error) {
 		return nil, err
 	}
 	defer s.Release()
-	began := time.Now()
 	next, err = w.scan(s, from)
-	w.took += time.Since(began)
 	if err != nil || len(w.moves) == 0 {
 		return next, err
 	}

@@ -123,7 +123,9 @@ func (db *DB) apply(b *buffer, f frame, verify bool) error {
 	defer b.mu.Unlock()
 	return f.each(func(c change) {
 		if c.kind == rowApart {
-			db.filter.Load().add(c.key)
+			if db.filter.Load().add(c.key) {
+				db.inserted.Add(int64(len(c.value)))
+			}
 			db.log.nextFilter.add(c.key)
 		}
 		switch {
