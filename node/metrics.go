@@ -88,6 +88,13 @@ func (s *snapshot) hintAge() float64 {
 	return max(0, float64(s.n.now().ClusterMS-s.core.OldestHintMS)/1000)
 }
 
+func (s *snapshot) prefetches() (total float64) {
+	for _, shard := range s.n.router.shards {
+		total += float64(shard.prefetch.started.Load())
+	}
+	return total
+}
+
 func (s *snapshot) ready() float64 {
 	if slices.ContainsFunc(backend{s.n}.Ready(), func(c httpapi.Check) bool { return !c.OK }) {
 		return 0
@@ -161,6 +168,7 @@ var figures = []figure{
 		return 0
 	}),
 	counter("store_reclaimed_bytes_total", "Disk space given back by reclaiming.", func(s *snapshot) float64 { return float64(s.store.ReclaimedBytes) }),
+	counter("prefetches_total", "Rows read outside the shards because reads from the disk were slow.", (*snapshot).prefetches),
 	counter("peer_messages_sent_total", "Messages sent to peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Sent) }),
 	counter("peer_messages_dropped_total", "Messages to peers dropped for a full or missing connection.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Dropped) }),
 	counter("peer_writes_total", "Write system calls towards peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),

@@ -67,7 +67,7 @@ type Node struct {
 	cancel   context.CancelFunc
 	stopData chan struct{}  // stops shards and loaders
 	stopDisk chan struct{}  // then the committer
-	data     sync.WaitGroup // shards, loaders
+	data     sync.WaitGroup // shards, loaders, prefetch readers
 	disk     sync.WaitGroup // the committer
 	rest     sync.WaitGroup // everything else
 	done     chan error
@@ -187,6 +187,9 @@ func (n *Node) runShards() {
 	for _, s := range n.router.shards {
 		n.data.Go(func() { s.run(n.stopData) })
 		n.data.Go(func() { s.load(n.store, n.stopData) })
+		for range prefetchReaders {
+			n.data.Go(func() { s.prefetch.read(n.stopData) })
+		}
 	}
 	n.disk.Go(func() { n.commit.run(n.stopDisk) })
 }

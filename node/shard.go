@@ -47,6 +47,8 @@ type shard struct {
 	doubt   func(error)         // of the store: damage that a step has met
 	stats   atomic.Pointer[core.Stats]
 	asks    chan func(*core.Core) // questions of people, between two steps
+
+	prefetch *prefetcher // between the mailbox and the core
 }
 
 // outlet is where messages and replies of shards go.
@@ -58,6 +60,8 @@ type outlet interface {
 // backing is the store as a node needs it.
 type backing interface {
 	core.Engine
+	RecordCached(p uint32, b hashring.BucketID, key []byte) bool
+	StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool
 	CommitAll(turn []store.Staged) error
 	Load(l core.Load) core.Loaded
 	Doubt(why error)
@@ -65,7 +69,9 @@ type backing interface {
 
 func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,
 	want func(uint64, hashring.SID), propose func(core.Proposal), say func([]strong.Word)) *shard {
-	sh := &shard{id: cfg.Shard, core: core.New(cfg, s), mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, say: say, doubt: s.Doubt}
+	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, say: say, doubt: s.Doubt}
+	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
+	sh.core = core.New(cfg, &sh.prefetch.engine)
 	commit.serve(cfg.Shard, sh.mailbox)
 	return sh
 }
@@ -94,13 +100,7 @@ func (s *shard) run(stop <-chan struct{}) {
 		// Let those who can run add their events first: they share this step and its writes.
 		runtime.Gosched()
 		events = s.mailbox.take(events)
-		var next time.Duration
-		for rest := events; ; rest = rest[min(maxStep, len(rest)):] {
-			next = s.handle(s.core.Step(s.clock(), rest[:min(maxStep, len(rest))]))
-			if len(rest) <= maxStep {
-				break
-			}
-		}
+		next := s.step(s.prefetch.filter(events))
 		clear(events) // what has been handled must not be kept alive
 		if now := time.Now(); now.Sub(published) > statsEvery {
 			published = now
@@ -111,7 +111,22 @@ func (s *shard) run(stop <-chan struct{}) {
 		if next > 0 {
 			wait = max(next-s.clock().Mono, 0)
 		}
+		if s.prefetch.held > 0 {
+			wait = min(wait, expireEvery)
+		}
 		timer.Reset(wait)
+	}
+}
+
+// step gives the core all events, in at least one step, and returns its deadline.
+func (s *shard) step(events []core.Event) time.Duration {
+	for {
+		n := min(maxStep, len(events))
+		next := s.handle(s.core.Step(s.clock(), events[:n]))
+		clear(events[:n])
+		if events = events[n:]; len(events) == 0 {
+			return next
+		}
 	}
 }
 

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// rowRef is the row that an event names: a record, or a value of a strong bucket.
+type rowRef struct {
+	partition  uint32
+	bucket     hashring.BucketID
+	key        []byte
+	strong     bool
+	generation uint64
+	// local predicts that the core will read the row from this store. A wrong guess only costs time.
+	local bool
+}
+
+// rowOf returns the row that e names, if any. Messages between strong replicas name
+// none here: they must keep their order.
+func (p *prefetcher) rowOf(e *core.Event) (rowRef, bool) {
+	switch m := e.Message; {
+	case e.Request != nil:
+		return p.rowOfRequest(e.Request)
+	case m == nil:
+	case m.Kind == core.MsgForward:
+		return p.rowOfRequest(m.Request)
+	case m.Kind == core.MsgWrite, m.Kind == core.MsgRead && !m.Fallback:
+		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, local: true}, true
+	}
+	return rowRef{}, false
+}
+
+func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
+	if p.ring == nil || r.Op == core.OpList {
+		return rowRef{}, false
+	}
+	b, ok := p.ring.Bucket(r.Bucket)
+	if !ok {
+		return rowRef{}, false
+	}
+	part := p.ring.PartitionOf(hashring.Hash(r.Bucket, r.Key))
+	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
+	switch {
+	case !row.strong:
+		row.local = p.ring.Owns(part, p.ring.N(b, part), p.self)
+	case r.Level == core.LevelQuorum, r.Level == core.LevelReplica, r.Level == core.LevelStale:
+		row.local = slices.Contains(p.ring.StrongMembers(part), p.self)
+	default:
+		row.local = p.ring.StrongPrimary(part) == p.self
+	}
+	return row, true
+}
+
+func (r *rowRef) cached(s backing) bool {
+	if r.strong {
+		return s.StrongValueCached(r.partition, r.generation, r.bucket, r.key)
+	}
+	return s.RecordCached(r.partition, r.bucket, r.key)
+}
+
+// read brings the row into memory and returns its size.
+func (r *rowRef) read(s backing) int {
+	if r.strong {
+		v, _ := s.StrongValue(r.partition, r.generation, r.bucket, r.key)
+		return v.Size()
+	}
+	o, _ := s.Record(r.partition, r.bucket, r.key)
+	return o.Size()
+}

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+const (
+	// cachedRead is about the longest that a hit of the row cache takes.
+	cachedRead = 4 * time.Microsecond
+	// slowRead is ten times a miss that the page cache serves; each byte may add slowReadPerByte.
+	slowRead        = 150 * time.Microsecond
+	slowReadPerByte = 10 * time.Nanosecond
+	// Reads of more than maxTimed bytes never count as slow. A busy processor interrupts most of
+	// them, and the row cache does not keep them, so a false alarm would double their cost.
+	maxTimed = 64 << 10
+	// Each read adds its weight to a score, which rises while more than one miss in nine, and
+	// one read in 257, is slow. A busy processor makes fewer look slow by interrupting them.
+	slowWeight, fastWeight, hitWeight = 256, -32, -1
+	// coldScore is the score at which the store counts as cold. At zero it is warm again.
+	coldScore = 8 * slowWeight
+)
+
+// timedEngine is the store as a core reads it. It notices when reads wait for the disk.
+// Only the shard's goroutine uses it.
+type timedEngine struct {
+	backing
+	began time.Time // time.Since reads one clock, time.Now two
+	score int
+	cold  bool
+	// generations holds the generation that the core last read in each strong partition.
+	generations map[uint32]uint64
+}
+
+// Record is for core.Engine.
+func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	start := time.Since(t.began)
+	o, err := t.backing.Record(p, b, key)
+	t.observe(start, o.Size())
+	return o, err
+}
+
+// StrongValue is for core.Engine.
+func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
+	t.generations[p] = generation
+	start := time.Since(t.began)
+	v, err := t.backing.StrongValue(p, generation, b, key)
+	t.observe(start, v.Size())
+	return v, err
+}
+
+// observe scores a read of the core. While the store is cold, the readers have the misses.
+func (t *timedEngine) observe(start time.Duration, size int) {
+	if took := time.Since(t.began) - start; took > cachedRead && !t.cold {
+		t.missed(took, size)
+	} else {
+		t.add(hitWeight)
+	}
+}
+
+// missed scores one miss of the row cache.
+func (t *timedEngine) missed(took time.Duration, size int) {
+	if size <= maxTimed && took > slowRead+time.Duration(size)*slowReadPerByte {
+		t.add(slowWeight)
+	} else {
+		t.add(fastWeight)
+	}
+}
+
+func (t *timedEngine) add(weight int) {
+	t.score = min(max(t.score+weight, 0), coldScore)
+	t.cold = t.score == coldScore || t.cold && t.score > 0
+}
