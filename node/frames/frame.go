@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/wire"
 )
 
 // A frame is CRC-32C(4), type(1), length(3), id(4), payload; the CRC covers all
@@ -86,7 +87,7 @@ func parseFrame(b []byte) (f frame, size int, err error) {
 // outgoing is a large message on its way.
 type outgoing struct {
 	id   uint32
-	rest []byte
+	rest [][]byte
 	sent bool // the first chunk has left
 }
 
@@ -96,12 +97,16 @@ func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
 	dst = beginFrame(dst, m.id)
 	if !m.sent {
 		kind, m.sent = frameFirst, true
-		dst = binary.BigEndian.AppendUint32(dst, uint32(len(m.rest)))
+		dst = binary.BigEndian.AppendUint32(dst, uint32(wire.PartsSize(m.rest)))
 		room -= chunkHead
 	}
-	part := m.rest[:min(len(m.rest), room)]
-	dst = append(dst, part...)
-	m.rest = m.rest[len(part):]
+	for room > 0 && len(m.rest) > 0 {
+		n := min(len(m.rest[0]), room)
+		dst, room = append(dst, m.rest[0][:n]...), room-n
+		if m.rest[0] = m.rest[0][n:]; len(m.rest[0]) == 0 {
+			m.rest = m.rest[1:]
+		}
+	}
 	sealFrame(dst, at, kind)
 	return dst, len(m.rest) == 0
 }
@@ -109,8 +114,10 @@ func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
 // chunker sends large messages in turns.
 type chunker struct{ queue []*outgoing }
 
-// add queues the encoded message b, which it keeps.
-func (c *chunker) add(id uint32, b []byte) { c.queue = append(c.queue, &outgoing{id: id, rest: b}) }
+// add queues the parts of an encoded message, which it keeps.
+func (c *chunker) add(id uint32, parts ...[]byte) {
+	c.queue = append(c.queue, &outgoing{id: id, rest: parts})
+}
 
 // turns is how many large messages share the connection; the next ones wait, so
 // that the far side has few of them half.

@@ -14,7 +14,7 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 	want := map[uint32][]byte{}
 	for id := range uint32(2 * turns) {
 		want[id] = bytes.Repeat([]byte{byte(id)}, 3*maxPayload+int(id))
-		out.add(id, want[id])
+		out.add(id, want[id][:10], want[id][10:2*maxPayload], want[id][2*maxPayload:])
 	}
 	in := assembly{limit: 1 << 30}
 	rounds, ended := 0, map[uint32]int{}

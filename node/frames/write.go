@@ -91,7 +91,7 @@ func (w *writer) round(todo []answer, control []byte) bool {
 // left is the bytes of large messages still to be sent.
 func (c *chunker) left() (n int64) {
 	for _, m := range c.queue {
-		n += int64(len(m.rest))
+		n += int64(wire.PartsSize(m.rest))
 	}
 	return n
 }
@@ -130,9 +130,12 @@ func (w *writer) add(a *answer) {
 	if code == api.Internal && a.fault == nil && a.reply.Code == core.OK {
 		w.c.s.Log.Error("value fails its checksum at the way out", "request", p.req.ID, "partition", a.reply.Partition)
 	}
-	if size := wire.ClientReplySize(rep); size > maxPayload {
+	switch size := wire.ClientReplySize(rep); {
+	case size > maxPayload && a.size <= int64(size+maxPayload):
+		w.large.add(p.id, wire.ClientReplyParts(rep)...)
+	case size > maxPayload: // one sibling of several: sharing it would keep the others in memory, uncounted
 		w.large.add(p.id, wire.AppendClientReply(make([]byte, 0, size), rep))
-	} else {
+	default:
 		at := len(w.out)
 		w.out = wire.AppendClientReply(beginFrame(w.out, p.id), rep)
 		sealFrame(w.out, at, frameMessage)

@@ -47,3 +47,13 @@ func TestReceiveAllocs(t *testing.T) {
 		t.Errorf("receiving %d messages allocated %v times, %d were received", many, n, got)
 	}
 }
+
+// TestLargeValuesAreNotCopied: the outbox holds the value itself and counts its bytes.
+func TestLargeValuesAreNotCopied(t *testing.T) {
+	l := &link{wake: make(chan struct{}, 1)}
+	m := write(sid(2), 1, core.MaxValue)
+	l.putLarge(m)
+	if parts := l.queue[0]; &parts[len(parts)-1][0] != &m.Object.Siblings[0].Value[0] || l.queued < core.MaxValue {
+		t.Errorf("%d parts, counted as %d bytes", len(parts), l.queued)
+	}
+}

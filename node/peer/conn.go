@@ -217,15 +217,18 @@ func (l *link) flushBulk(c *conn) {
 	m := l.queue[0]
 	l.queue[0] = nil
 	l.queue = l.queue[1:]
-	l.queued -= len(m)
+	length := wire.PartsSize(m)
+	l.queued -= length
 	l.held--
 	l.mu.Unlock()
-	kind, total := frameFirst, binary.BigEndian.AppendUint32(nil, uint32(len(m)))
+	kind, total := frameFirst, binary.BigEndian.AppendUint32(nil, uint32(length))
 	for len(m) > 0 {
 		var bufs net.Buffers
 		for size := 0; len(m) > 0 && size < pieceBytes; kind, total = frameNext, nil {
-			part := m[:min(len(m), maxPayload-len(total))]
-			m = m[len(part):]
+			part := m[0][:min(len(m[0]), maxPayload-len(total))]
+			if m[0] = m[0][len(part):]; len(m[0]) == 0 {
+				m = m[1:]
+			}
 			bufs = append(bufs, chunkHeader(kind, total, part), part)
 			size += len(part)
 		}

@@ -39,7 +39,7 @@ type link struct {
 
 	mu       sync.Mutex // held for memory work only
 	buf      []byte     // kindMessages: sealed frames
-	queue    [][]byte   // kindBulk: encoded messages
+	queue    [][][]byte // kindBulk: encoded messages, each in parts
 	queued   int        // bytes in queue
 	messages uint64     // ever put into the outbox
 	held     uint64     // of which in buf or queue
@@ -120,6 +120,7 @@ func (l *link) mayPut(isFull bool) (verdict, bool) {
 }
 
 // putLarge encodes m on the caller's goroutine, outside the lock, and queues it.
+// Its large values are not copied.
 func (l *link) putLarge(m *core.Message) verdict {
 	size := wire.SizeHint(m)
 	l.mu.Lock()
@@ -128,14 +129,15 @@ func (l *link) putLarge(m *core.Message) verdict {
 	if !ok {
 		return v
 	}
-	b := wire.AppendMessage(make([]byte, 0, size), m)
+	parts := wire.MessageParts(m)
+	size = wire.PartsSize(parts)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if v, ok := l.mayPut(len(b) > wire.MaxMessage || l.queued > 0 && l.queued+len(b) > bulkBytes); !ok {
+	if v, ok := l.mayPut(size > wire.MaxMessage || l.queued > 0 && l.queued+size > bulkBytes); !ok {
 		return v
 	}
-	l.queue = append(l.queue, b)
-	l.queued += len(b)
+	l.queue = append(l.queue, parts)
+	l.queued += size
 	l.messages++
 	l.held++
 	l.wakeUp()

@@ -188,7 +188,8 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 
 // Send encodes m into the outbox of the store m.To and returns. It never blocks on
 // the network. What does not fit, or cannot be delivered, is dropped and counted:
-// the asker's own deadline, or Down, deals with it.
+// the asker's own deadline, or Down, deals with it. Large values are sent from where
+// they are, and must not change afterwards.
 func (t *Transport) Send(m *core.Message) {
 	if p := (*t.peers.Load())[m.To]; p != nil && p.send(m) {
 		return

@@ -86,7 +86,9 @@ func (r *ClientReply) texts() [5]*string {
 //	value to the end
 //
 // where every number without a width is a uvarint.
-func AppendClientReply(dst []byte, r *ClientReply) []byte {
+func AppendClientReply(dst []byte, r *ClientReply) []byte { return unsplit.appendClientReply(dst, r) }
+
+func (sp *splitter) appendClientReply(dst []byte, r *ClientReply) []byte {
 	f := uint16(r.Outcome)
 	set := func(is bool, bit uint16) {
 		if is {
@@ -160,9 +162,9 @@ func AppendClientReply(dst []byte, r *ClientReply) []byte {
 		dst = append(dst, s...)
 	}
 	if f&crpValues != 0 {
-		dst = appendClientValues(dst, r.Values)
+		dst = sp.appendClientValues(dst, r.Values)
 	}
-	return append(dst, r.Value...)
+	return sp.appendRaw(dst, r.Value)
 }
 
 func appendReceipt(dst []byte, c *ClientReceipt) []byte {
@@ -182,7 +184,7 @@ func appendNameLengths(dst []byte, r *ClientReply) []byte {
 	return dst
 }
 
-func appendClientValues(dst []byte, values []ClientSibling) []byte {
+func (sp *splitter) appendClientValues(dst []byte, values []ClientSibling) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(values)))
 	for i := range values {
 		s := &values[i]
@@ -190,7 +192,7 @@ func appendClientValues(dst []byte, values []ClientSibling) []byte {
 		dst = binary.AppendUvarint(dst, s.Counter)
 		dst = binary.BigEndian.AppendUint64(dst, s.HLC)
 		dst = appendString(dst, s.ContentType)
-		dst = appendBytes(dst, s.Value)
+		dst = sp.appendValue(dst, s.Value)
 	}
 	return dst
 }

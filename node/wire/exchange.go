@@ -62,7 +62,7 @@ const (
 	exObject
 )
 
-func appendExchange(dst []byte, n uint8, m *antientropy.Message) []byte {
+func (sp *splitter) appendExchange(dst []byte, n uint8, m *antientropy.Message) []byte {
 	dst = append(dst, n, byte(m.Kind), bitIf(m.Thorough, exThorough)|bitIf(m.Theirs && m.Kind == antientropy.MsgCompare, exTheirs))
 	dst = binary.BigEndian.AppendUint64(dst, m.Exchange)
 	dst = binary.AppendUvarint(dst, uint64(m.Step))
@@ -88,7 +88,7 @@ func appendExchange(dst []byte, n uint8, m *antientropy.Message) []byte {
 		dst = appendPos(dst, m.Upto)
 	}
 	if has&exRows != 0 {
-		dst = appendExchangeRows(dst, m.Rows, m.Kind == antientropy.MsgLook)
+		dst = sp.appendExchangeRows(dst, m.Rows, m.Kind == antientropy.MsgLook)
 	}
 	if has&exWant != 0 {
 		dst = appendPlaces(dst, m.Want)
@@ -232,7 +232,7 @@ func (d *decoder) places() []uint16 {
 
 // appendExchangeRows appends rows with their objects, or, in a look, with their
 // clocks: what is in an object beside decides nothing there.
-func appendExchangeRows(dst []byte, rows []antientropy.Row, clocks bool) []byte {
+func (sp *splitter) appendExchangeRows(dst []byte, rows []antientropy.Row, clocks bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {
 		r := &rows[i]
@@ -246,7 +246,7 @@ func appendExchangeRows(dst []byte, rows []antientropy.Row, clocks bool) []byte 
 		case clocks:
 			dst = appendClock(dst, r.Object)
 		default:
-			dst = AppendObject(dst, r.Object)
+			dst = sp.appendObject(dst, r.Object)
 		}
 	}
 	return dst

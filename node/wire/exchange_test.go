@@ -114,7 +114,7 @@ func TestExchangeSize(t *testing.T) {
 	for range 100 {
 		m.Rows = append(m.Rows, antientropy.Row{Bucket: 12, Key: []byte("a-key-of-usual-length"), Object: sample(100)})
 	}
-	got, counted := len(appendExchange(nil, 3, &m)), int(m.Size())
+	got, counted := len(unsplit.appendExchange(nil, 3, &m)), int(m.Size())
 	if got > counted*11/10 || got < counted*3/4 {
 		t.Errorf("%d bytes, counted as %d", got, counted)
 	}

@@ -27,7 +27,7 @@ func FuzzDecodeMessage(f *testing.F) {
 		if m.Kind == core.MsgForwarded && m.Reply != nil && clip(m.Reply.Detail) != m.Reply.Detail {
 			t.Fatal("a detail of a length that is never sent")
 		}
-		if again := AppendMessage(nil, &m); !bytes.Equal(again, b) {
+		if again := AppendMessage(nil, &m); !bytes.Equal(again, b) || !bytes.Equal(bytes.Join(MessageParts(&m), nil), b) {
 			t.Fatalf("%x decodes to %+v, which is %x", b, m, again)
 		}
 	})

@@ -66,7 +66,9 @@ func protocolFor(m *core.Message) uint16 {
 // AppendMessage appends m as the body of a frame: version, kind, what is in every
 // message, then the fields of its kind. From, To and Request.Waiter stay behind.
 // What m points at is valid; m is of a known kind.
-func AppendMessage(dst []byte, m *core.Message) []byte {
+func AppendMessage(dst []byte, m *core.Message) []byte { return unsplit.appendMessage(dst, m) }
+
+func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
 	dst = append(dst, byte(protocolFor(m)), byte(m.Kind))
 	dst = binary.AppendUvarint(dst, m.RingVersion)
 	dst = binary.AppendUvarint(dst, m.Epoch)
@@ -79,28 +81,28 @@ func AppendMessage(dst []byte, m *core.Message) []byte {
 		dst = append(dst, known&(bitIf(m.Object != nil, msgObject)|bitIf(m.Fallback, msgFallback)|
 			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)))
 	}
-	return appendBody(dst, m)
+	return sp.appendBody(dst, m)
 }
 
-func appendBody(dst []byte, m *core.Message) []byte {
+func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 	switch m.Kind {
 	case core.MsgWrite:
-		return AppendObject(appendDuration(appendKey(dst, m), m.Timeout), m.Object)
+		return sp.appendObject(appendDuration(appendKey(dst, m), m.Timeout), m.Object)
 	case core.MsgHint:
 		dst = append(appendKey(dst, m), m.Target[:]...)
-		return AppendObject(dst, m.Object)
+		return sp.appendObject(dst, m.Object)
 	case core.MsgRead:
 		return appendDuration(appendKey(dst, m), m.Timeout)
 	case core.MsgReadReply:
 		if m.Object != nil {
-			return AppendObject(dst, m.Object)
+			return sp.appendObject(dst, m.Object)
 		}
 	case core.MsgForward:
-		return appendRequest(appendEcho(appendDuration(dst, m.Timeout), m.Echo), m.Request)
+		return sp.appendRequest(appendEcho(appendDuration(dst, m.Timeout), m.Echo), m.Request)
 	case core.MsgForwarded:
 		dst = appendEcho(dst, m.Echo)
 		if m.Reply != nil {
-			return appendReply(append(dst, 1), m.Reply)
+			return sp.appendReply(append(dst, 1), m.Reply)
 		}
 		return append(dst, 0)
 	case core.MsgScan:
@@ -112,19 +114,19 @@ func appendBody(dst []byte, m *core.Message) []byte {
 	case core.MsgWriteAck:
 		return append(dst, m.Target[:]...)
 	case core.MsgScanReply:
-		return appendRows(appendBytes(dst, m.Cursor), m.Rows, true)
+		return sp.appendRows(appendBytes(dst, m.Cursor), m.Rows, true)
 	case core.MsgHintPage:
-		return appendRows(dst, m.Rows, true)
+		return sp.appendRows(dst, m.Rows, true)
 	case core.MsgHintDone:
-		return appendRows(dst, m.Rows, false)
+		return sp.appendRows(dst, m.Rows, false)
 	case core.MsgExchange:
-		return appendExchange(dst, m.N, m.Exchange)
+		return sp.appendExchange(dst, m.N, m.Exchange)
 	case core.MsgRoundAsk, core.MsgRoundWord:
 		return appendRound(dst, m.Round, m.Kind == core.MsgRoundWord)
 	case core.MsgMark, core.MsgMarkMet:
 		return binary.AppendUvarint(dst, m.Gen)
 	case core.MsgStrong, core.MsgBeats:
-		return appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
+		return sp.appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
 	}
 	return dst // hint notice: the head says it all
 }

@@ -25,11 +25,13 @@ const (
 
 // AppendObject appends o, which is valid and not nil: the context's dots, then the
 // siblings, each list behind its length.
-func AppendObject(dst []byte, o *version.Object) []byte {
+func AppendObject(dst []byte, o *version.Object) []byte { return unsplit.appendObject(dst, o) }
+
+func (sp *splitter) appendObject(dst []byte, o *version.Object) []byte {
 	dst = appendVector(dst, o.Context)
 	dst = binary.AppendUvarint(dst, uint64(len(o.Siblings)))
 	for i := range o.Siblings {
-		dst = appendSibling(dst, &o.Siblings[i])
+		dst = sp.appendSibling(dst, &o.Siblings[i])
 	}
 	return dst
 }
@@ -47,7 +49,7 @@ func appendDot(dst []byte, d version.Dot) []byte {
 	return binary.AppendUvarint(dst, d.Counter)
 }
 
-func appendSibling(dst []byte, s *version.Sibling) []byte {
+func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	f := bitIf(s.Tombstone, sibTombstone) | bitIf(s.ExpiryMS != 0, sibExpiry) |
 		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType)
 	dst = appendDot(append(dst, f), s.Dot)
@@ -62,7 +64,7 @@ func appendSibling(dst []byte, s *version.Sibling) []byte {
 		dst = appendString(dst, s.ContentType)
 	}
 	dst = binary.BigEndian.AppendUint32(dst, s.Sum)
-	return appendBytes(dst, s.Value)
+	return sp.appendValue(dst, s.Value)
 }
 
 // DecodeObject reads exactly one object; its values alias b. Errors: ErrMalformed.

@@ -54,7 +54,7 @@ func strongReply(r *core.Reply) bool {
 		r.List != nil && slices.ContainsFunc(r.List.Rows, func(x core.ListRow) bool { return x.Strong != nil })
 }
 
-func appendStrongReply(dst []byte, s *core.StrongReply) []byte {
+func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	f := bitIf(!s.Version.IsZero(), rpsVersion) | bitIf(s.Value != nil, rpsValue) | bitIf(s.Count != 0, rpsCount) |
 		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain)
 	dst = append(dst, f, byte(s.Level))
@@ -68,7 +68,7 @@ func appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 		dst = binary.AppendUvarint(dst, s.Applied)
 	}
 	if f&rpsValue != 0 {
-		dst = appendStrongValue(dst, s.Value)
+		dst = sp.appendStrongValue(dst, s.Value)
 	}
 	return dst
 }
@@ -99,7 +99,7 @@ const (
 	minListRow = 2 + 1                      // key of one byte, flag
 )
 
-func appendReply(dst []byte, r *core.Reply) []byte {
+func (sp *splitter) appendReply(dst []byte, r *core.Reply) []byte {
 	f := bitIf(r.Object != nil, repObject) | bitIf(!r.Context.IsZero(), repContext) | bitIf(r.NothingWritten, repNothingWritten) |
 		bitIf(!r.ServedBy.IsZero(), repServedBy) | bitIf(r.List != nil, repList) | bitIf(r.List != nil && r.List.Complete, repComplete) |
 		bitIf(r.Strong != nil, repStrong)
@@ -129,13 +129,13 @@ func appendReply(dst []byte, r *core.Reply) []byte {
 	}
 	dst = appendInspect(dst, r.Inspect)
 	if r.List != nil {
-		dst = appendList(dst, r.List)
+		dst = sp.appendList(dst, r.List)
 	}
 	if r.Object != nil {
-		dst = AppendObject(dst, r.Object)
+		dst = sp.appendObject(dst, r.Object)
 	}
 	if r.Strong != nil {
-		dst = appendStrongReply(dst, r.Strong)
+		dst = sp.appendStrongReply(dst, r.Strong)
 	}
 	return dst
 }
@@ -165,17 +165,17 @@ func appendInspect(dst []byte, rows []core.InspectRow) []byte {
 	return dst
 }
 
-func appendList(dst []byte, l *core.ListPage) []byte {
+func (sp *splitter) appendList(dst []byte, l *core.ListPage) []byte {
 	dst = appendBytes(dst, l.Next)
 	dst = binary.AppendUvarint(dst, uint64(len(l.Rows)))
 	for i := range l.Rows {
 		r := &l.Rows[i]
 		dst = append(appendBytes(dst, r.Key), bitIf(r.Object != nil, lisObject)|bitIf(r.Strong != nil, lisStrong))
 		if r.Object != nil {
-			dst = AppendObject(dst, r.Object)
+			dst = sp.appendObject(dst, r.Object)
 		}
 		if r.Strong != nil {
-			dst = appendStrongValue(dst, r.Strong)
+			dst = sp.appendStrongValue(dst, r.Strong)
 		}
 	}
 	return dst

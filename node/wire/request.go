@@ -101,7 +101,7 @@ func (d *decoder) versions() []strong.Version {
 
 // appendRequest appends every field but Waiter. A context travels only when its
 // Has flag is set, the list part only with OpList.
-func appendRequest(dst []byte, r *core.Request) []byte {
+func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	list := r.Op == core.OpList
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
 		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values, reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
@@ -128,7 +128,7 @@ func appendRequest(dst []byte, r *core.Request) []byte {
 		dst = appendStrongRequest(dst, r)
 	}
 	dst = binary.BigEndian.AppendUint32(dst, r.Sum)
-	return appendBytes(dst, r.Value)
+	return sp.appendValue(dst, r.Value)
 }
 
 // request reads one; strong tells whether it may be of a strong bucket.

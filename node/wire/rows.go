@@ -19,7 +19,7 @@ const minRow = 1 + 1 + 2 + 1 // flags, bucket, key of one byte, generation
 
 // appendRows appends rows; objects only when asked for (a hint done names hints,
 // it does not send them back).
-func appendRows(dst []byte, rows []core.Row, objects bool) []byte {
+func (sp *splitter) appendRows(dst []byte, rows []core.Row, objects bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {
 		r := &rows[i]
@@ -35,10 +35,10 @@ func appendRows(dst []byte, rows []core.Row, objects bool) []byte {
 			dst = appendBytes(dst, r.Cursor)
 		}
 		if f&rowObject != 0 {
-			dst = AppendObject(dst, r.Object)
+			dst = sp.appendObject(dst, r.Object)
 		}
 		if f&rowStrong != 0 {
-			dst = appendStrongValue(dst, r.Strong)
+			dst = sp.appendStrongValue(dst, r.Strong)
 		}
 	}
 	return dst

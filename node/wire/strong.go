@@ -89,18 +89,18 @@ const minStrongMessage = 2 // kind, epoch
 func clockInPrev(m *strong.Message) bool { return m.Kind == strong.MsgAppendAck && !m.Reject }
 
 // appendStrong appends the messages of one partition, or calm ones of several.
-func appendStrong(dst []byte, messages []*strong.Message, several bool) []byte {
+func (sp *splitter) appendStrong(dst []byte, messages []*strong.Message, several bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(messages)))
 	for _, m := range messages {
 		if several {
 			dst = binary.AppendUvarint(dst, uint64(m.Partition))
 		}
-		dst = appendStrongMessage(dst, m)
+		dst = sp.appendStrongMessage(dst, m)
 	}
 	return dst
 }
 
-func appendStrongMessage(dst []byte, m *strong.Message) []byte {
+func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 	kind := &strongKinds[m.Kind]
 	dst = binary.AppendUvarint(append(dst, byte(m.Kind)), m.Epoch)
 	has := func(f uint32) bool { return kind.fields&f != 0 }
@@ -153,13 +153,13 @@ func appendStrongMessage(dst []byte, m *strong.Message) []byte {
 		number(smLease, uint64(m.Lease))
 	}
 	if has(smValue) && m.Value != nil {
-		dst = appendStrongValue(dst, m.Value)
+		dst = sp.appendStrongValue(dst, m.Value)
 	}
 	if has(smRows) {
-		dst = appendStrongRows(dst, m.Rows)
+		dst = sp.appendStrongRows(dst, m.Rows)
 	}
 	if has(smEntries) {
-		dst = appendStrongEntries(dst, m.Entries)
+		dst = sp.appendStrongEntries(dst, m.Entries)
 	}
 	return dst
 }
@@ -269,7 +269,7 @@ const rowDone byte = 1 // a completion record, else a value
 
 const minStrongRow = 1 + 1 + 2 + 3 + 1 // flags, bucket, key of one byte, version, flags of the value
 
-func appendStrongRows(dst []byte, rows []strong.Row) []byte {
+func (sp *splitter) appendStrongRows(dst []byte, rows []strong.Row) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {
 		r := &rows[i]
@@ -278,7 +278,7 @@ func appendStrongRows(dst []byte, rows []strong.Row) []byte {
 			continue
 		}
 		dst = appendBytes(binary.AppendUvarint(append(dst, 0), uint64(r.Bucket)), r.Key)
-		dst = appendStrongValue(dst, r.Value)
+		dst = sp.appendStrongValue(dst, r.Value)
 	}
 	return dst
 }
@@ -308,10 +308,10 @@ const (
 )
 
 // appendStrongEntries appends entries that follow each other: their indexes are not said.
-func appendStrongEntries(dst []byte, entries []*strong.Entry) []byte {
+func (sp *splitter) appendStrongEntries(dst []byte, entries []*strong.Entry) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(entries)))
 	for _, e := range entries {
-		dst = appendEntry(dst, e)
+		dst = sp.appendEntry(dst, e)
 	}
 	return dst
 }

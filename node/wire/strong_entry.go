@@ -29,7 +29,7 @@ const (
 // appendEntry appends e without its index. The versions of an effect and of its
 // completion record are the entry's place, so only the incarnation is said. Of a
 // barrier there is only epoch and time, of a refusal its answer with them.
-func appendEntry(dst []byte, e *strong.Entry) []byte {
+func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 	f := byte(e.Kind) | bitIf(e.Done != nil, entryDone) | bitIf(e.Kind == strong.Effect && e.Old != 0, entryOld)
 	dst = append(dst, f)
 	dst = binary.AppendVarint(binary.AppendUvarint(dst, e.Epoch), e.TimeMS)
@@ -39,7 +39,7 @@ func appendEntry(dst []byte, e *strong.Entry) []byte {
 			dst = binary.BigEndian.AppendUint64(dst, e.Old)
 		}
 		dst = binary.AppendUvarint(dst, e.Value.Version.Incarnation)
-		dst = appendValueBody(dst, e.Value)
+		dst = sp.appendValueBody(dst, e.Value)
 	}
 	if e.Done != nil {
 		dst = appendCompletion(dst, e.Done, e.Kind != strong.Effect)
@@ -94,8 +94,8 @@ func (d *decoder) version() strong.Version {
 	return strong.Version{Incarnation: d.uvarint(), Epoch: d.uvarint(), Index: d.uvarint()}
 }
 
-func appendStrongValue(dst []byte, v *strong.Value) []byte {
-	return appendValueBody(appendVersion(dst, v.Version), v)
+func (sp *splitter) appendStrongValue(dst []byte, v *strong.Value) []byte {
+	return sp.appendValueBody(appendVersion(dst, v.Version), v)
 }
 
 func (d *decoder) strongValue() *strong.Value {
@@ -104,7 +104,7 @@ func (d *decoder) strongValue() *strong.Value {
 	return v
 }
 
-func appendValueBody(dst []byte, v *strong.Value) []byte {
+func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	if v.Tombstone {
 		return append(dst, valTombstone)
 	}
@@ -113,7 +113,7 @@ func appendValueBody(dst []byte, v *strong.Value) []byte {
 	if f&valContentType != 0 {
 		dst = appendString(dst, v.ContentType)
 	}
-	return appendBytes(binary.BigEndian.AppendUint32(dst, v.Sum), v.Data)
+	return sp.appendValue(binary.BigEndian.AppendUint32(dst, v.Sum), v.Data)
 }
 
 func (d *decoder) valueBody(v *strong.Value) {
@@ -192,7 +192,7 @@ func (d *decoder) closeRow(what string, size int) error {
 // AppendStrongEntry appends the stored form of an entry.
 func AppendStrongEntry(dst []byte, e *strong.Entry) []byte {
 	from := len(dst)
-	return sealRow(appendEntry(binary.AppendUvarint(append(dst, StrongFormat), e.Index), e), from)
+	return sealRow(unsplit.appendEntry(binary.AppendUvarint(append(dst, StrongFormat), e.Index), e), from)
 }
 
 // DecodeStrongEntry reads it; key and data alias b.
@@ -209,7 +209,7 @@ func DecodeStrongEntry(b []byte) (*strong.Entry, error) {
 // AppendStrongValue appends the stored form of a value.
 func AppendStrongValue(dst []byte, v *strong.Value) []byte {
 	from := len(dst)
-	return sealRow(appendStrongValue(append(dst, StrongFormat), v), from)
+	return sealRow(unsplit.appendStrongValue(append(dst, StrongFormat), v), from)
 }
 
 // DecodeStrongValue reads it; the data alias b.

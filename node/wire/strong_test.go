@@ -346,7 +346,7 @@ func TestStrongMessageSize(t *testing.T) {
 		t.Fatalf("%d bytes: %v", len(b), err)
 	}
 	for _, x := range m.Strong {
-		got := len(appendStrongMessage(nil, x))
+		got := len(unsplit.appendStrongMessage(nil, x))
 		if size := x.Size(); size < got || size > got*3/2 {
 			t.Errorf("%v of %d entries: %d bytes, its size says %d", x.Kind, len(x.Entries), got, size)
 		}

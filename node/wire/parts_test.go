@@ -1,0 +1,37 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+func TestPartsShareLargeValues(t *testing.T) {
+	o, entries := sample(minShared), appendOf(3, minShared)
+	value := o.Siblings[0].Value
+	entries.Entries[1].Value.Data = value
+	check := func(name string, parts [][]byte, want []byte) {
+		if !bytes.Equal(bytes.Join(parts, nil), want) || slices.ContainsFunc(parts, func(p []byte) bool { return len(p) == 0 }) {
+			t.Fatalf("%s: the parts differ from the whole, or one is empty", name)
+		}
+		if !slices.ContainsFunc(parts, func(p []byte) bool { return &p[0] == &value[0] }) {
+			t.Errorf("%s: the value was copied", name)
+		}
+	}
+	for _, m := range []*core.Message{
+		{Kind: core.MsgWrite, Object: o},
+		{Kind: core.MsgReadReply, Object: o},
+		{Kind: core.MsgForward, Request: &core.Request{Value: value}},
+		{Kind: core.MsgForwarded, Reply: &core.Reply{Object: o}},
+		{Kind: core.MsgHintPage, Rows: []core.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
+		{Kind: core.MsgStrong, Strong: []*strong.Message{entries}},
+	} {
+		check(m.Kind.String(), MessageParts(m), AppendMessage(nil, m))
+	}
+	for _, r := range []*ClientReply{{Value: value}, {Values: []ClientSibling{{Value: value}, {}}}} {
+		check("client reply", ClientReplyParts(r), AppendClientReply(nil, r))
+	}
+}
