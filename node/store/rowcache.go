@@ -36,10 +36,12 @@ type stripe struct {
 	pages []page
 	limit int // pages
 	at    int // the page that is being filled
-	// epoch counts what has been written: a row that was read from the database before
-	// that is not remembered.
-	epoch uint64
+	// epochs count writes, by hash of the key: a row that was read from the database before
+	// such a write is not remembered. With a single count, slow reads would hardly ever be.
+	epochs [256]uint64
 }
+
+func (s *stripe) epoch(h uint64) *uint64 { return &s.epochs[h>>56] }
 
 type page struct {
 	buf []byte // cap: cachePage
@@ -78,11 +80,11 @@ func (c *rowCache) get(key []byte) (row []byte, epoch uint64, ok bool) {
 	defer s.mu.Unlock()
 	e := s.entry(h, key)
 	if e == nil {
-		return nil, s.epoch, false
+		return nil, *s.epoch(h), false
 	}
 	e[entryUsed] = 1
 	from := entryHead + int(binary.LittleEndian.Uint16(e[entryKey:]))
-	return append([]byte(nil), e[from:from+int(binary.LittleEndian.Uint16(e[entryRow:]))]...), s.epoch, true
+	return append([]byte(nil), e[from:from+int(binary.LittleEndian.Uint16(e[entryRow:]))]...), *s.epoch(h), true
 }
 
 // fill remembers a row that was read from the database after get had returned epoch.
@@ -90,7 +92,7 @@ func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	s, h := c.find(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.epoch == epoch {
+	if *s.epoch(h) == epoch {
 		s.put(h, key, row)
 	}
 }
@@ -100,7 +102,7 @@ func (c *rowCache) set(key, row []byte) {
 	s, h := c.find(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.epoch++
+	*s.epoch(h)++
 	s.put(h, key, row)
 }
 
@@ -109,7 +111,7 @@ func (c *rowCache) drop(key []byte) {
 	s, h := c.find(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.epoch++
+	*s.epoch(h)++
 	delete(s.index, h)
 }
 
