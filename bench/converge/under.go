@@ -61,9 +61,18 @@ func calm(ctx context.Context) (from, until time.Time, err error) {
 }
 
 // half is half of the load that 64 clients reach who wait for nothing but their answers.
+// It takes the median of three runs, since a compaction can halve one of them.
 func (b *bench) half(ctx context.Context, q *servers.Quorate, ks *load.Keyspace) (float64, error) {
-	r, err := b.drive(ctx, q, ks, fmt.Sprintf("mix:64:%d:uniform", b.o.value), 2*time.Second, 10*time.Second)
-	return r.Good / 2, err
+	var rates [3]float64
+	for i := range rates {
+		r, err := b.drive(ctx, q, ks, fmt.Sprintf("mix:64:%d:uniform", b.o.value), time.Second, 7*time.Second)
+		if err != nil {
+			return 0, err
+		}
+		rates[i] = r.Good
+	}
+	slices.Sort(rates[:])
+	return rates[1] / 2, nil
 }
 
 func medianOf(v []time.Duration) time.Duration {

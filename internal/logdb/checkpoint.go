@@ -9,10 +9,6 @@ import (
 // checkpointBatch bounds one write of a checkpoint to the tree: about a millisecond of work.
 const checkpointBatch = 128 << 10
 
-// checkpointRest is how many times as long as it works a checkpoint rests, unless writes
-// might have to wait for it. At full speed it would take a processor from clients.
-const checkpointRest = 3
-
 // Checkpoint ends the current segment and returns once the tree has all its rows.
 func (db *DB) Checkpoint() error {
 	db.writing.Lock()
@@ -40,14 +36,7 @@ func (db *DB) awaitCheckpoint(done <-chan struct{}) error {
 // checkpoint copies the frozen buffer to the tree and marks its segment as covered.
 func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64) error {
 	segments := map[uint64]usage{id.number: {size: size}}
-	rest, err := db.copyToTree(frozen, segments, func(worked time.Duration) {
-		db.mu.RLock()
-		active := db.active
-		db.mu.RUnlock()
-		if db.waiters.Load() == 0 && db.fill(active) < 0.5 {
-			db.rest(checkpointRest * worked)
-		}
-	})
+	rest, err := db.copyToTree(frozen, segments)
 	if err != nil {
 		return err
 	}
@@ -55,8 +44,8 @@ func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64) error {
 }
 
 // copyToTree writes the newest row of each key in key order, and counts the live bytes of
-// segments. It calls pause after each batch, and returns the last one unwritten.
-func (db *DB) copyToTree(from *buffer, segments map[uint64]usage, pause func(worked time.Duration)) (*leveldb.Batch, error) {
+// segments. It returns the last batch unwritten.
+func (db *DB) copyToTree(from *buffer, segments map[uint64]usage) (*leveldb.Batch, error) {
 	b, began := new(leveldb.Batch), time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
 	for c.seek(nil); c.key != nil; c.next() {
@@ -75,7 +64,7 @@ func (db *DB) copyToTree(from *buffer, segments map[uint64]usage, pause func(wor
 		if err := db.writeTree(b); err != nil {
 			return nil, err
 		}
-		pause(time.Since(began))
+		db.pace(time.Since(began))
 		if err := db.err(); err != nil {
 			return nil, err
 		}
@@ -83,15 +72,4 @@ func (db *DB) copyToTree(from *buffer, segments map[uint64]usage, pause func(wor
 		began = time.Now()
 	}
 	return b, nil
-}
-
-// maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
-const maxRest = 100 * time.Millisecond
-
-// rest leaves the processor and the disk to clients for a while.
-func (db *DB) rest(d time.Duration) {
-	select {
-	case <-time.After(min(d, maxRest)):
-	case <-db.stopped:
-	}
 }

@@ -72,6 +72,7 @@ type DB struct {
 	written   atomic.Int64           // bytes that Write has appended since the last walk began
 	inserted  atomic.Int64           // the part of them that is values of new keys
 	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
+	logging   atomic.Bool            // recovery is over, and writes go to the log
 	waiters   atomic.Int32           // goroutines that wait for a checkpoint
 	reclaimer reclaimer
 
@@ -85,7 +86,7 @@ type DB struct {
 // it fails. Errors: those of leveldisk.OpenOn, and *leveldisk.ErrDamaged for the log.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
-	o.Tree.OnFatal = db.fail
+	o.Tree.OnFatal, o.Tree.Pace = db.fail, db.pace
 	err := log.SyncDir() // a killed process may have created a segment and not synced its name
 	if err != nil {
 		return nil, err

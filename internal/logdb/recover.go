@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/storage"
@@ -52,7 +51,7 @@ func (db *DB) recover() error {
 			return err
 		}
 	}
-	b, err := db.copyToTree(r.rows, r.segments, func(time.Duration) {})
+	b, err := db.copyToTree(r.rows, r.segments)
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,7 @@ func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch
 	if err := db.cover(last, segments, b); err != nil {
 		return err
 	}
+	db.logging.Store(true)
 	db.background.Go(db.reclaimLoop)
 	return nil
 }

@@ -1,0 +1,45 @@
+package logdb
+
+import (
+	"time"
+
+	"github.com/syndtr/goleveldb/leveldb"
+)
+
+// treeRest is how many times as long as they work checkpoints and compactions rest. Replicas
+// fill at the same rate, so at full speed all of them would slow their clients down at once.
+const treeRest = 4
+
+// pace is called between the slices of a checkpoint or a compaction.
+func (db *DB) pace(worked time.Duration) {
+	if !db.hurried() {
+		db.rest(treeRest * worked)
+	}
+}
+
+// hurried reports whether somebody waits for the tree, or writes may soon have to.
+func (db *DB) hurried() bool {
+	if !db.logging.Load() || db.waiters.Load() > 0 {
+		return true
+	}
+	db.mu.RLock()
+	active, checkpointing := db.active, db.frozen != nil
+	db.mu.RUnlock()
+	if checkpointing && db.fill(active) >= 2.0/3 {
+		return true
+	}
+	var s leveldb.DBStats
+	_ = db.tree.Stats(&s) // zero once it is closed
+	return len(s.LevelTablesCounts) > 0 && s.LevelTablesCounts[0] >= db.o.Tree.DB.GetWriteL0SlowdownTrigger()*5/6
+}
+
+// maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
+const maxRest = 100 * time.Millisecond
+
+// rest leaves the processor and the disk to clients for a while.
+func (db *DB) rest(d time.Duration) {
+	select {
+	case <-time.After(min(d, maxRest)):
+	case <-db.stopped:
+	}
+}
