@@ -31,6 +31,22 @@ func (d coldDisk) Record(p uint32, b hashring.BucketID, key []byte) (*version.Ob
 	return d.Store.Record(p, b, key)
 }
 
+func (coldDisk) BlocksRead() (int64, bool) { return 0, false }
+
+// warmDisk has everything in the page cache.
+type warmDisk struct{ *store.Store }
+
+func (warmDisk) BlocksRead() (int64, bool) { return 7, true }
+
+func TestABusyProcessorIsNoColdDisk(t *testing.T) {
+	e := timedEngine{backing: warmDisk{}}
+	for range 100 {
+		if e.missed(time.Millisecond, 100); e.cold {
+			t.Fatal("cold, though no device was read")
+		}
+	}
+}
+
 // coldShard is the only shard of a cluster of one node.
 type coldShard struct {
 	*shard
@@ -199,7 +215,7 @@ func TestColdNeedsManySlowMisses(t *testing.T) {
 		oneIn, size int
 		want        bool
 	}{{1, 100, true}, {5, 100, true}, {20, 100, false}, {1, maxTimed + 1, false}} {
-		var e timedEngine
+		e := timedEngine{backing: coldDisk{}}
 		for range 100 {
 			for range c.oneIn - 1 {
 				e.missed(10*time.Microsecond, c.size)

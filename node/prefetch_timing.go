@@ -28,9 +28,10 @@ const (
 // Only the shard's goroutine uses it.
 type timedEngine struct {
 	backing
-	began time.Time // time.Since reads one clock, time.Now two
-	score int
-	cold  bool
+	began  time.Time // time.Since reads one clock, time.Now two
+	score  int
+	cold   bool
+	blocks int64 // read from devices, as of the last slow read
 	// generations holds the generation that the core last read in each strong partition.
 	generations map[uint32]uint64
 }
@@ -63,11 +64,19 @@ func (t *timedEngine) observe(start time.Duration, size int) {
 
 // missed scores one miss of the row cache.
 func (t *timedEngine) missed(took time.Duration, size int) {
-	if size <= maxTimed && took > slowRead+time.Duration(size)*slowReadPerByte {
+	if size <= maxTimed && took > slowRead+time.Duration(size)*slowReadPerByte && t.usedDisk() {
 		t.add(slowWeight)
 	} else {
 		t.add(fastWeight)
 	}
+}
+
+// usedDisk reports whether a device was read since the last call. If not, a slow read has
+// only waited for a processor, and prefetching would make that worse.
+func (t *timedEngine) usedDisk() bool {
+	before, known := t.blocks, false
+	t.blocks, known = t.BlocksRead()
+	return !known || t.blocks > before
 }
 
 func (t *timedEngine) add(weight int) {

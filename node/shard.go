@@ -65,6 +65,7 @@ type backing interface {
 	CommitAll(turn []store.Staged) error
 	Load(l core.Load) core.Loaded
 	Doubt(why error)
+	BlocksRead() (n int64, ok bool)
 }
 
 func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,

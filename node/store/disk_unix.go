@@ -29,3 +29,11 @@ func freeBytes(dir string) (uint64, error) {
 	}
 	return st.Bavail * uint64(st.Bsize), nil
 }
+
+// BlocksRead counts what this process has read from devices rather than the page cache.
+// ok is false where the system does not tell.
+func (*Store) BlocksRead() (n int64, ok bool) {
+	var u syscall.Rusage
+	err := syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return int64(u.Inblock), err == nil
+}

@@ -41,3 +41,6 @@ func freeBytes(dir string) (uint64, error) {
 	err = windows.GetDiskFreeSpaceEx(p, &free, nil, nil)
 	return free, err
 }
+
+// BlocksRead is not known on Windows.
+func (*Store) BlocksRead() (n int64, ok bool) { return 0, false }
