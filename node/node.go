@@ -116,7 +116,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if ports, err = openPorts(n.cfg, n.seams, n.log); err != nil {
 		return err
 	}
-	options := store.Options{OtherFiles: otherFiles}
+	options := store.Options{OtherFiles: otherFiles, Reserve: n.cfg.DiskReserve}
 	files, err := options.FilesLeft()
 	if err == nil {
 		n.store, err = store.Open(n.cfg.Data, options)

@@ -38,6 +38,9 @@ type Options struct {
 	Summarize func(dst, key, value []byte) []byte
 	// Free returns the disk space that is left.
 	Free func() int64
+	// Reserve is the free space below which the caller refuses new values. Reclaiming may
+	// borrow from it, and works to keep more than that free.
+	Reserve int64
 	// OnDamage is told of damaged tables that the reclaimer finds. It must not block.
 	OnDamage func(error)
 }

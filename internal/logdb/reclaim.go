@@ -68,7 +68,7 @@ func (db *DB) reclaimDue() bool {
 		return false
 	case idle >= max(minIdle, wait):
 		return true
-	case idle >= max(minIdle, wait/8) && db.o.Free() < r.live/16:
+	case idle >= max(minIdle, wait/8) && db.room() < r.live/16:
 		return true // on a nearly full disk somebody is waiting for deletes to take effect
 	}
 	return db.behind()
@@ -82,8 +82,11 @@ func (db *DB) behind() bool {
 		return false
 	}
 	size := db.reclaimer.live + db.treeSize()
-	return written-db.inserted.Load() >= size/4 || written >= min(size, db.o.Free()/4)
+	return written-db.inserted.Load() >= size/4 || written >= min(size, db.room()/4)
 }
+
+// room is the free space that new values may take.
+func (db *DB) room() int64 { return max(0, db.o.Free()-db.o.Reserve) }
 
 // Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
 // much of it is deleted. The database calls it by itself when it is due.
@@ -111,8 +114,8 @@ func (db *DB) Reclaim() error {
 			return err
 		}
 		segments := db.usage()
-		if victims = chooseVictims(segments, db.o.Free(), db.moveBudget()); len(victims) == 0 && r.migrated {
-			r.done = !db.treeIsStale() && len(chooseVictims(segments, db.o.Free(), maxBatch)) == 0
+		if victims = chooseVictims(segments, db.room(), db.moveBudget()); len(victims) == 0 && r.migrated {
+			r.done = !db.treeIsStale() && len(chooseVictims(segments, db.room(), maxBatch)) == 0
 			return nil
 		}
 	}
@@ -136,9 +139,9 @@ func (db *DB) moveBudget() int64 {
 }
 
 // chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes.
-func chooseVictims(segments map[uint64]usage, free, budget int64) map[uint64]bool {
+func chooseVictims(segments map[uint64]usage, room, budget int64) map[uint64]bool {
 	threshold := 1.0 / 2 // copy at most one byte for each byte freed
-	if all := total(segments); free < all.size-all.live {
+	if all := total(segments); room < all.size-all.live {
 		threshold = 7.0 / 8
 	}
 	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }

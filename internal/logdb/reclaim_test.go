@@ -230,3 +230,34 @@ func TestFilter(t *testing.T) {
 		}
 	})
 }
+
+// Clients are refused long before the disk is full, so that is when space is short.
+func TestReclaimingBelowTheReserve(t *testing.T) {
+	fs, o := crashfs.New(1), small()
+	o.Reserve = 1 << 30
+	o.Free = func() int64 { return o.Reserve + 400_000 - logBytes(fs) }
+	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 1000))
+		fill(t, db, m, 4, gone)
+		time.Sleep(time.Minute)
+	})
+	if room := o.Free() - o.Reserve; room < 30_000 {
+		t.Errorf("%d bytes are free beyond the reserve", room)
+	}
+}
+
+// Values that the tree has compressed grow when they move to the log.
+func TestEarlierFormatLeavesTheReserve(t *testing.T) {
+	fs, o := crashfs.New(1), small()
+	o.Reserve = 1 << 30
+	o.Free = func() int64 { return o.Reserve + 200_000 - logBytes(fs) }
+	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 1, value(1, 1000))
+		must(t, db.StartLog())
+		time.Sleep(time.Minute)
+	})
+	if room := o.Free() - o.Reserve; room <= 0 {
+		t.Errorf("%d bytes are free beyond the reserve", room)
+	}
+}

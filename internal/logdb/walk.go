@@ -15,7 +15,7 @@ const (
 	sliceBytes = 128 << 10
 )
 
-// migrateFrom is the free space, in segments, below which large values are left in the tree:
+// migrateFrom is the room, in segments, below which large values are left in the tree:
 // moving them takes space until the tree is compacted.
 const migrateFrom = 16
 
@@ -51,7 +51,8 @@ func (db *DB) walk(victims map[uint64]bool) (progress bool, err error) {
 			w.budget -= u.live
 		}
 	}
-	if db.o.Free() < migrateFrom*int64(db.o.SegmentSize) {
+	room := db.room()
+	if w.budget = min(w.budget, room/2); room < migrateFrom*int64(db.o.SegmentSize) {
 		w.budget = 0
 	}
 	for from := []byte{}; from != nil; {

@@ -25,6 +25,8 @@ type Options struct {
 	OtherFiles int
 	// CacheBytes bounds the rows kept in memory, 0: 32 MiB.
 	CacheBytes int
+	// Reserve is the free disk space below which the node refuses new values (D3).
+	Reserve int64
 }
 
 const (
@@ -46,7 +48,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 		Tree:       leveldisk.Options{Format: format, DB: tree, Spare: s.disk.Spare(), OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) }},
 		BufferSize: 4 * tree.WriteBuffer, SegmentSize: 16 * tree.WriteBuffer, OpenSegments: files,
 		LargeValue: cmp.Or(o.LargeValue, defaultLargeValue), Separable: separable, Summarize: summarize,
-		Free: s.usableBytes, OnDamage: s.met,
+		Free: s.usableBytes, Reserve: o.Reserve, OnDamage: s.met,
 	}
 }
 
