@@ -30,6 +30,7 @@ type reclaimer struct {
 	mu        sync.Mutex // one pass at a time; guards the rest
 	keys      int64      // separable ones, as the last walk counted
 	live      int64      // bytes in the log, likewise
+	inTree    int64      // bytes of large values in the tree, likewise
 	ended     time.Time
 	migrated  bool      // the tree has no large values
 	done      bool      // nothing is left to do until the next write

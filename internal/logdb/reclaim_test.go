@@ -261,3 +261,20 @@ func TestEarlierFormatLeavesTheReserve(t *testing.T) {
 		t.Errorf("%d bytes are free beyond the reserve", room)
 	}
 }
+
+// A store that was upgraded on a nearly full disk still has its large values in the tree.
+func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
+	o := small()
+	o.Reserve = o.Free()
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 1, value(1, 5000))
+		must(t, errors.Join(db.Compact(), db.StartLog()))
+		before := db.treeSize()
+		time.Sleep(time.Minute)
+		fill(t, db, m, 1, "tombstone")
+		time.Sleep(time.Minute)
+		if after := db.treeSize(); after > before/4 {
+			t.Errorf("%d bytes of %d are left", after, before)
+		}
+	})
+}

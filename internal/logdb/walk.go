@@ -28,7 +28,8 @@ type walker struct {
 	victims map[uint64]bool
 	counted map[uint64]usage
 	budget  int64 // for large values that are in the tree
-	left    bool  // some of those did not fit
+	taken   int64 // bytes of those that fitted
+	left    int64 // and of the others
 	moved   int64
 
 	moves []move
@@ -67,7 +68,8 @@ func (db *DB) walk(victims map[uint64]bool) (progress bool, err error) {
 	if filter != nil {
 		db.filter.Store(filter)
 	}
-	r.keys, r.live, r.migrated = w.keys, total(w.counted).live+w.moved, !w.left
+	db.stale.Add(max(0, r.inTree-w.taken-w.left)) // deleted or overwritten since the last walk
+	r.keys, r.live, r.inTree, r.migrated = w.keys, total(w.counted).live+w.moved, w.left, w.left == 0
 	maps.DeleteFunc(w.counted, func(number uint64, u usage) bool { return u == before[number] })
 	if len(w.counted) == 0 {
 		return w.moved > 0, nil
@@ -131,10 +133,10 @@ func (w *walker) visit(key, row []byte) int64 {
 	case inLog:
 		count(w.counted, key, p)
 	case len(row) < w.db.o.LargeValue:
-	case int64(len(row)) > w.budget:
-		w.left = true
+	case int64(len(row)) > w.budget-w.taken:
+		w.left += int64(len(row))
 	default:
-		w.budget -= int64(len(row))
+		w.taken += int64(len(row))
 		w.db.stale.Add(int64(len(row)))
 		return int64(len(row))
 	}
