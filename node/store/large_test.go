@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/syndtr/goleveldb/leveldb/storage"
+
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 	"github.com/quoratedb/quorate/internal/logdb"
 	"github.com/quoratedb/quorate/node/core"
@@ -65,5 +69,41 @@ func TestShippedRowsAreNotCached(t *testing.T) {
 		if _, _, cached := s.rows.get(appendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
 			t.Errorf("merging %v, cached %v", merging, cached)
 		}
+	}
+}
+
+// unreadableLog is a disk whose segments can be written but not read.
+type unreadableLog struct {
+	memDisk
+	err error
+}
+
+func (d unreadableLog) Database(create bool) (tree, log leveldisk.Base, err error) {
+	tree, log, err = d.memDisk.Database(create)
+	return tree, unreadableDir{log, d.err}, err
+}
+
+type unreadableDir struct {
+	leveldisk.Base
+	err error
+}
+
+func (d unreadableDir) Open(storage.FileDesc) (storage.Reader, error) { return nil, d.err }
+
+// What the scrub reports is replaced by the copies of other owners, which may be older. That
+// is right for a bad sector, and wrong for a moment without file descriptors.
+func TestScrubTellsFailedReadsFromDamage(t *testing.T) {
+	for cause, damaged := range map[error]int{syscall.EIO: 1, syscall.EMFILE: 0} {
+		s, err := OpenOn(unreadableLog{memDisk{crashfs.New(1)}, cause}, Options{})
+		if err != nil || useLog(s) != nil {
+			t.Fatal("no store with a log:", err)
+		}
+		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
+		for _, l := range []core.Load{{Kind: core.LoadScrubRecords, Partition: 1}, {Kind: core.LoadScrubLeaves, Partition: 1}} {
+			if out := s.Load(l); len(out.Rows) != damaged || errors.Is(out.Err, cause) != (damaged == 0) {
+				t.Errorf("%v: %d rows are called damaged: %v", cause, len(out.Rows), out.Err)
+			}
+		}
+		shut(t, s)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"syscall"
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -64,10 +65,16 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: key}
 		out.Walked++
-		row, _ := it.Value() // an unreadable value is reported as wrong, and so gets repaired
-		out.Bytes += uint64(len(it.Key()) + len(row))
-		right, read := s.right(&k, row, &out.Counted)
-		out.Bytes += uint64(read)
+		right, read := false, 0
+		row, err := it.Value()
+		if err == nil {
+			right, read, err = s.right(&k, row, &out.Counted)
+		}
+		if err != nil && !isDamage(err) {
+			out.Err = err
+			return
+		}
+		out.Bytes += uint64(len(it.Key()) + len(row) + read)
 		if !right {
 			out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Damaged: true})
 		}
@@ -75,11 +82,16 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 	out.Err = readError(it.Error())
 }
 
+// isDamage reports whether a failed read means that the row is lost. Only then may the copies of
+// other owners replace it: they may lack a write.
+func isDamage(err error) bool {
+	return errors.Is(readError(err), core.ErrCorrupt) || errors.Is(err, syscall.EIO)
+}
+
 // right tells whether a record and its leaf row fit, one of which is the row at hand,
 // and what more was read. A record that is right is counted.
-func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bool, read int) {
+func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bool, read int, err error) {
 	record, leaf := value, value
-	var err error
 	if k.Kind == KindRecord {
 		name, ok := s.names[k.Bucket]
 		if !ok {
@@ -87,7 +99,7 @@ func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bo
 			if err == nil {
 				counted.Count(o)
 			}
-			return err == nil, 0
+			return err == nil, 0, nil
 		}
 		s.room = appendLeafKey(s.room[:0], k.Partition, core.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
 		leaf, err = s.snap.Get(s.room)
@@ -98,11 +110,11 @@ func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bo
 		read = len(record)
 	}
 	if err != nil || len(leaf) != 8 {
-		return false, read
+		return false, read, err
 	}
 	o, err := wire.DecodeRecord(record)
 	if right = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf); right && k.Kind == KindRecord {
 		counted.Count(o)
 	}
-	return right, read
+	return right, read, nil
 }
