@@ -1,0 +1,60 @@
+package logdb
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+)
+
+// flakyDir fails the read that brings its countdown to zero.
+type flakyDir struct {
+	leveldisk.Base
+	countdown *atomic.Int64
+}
+
+type flakyFile struct {
+	storage.Reader
+	countdown *atomic.Int64
+}
+
+func (d flakyDir) Open(fd storage.FileDesc) (storage.Reader, error) {
+	r, err := d.Base.Open(fd)
+	return flakyFile{r, d.countdown}, err
+}
+
+func (f flakyFile) ReadAt(b []byte, offset int64) (int, error) {
+	if f.countdown.Add(-1) == 0 {
+		return 0, crashfs.ErrIO
+	}
+	return f.Reader.ReadAt(b, offset)
+}
+
+// Whichever read of a start or a walk fails, no segment is removed and no key left out of the filter.
+func TestEveryReadMayFail(t *testing.T) {
+	fs, m, o := crashfs.New(1), model{}, small()
+	o.Tree.DB.BlockSize = 128
+	db := started(t, fs, o)
+	fill(t, db, m, 10, value(1, 1000))
+	fill(t, db, m, 20, "small")
+	must(t, errors.Join(db.Compact(), m.write(db, model{key(1): value(2, 200)}), db.Close()))
+	for n, failed := int64(1), true; failed; n++ {
+		disk, countdown := fs.Reboot(), new(atomic.Int64)
+		countdown.Store(n)
+		db, err := Open(flakyDir{disk.Dir("tree"), countdown}, flakyDir{disk.Dir("log"), countdown}, o)
+		if _, is := leveldisk.AsDamaged(err); is {
+			t.Fatalf("read %d is taken for damage: %v", n, err)
+		} else if err != nil {
+			db = started(t, disk.Reboot(), o)
+		}
+		_ = db.Reclaim() // may fail
+		failed = countdown.Swap(0) <= 0
+		if err := errors.Join(m.check(db), db.Close()); err != nil {
+			t.Fatalf("after read %d has failed: %v", n, err)
+		}
+	}
+}
