@@ -278,3 +278,43 @@ func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
 		}
 	})
 }
+
+// Overwrites must not pile up until a walk is due by time.
+func TestReclaimingKeepsUp(t *testing.T) {
+	fs := crashfs.New(1)
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		time.Sleep(time.Minute)
+		for round := range 8 {
+			fill(t, db, m, 10, value(round, 1000))
+			if time.Sleep(reclaimEvery); logBytes(fs) > 3*40_000 {
+				t.Fatalf("%d bytes after round %d", logBytes(fs), round)
+			}
+		}
+	})
+}
+
+func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
+	fs, o := crashfs.New(1), small()
+	o.Free = func() int64 { return 20_000 }
+	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
+		must(t, errors.Join(db.StartLog(), m.write(db, model{key(1): value(1, 5000)}), m.write(db, model{key(1): gone})))
+		if time.Sleep(time.Minute); logBytes(fs) > 0 {
+			t.Errorf("%d bytes are left", logBytes(fs))
+		}
+	})
+}
+
+// Removals are not synced, so a power cut may bring a segment back.
+func TestStartRemovesUnusedSegments(t *testing.T) {
+	fs := crashfs.New(1)
+	for range 2 {
+		must(t, started(t, fs, small()).Close())
+	}
+	file, err := fs.Dir("log").Create(segmentFile(1))
+	must(t, err)
+	must(t, errors.Join(file.Close(), started(t, fs, small()).Close()))
+	if names := fs.Dir("log").Names(); len(names) != 1 {
+		t.Error(names)
+	}
+}
