@@ -125,7 +125,7 @@ func TestLoadObjectsWarms(t *testing.T) {
 	s := fresh(t)
 	key := []byte("k")
 	load := func() {
-		s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: []core.Row{{Bucket: 1, Key: key}}})
+		s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: []core.Row{{Bucket: 1, Key: key}}, Brief: true})
 	}
 	known := func() bool { _, _, ok := s.rows.get(appendRecordKey(nil, 7, 1, key)); return ok }
 	for _, o := range []*version.Object{object(1, "value"), nil, object(2, "again")} {
