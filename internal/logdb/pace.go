@@ -17,9 +17,10 @@ func (db *DB) pace(worked time.Duration) {
 	}
 }
 
-// hurried reports whether somebody waits for the tree, or writes may soon have to.
+// hurried reports whether somebody waits for the tree, or writes may soon have to. The
+// reclaimer frees no segment while it compacts, so that must end before the disk fills.
 func (db *DB) hurried() bool {
-	if !db.logging.Load() || db.waiters.Load() > 0 {
+	if !db.logging.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.room()/4 {
 		return true
 	}
 	db.mu.RLock()

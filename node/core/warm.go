@@ -3,7 +3,7 @@ package core
 // RowCost in bytes is what the pacer is asked for each record that is read, merged or
 // dropped in the background, beside its own bytes: with a small one that is as much work as
 // reading and shipping so many more.
-const RowCost = 1 << 10
+const RowCost = 2 << 10
 
 // maxWarmed bounds the bytes of one slice to be merged; what comes is far smaller.
 const maxWarmed = 1 << 30

@@ -73,6 +73,10 @@ func (r *Replica) expire() {
 	}
 }
 
+// cutBytes is the size of a log from which fewer than CutEntries are cut: entries hold
+// their values, long after those were overwritten or deleted.
+const cutBytes = 256 << 10
+
 // compact cuts off the front of the log: what every store that holds it has applied,
 // and past the bounds what a store may lack, which will then need a snapshot. Tombstones
 // go with their entries: order comes from the log, so nobody can miss them (3.5).
@@ -95,7 +99,8 @@ func (r *Replica) compact() {
 		}
 		to = min(to, r.hard.Applied)
 	}
-	if asked := base < r.cutSoon && r.cutSoon <= to; !asked && to < base+uint64(o.CutEntries) {
+	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && r.log.bytes >= cutBytes
+	if !asked && !large && to < base+uint64(o.CutEntries) {
 		return
 	}
 	r.dropTombstones(base+1, to)

@@ -335,3 +335,21 @@ func TestDeletedLeavesNothing(t *testing.T) {
 		}
 	}
 }
+
+// A few large entries are cut as many small ones are.
+func TestLargeEntriesAreCut(t *testing.T) {
+	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, quiet: true}
+	st.stores([]string{"a", "b", "c"})
+	st.config([]string{"1", "a", "a,b,c"})
+	st.settle()
+	for range 5 {
+		st.submit(OpPut, []string{"a", "k", strings.Repeat("v", cutBytes)})
+		st.settle()
+	}
+	st.pass([]string{"10s"})
+	for _, name := range []string{"a", "b", "c"} {
+		if n := len(st.at(name).view.entries); n > 1 {
+			t.Errorf("%s keeps %d entries", name, n)
+		}
+	}
+}

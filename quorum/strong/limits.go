@@ -18,7 +18,7 @@ type Options struct {
 
 	LogEntries   int // 0: 8,192. The log is cut behind it though a follower may lack it
 	LogBytes     int // 0: 32 MiB. The same in bytes
-	CutEntries   int // 0: 256. Least number of entries to cut at once: a range deletion each
+	CutEntries   int // 0: 256. Least number of entries to cut at once from a log below cutBytes
 	CacheBytes   int // 0: 4 MiB. Entries kept in memory although they are applied and synced
 	AppendBytes  int // 0: 256 KiB of entries in a message; always at least one entry
 	InFlight     int // 0: 1,024 entries on their way to a follower
