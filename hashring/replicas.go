@@ -72,8 +72,15 @@ func (s *State) aim() int {
 	return s.Replicas
 }
 
-// widen gives the buckets that have all replicas the new number of them.
+// widen gives the buckets that have all replicas the new number of them. That moves them to
+// another hash tree, so comparisons that began before prove nothing: every partition gets a new stage.
 func (s *State) widen(replicas int) {
+	if replicas != s.Replicas && s.Feature >= FeatureLog { // older builds must compute the same state
+		s.editPartitions()
+		for p := range s.Partitions {
+			s.newStage(p)
+		}
+	}
 	buckets := make(map[string]Bucket, len(s.Buckets))
 	for name, b := range s.Buckets {
 		if b.N == s.Replicas {

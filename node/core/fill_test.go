@@ -107,7 +107,7 @@ func (w *fillWorld) replace(name string) {
 	w.crash(w.node(name), false)
 	st, _ := w.ring.Store(sidOf(name))
 	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: st.SID, Boot: st.Boot,
-		Store: hashring.Store{SID: sidOf("z"), Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureBuilding, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
+		Store: hashring.Store{SID: sidOf("z"), Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: w.ring.Feature, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -47,6 +47,7 @@ var moveStories = []struct {
 	{"the last copy is read before the other one is dropped (V12, V15)", lastCopyIsRead, nil},
 	{"the last store of a list that gets shorter takes no hints (V8)", leaverTakesNoHints, []plant.Bug{plant.JointPullsHints}},
 	{"buckets that come to one n with fewer replicas are all compared (V12)", treesMerge, []plant.Bug{plant.ResizeKeepsTrees}},
+	{"a fill begins anew when its buckets move to another hash tree (V12)", treesSplit, nil},
 }
 
 func TestMoveStories(t *testing.T) {
@@ -58,7 +59,7 @@ func TestMoveStories(t *testing.T) {
 func newMoveWorld(t testing.TB) *fillWorld {
 	w := newFillWorld(t, "abcde", 1, 3)
 	w.edit(func(s *hashring.State) {
-		s.Feature = hashring.FeatureMoves
+		s.Feature = hashring.FeatureLog
 		for i := range s.Stores {
 			s.Stores[i].FeatureMax = s.Feature
 		}

@@ -124,6 +124,22 @@ func treesMerge(w *fillWorld) {
 	w.expect("d", w.has("d", "strict", "k"), "v")
 }
 
+// treesSplit: the tree for n=3 is being compared when all buckets but one leave it for n=4.
+func treesSplit(w *fillWorld) {
+	w.put("a", "strict", "k", "v", wOf(All))
+	blockedFrom := uint8(3)
+	w.deaf = func(_, to *wnode, m *Message) bool { return to.name == "z" && m.N >= blockedFrom }
+	w.replace("c")
+	w.setN("sloppy", 2) // it stays at 3 while z is building
+	w.run(2 * time.Second)
+	w.onFilled = func(*hashring.Place) { w.expect("z, once it is full", w.has("z", "strict", "k"), "v") }
+	w.mustApply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 4}})
+	blockedFrom = 4
+	w.run(25 * time.Second)
+	blockedFrom = 5
+	w.until("z is full", func() bool { return len(w.filled) > 0 })
+}
+
 // lastCopyIsRead: a's record is damaged, and nobody has noticed.
 func lastCopyIsRead(w *fillWorld) {
 	w.put("a", "sloppy", "k", "v", wOf(All))
