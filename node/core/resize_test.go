@@ -129,8 +129,8 @@ func treesSplit(w *fillWorld) {
 	w.put("a", "strict", "k", "v", wOf(All))
 	blockedFrom := uint8(3)
 	w.deaf = func(_, to *wnode, m *Message) bool { return to.name == "z" && m.N >= blockedFrom }
-	w.replace("c")
-	w.setN("sloppy", 2) // it stays at 3 while z is building
+	w.setN("sloppy", 2)
+	w.replace("c") // so that bucket stays at 3 while z is building
 	w.run(2 * time.Second)
 	w.onFilled = func(*hashring.Place) { w.expect("z, once it is full", w.has("z", "strict", "k"), "v") }
 	w.mustApply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 4}})

@@ -1,8 +1,8 @@
 package core
 
 // RowCost in bytes is what the pacer is asked for each record that is read, merged or
-// dropped in the background, beside its own bytes: with a small one that is as much work as
-// reading and shipping so many more.
+// dropped in the background, beside its own bytes: a small record is much more work than its size
+// suggests. With half of this, moves at the pacer's floor more than doubled the p99 of clients.
 const RowCost = 2 << 10
 
 // maxWarmed bounds the bytes of one slice to be merged; what comes is far smaller.
