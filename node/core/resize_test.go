@@ -127,11 +127,14 @@ func treesMerge(w *fillWorld) {
 // treesSplit: the tree for n=3 is being compared when all buckets but one leave it for n=4.
 func treesSplit(w *fillWorld) {
 	w.put("a", "strict", "k", "v", wOf(All))
-	blockedFrom := uint8(3)
-	w.deaf = func(_, to *wnode, m *Message) bool { return to.name == "z" && m.N >= blockedFrom }
+	blockedFrom, passBegun := uint8(3), false
+	w.deaf = func(_, to *wnode, m *Message) bool {
+		passBegun = passBegun || to.name == "z" && m.Exchange.Thorough
+		return to.name == "z" && m.N >= blockedFrom
+	}
 	w.setN("sloppy", 2)
 	w.replace("c") // so that bucket stays at 3 while z is building
-	w.run(2 * time.Second)
+	w.until("the pass to z has begun", func() bool { return passBegun })
 	w.onFilled = func(*hashring.Place) { w.expect("z, once it is full", w.has("z", "strict", "k"), "v") }
 	w.mustApply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 4}})
 	blockedFrom = 4

@@ -73,8 +73,8 @@ func (r *Replica) expire() {
 	}
 }
 
-// cutBytes is the size of a log from which fewer than CutEntries are cut: entries hold
-// their values, long after those were overwritten or deleted.
+// cutBytes is the size of a log from which fewer than CutEntries are cut, if every member
+// has applied them: entries hold their values, long after those were overwritten or deleted.
 const cutBytes = 256 << 10
 
 // compact cuts off the front of the log: what every store that holds it has applied,
@@ -99,7 +99,7 @@ func (r *Replica) compact() {
 		}
 		to = min(to, r.hard.Applied)
 	}
-	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && r.log.bytes >= cutBytes
+	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && to <= r.safe && r.log.bytes >= cutBytes
 	if !asked && !large && to < base+uint64(o.CutEntries) {
 		return
 	}
