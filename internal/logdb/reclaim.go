@@ -20,6 +20,8 @@ const (
 	idlePerKey = 30 * time.Microsecond
 	// reclaimRest is how many times as long as it works a pass rests, unless it falls behind.
 	reclaimRest = 7
+	// maxMoves is about how many offsets of live values one walk collects: 16 MiB.
+	maxMoves = 4 << 20
 )
 
 // reclaimer gives the space of dead rows back (D9).
@@ -103,22 +105,33 @@ func (db *DB) Reclaim() error {
 	if err := db.coverIfShort(); err != nil {
 		return err
 	}
-	var victims map[uint64]bool // none at first: choosing them needs fresh counts
-	for {
+	var victims []uint64 // none at first: choosing them needs fresh counts
+	for first := true; ; first = false {
 		db.written.Store(0)
 		db.inserted.Store(0)
 		progress, err := db.walk(victims)
-		if err == nil {
-			err = db.compactIfStale()
-		}
-		if err != nil || victims != nil && !progress {
+		if err != nil {
 			return err
 		}
-		segments := db.usage()
-		if victims = chooseVictims(segments, db.room(), db.moveBudget()); len(victims) == 0 && r.migrated {
-			r.done = !db.treeIsStale() && len(chooseVictims(segments, db.room(), maxBatch)) == 0
+		valueSize := max(int64(db.o.LargeValue), r.live/max(1, r.keys))
+		victims = chooseVictims(db.usage(), db.room(), maxMoves*valueSize)
+		if first && len(victims) > 0 {
+			continue // segments give more back than the tree, and sooner
+		}
+		if err := db.compactIfStale(); err != nil {
+			return err
+		}
+		if finished := len(victims) == 0 && r.migrated; finished || !progress {
+			r.done = finished && !db.treeIsStale()
 			return nil
 		}
+	}
+}
+
+// restReclaiming follows a slice of work that started at began.
+func (db *DB) restReclaiming(began time.Time) {
+	if !db.behind() {
+		db.rest(reclaimRest * time.Since(began))
 	}
 }
 
@@ -134,22 +147,16 @@ func (db *DB) coverIfShort() error {
 	return nil
 }
 
-// moveBudget is how many bytes a walk may copy before it frees any.
-func (db *DB) moveBudget() int64 {
-	return min(db.o.Free()/2, max(2*int64(db.o.SegmentSize), (db.reclaimer.live+db.treeSize())/4))
-}
-
 // chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes.
-func chooseVictims(segments map[uint64]usage, room, budget int64) map[uint64]bool {
+func chooseVictims(segments map[uint64]usage, room, budget int64) (victims []uint64) {
 	threshold := 1.0 / 2 // copy at most one byte for each byte freed
 	if all := total(segments); room < all.size-all.live {
 		threshold = 7.0 / 8
 	}
 	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }
-	victims := map[uint64]bool{}
 	for _, n := range slices.SortedFunc(maps.Keys(segments), func(a, b uint64) int { return cmp.Compare(share(a), share(b)) }) {
 		if live := segments[n].live; share(n) <= threshold && live <= budget {
-			victims[n], budget = true, budget-live
+			victims, budget = append(victims, n), budget-live
 		}
 	}
 	return victims

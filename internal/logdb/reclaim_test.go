@@ -118,23 +118,20 @@ func TestEarlierFormatIsRewritten(t *testing.T) {
 	}
 }
 
-// A write between reading a value and moving it must win.
+// A write between finding a value live and moving it must win.
 func TestMoveLosesToAWrite(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
 		bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
 			must(t, db.StartLog())
 			must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), key(3): value(3, 200)}), db.Checkpoint()))
-			s, err := db.Snapshot()
-			must(t, err)
-			defer s.Release()
-			w := walker{db: db, victims: map[uint64]bool{1: true}}
-			_, err = w.scan(s, nil)
-			w.readValues()
+			w := walker{mover: db.newMover(), offsets: map[uint64][]uint32{1: nil}}
+			defer w.close()
+			err := w.visitAll()
 			must(t, errors.Join(err, m.write(db, model{key(1): gone, key(2): value(4, 200)})))
 			if checkpoint {
 				must(t, db.Checkpoint())
 			}
-			if must(t, w.writeValues(s)); w.batch.Len() != 1 {
+			if must(t, w.evacuate(segmentID{1, db.log.id.salt}, w.offsets[1])); w.batch.Len() != 1 {
 				t.Errorf("%d values were moved", w.batch.Len())
 			}
 		})
@@ -194,8 +191,8 @@ func TestChooseVictims(t *testing.T) {
 	for _, c := range []struct {
 		free, budget int64
 		want         []uint64
-	}{{1000, 500, []uint64{1, 2}}, {1000, 55, []uint64{2}}, {1000, 5, nil}, {100, 500, []uint64{1, 2, 3}}} {
-		if got := slices.Sorted(maps.Keys(chooseVictims(segments, c.free, c.budget))); !slices.Equal(got, c.want) {
+	}{{1000, 500, []uint64{2, 1}}, {1000, 55, []uint64{2}}, {1000, 5, nil}, {100, 500, []uint64{2, 1, 3}}} {
+		if got := chooseVictims(segments, c.free, c.budget); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -316,5 +313,18 @@ func TestStartRemovesUnusedSegments(t *testing.T) {
 	must(t, errors.Join(file.Close(), started(t, fs, small()).Close()))
 	if names := fs.Dir("log").Names(); len(names) != 1 {
 		t.Error(names)
+	}
+}
+
+// The keys of a damaged frame cannot be trusted, so its values stay where they are.
+func TestDamagedFrameIsNotMoved(t *testing.T) {
+	for _, offset := range []int{5, headerSize + 200 + 4} { // in the header, in the first key
+		fs := crashfs.New(1)
+		bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+			must(t, db.StartLog())
+			must(t, errors.Join(m.write(db, model{key(0): value(1, 200), "0001a": value(3, 2000)}), db.Checkpoint()))
+			fs.Dir("log").Flip(firstSegment, offset, 0)
+			time.Sleep(time.Minute)
+		})
 	}
 }

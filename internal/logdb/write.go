@@ -21,6 +21,7 @@ type logWriter struct {
 	builder      frameBuilder
 	row          []byte        // scratch space for pointers
 	nextFilter   *filter       // the newest filter, which a walk may still be filling
+	touched      *filter       // of the mover, or nil
 	checkpointed chan struct{} // closed when the previous segment is covered; nil: it is
 }
 
@@ -123,6 +124,9 @@ func (db *DB) apply(b *buffer, f frame, verify bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return f.each(func(c change) {
+		if c.kind != rowInline {
+			db.log.touched.add(c.key)
+		}
 		if c.kind == rowApart {
 			if db.filter.Load().add(c.key) {
 				db.inserted.Add(int64(len(c.value)))
