@@ -117,7 +117,7 @@ func (n *node) said(words []strong.Word) {
 
 // looks has a judge say what is to change, and sends that on its way into the log.
 func (a *authority) looks(l *leadership) {
-	if l == nil {
+	if l == nil || l != a.leaders.now && l != a.leaders.old { // it has learned that it was deposed
 		return
 	}
 	l.turn = false

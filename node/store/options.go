@@ -30,7 +30,7 @@ type Options struct {
 }
 
 const (
-	// defaultLargeValue was measured: docs/design/2026-12-25-value-log.md.
+	// defaultLargeValue is discussed in docs/design/2026-12-25-value-log.md.
 	defaultLargeValue = 384
 	// maxOpenFiles bounds memory too: an open table keeps its index and filter.
 	maxOpenFiles = 4096
