@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,10 +71,11 @@ func TestSpaceIsGivenBack(t *testing.T) {
 
 func TestReclaimingOnANearlyFullDisk(t *testing.T) {
 	const capacity = 450_000
-	fs, o, least := crashfs.New(1), small(), int64(capacity)
+	fs, o := crashfs.New(1), small()
+	var overran atomic.Bool
 	o.Free = func() int64 {
 		free := capacity - logBytes(fs)
-		least = min(least, free)
+		overran.CompareAndSwap(false, free <= 0)
 		return free
 	}
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
@@ -82,8 +84,8 @@ func TestReclaimingOnANearlyFullDisk(t *testing.T) {
 		fill(t, db, m, 4, gone) // too few for a disk with room
 		time.Sleep(time.Minute)
 	})
-	if free := capacity - logBytes(fs); free < 60_000 || least <= 0 {
-		t.Errorf("%d bytes are free, %d at the worst moment", free, least)
+	if free := capacity - logBytes(fs); free < 60_000 || overran.Load() {
+		t.Errorf("%d bytes are free; the disk was full meanwhile: %v", free, overran.Load())
 	}
 }
 
