@@ -206,6 +206,9 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (2*r > owners || n.knowsStage(ring, kt.partition))
 		// Two reads share a store only where 2R>N: that alone keeps reads from going
 		// back to before a write that was never acked.
+		if owners > 1 && len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, func(a *attempt) bool { return a.need == 1 }) {
+			c.strict = false // V14: the absent store may be the only one that acknowledged a write
+		}
 		c.steady = c.strict && 2*r > full
 		c.mustSee = kt.mustSee(c.steady)
 		op.Level, op.Outcome = level(r, full, c.steady), check.Failed
