@@ -14,20 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/leaktest"
 	server "github.com/quoratedb/quorate/node"
 )
 
 func TestMain(m *testing.M) {
 	code := m.Run()
 	stopCluster()
-	if err := goleak.Find(goleak.IgnoreAnyFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain")); code == 0 && err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
+	leaktest.Exit(code)
 }
 
 // fake is a few HTTP servers that play nodes of one ring. What a node answers to a

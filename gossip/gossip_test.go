@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"go.uber.org/goleak"
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Exit(m.Run()) }
 
 // logBuffer collects log lines of several goroutines.
 type logBuffer struct {

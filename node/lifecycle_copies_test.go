@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
 // imageOf is a stopped node that was alone, as a machine image has it.
 func imageOf(t *testing.T) *lifeNode {
 	t.Helper()
-	checkLeaks(t)
+	leaktest.Check(t)
 	image := newLifeNode(t, "image", 0)
 	image.start()
 	awaitRing(t, []*lifeNode{image}, 1, 1)
@@ -167,7 +168,7 @@ func TestOneOfTwoProcessesYields(t *testing.T) {
 // An image was made before there was a cluster: its copies are one store to each other,
 // and would wait for each other for ever.
 func TestLifeClonedEmptyImages(t *testing.T) {
-	checkLeaks(t)
+	leaktest.Check(t)
 	image := newLifeNode(t, "image", 3)
 	image.join = []string{image.gossipAddr, freeAddr(t)}
 	image.start()

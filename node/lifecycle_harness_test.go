@@ -18,9 +18,9 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
-	"go.uber.org/goleak"
 )
 
 // lifeNode is one node with real store, gossip, peer port and Raft, without data path.
@@ -89,7 +89,7 @@ func freeAddr(t *testing.T) string {
 // lifeCluster is the nodes of one test, not started.
 func lifeCluster(t *testing.T, n, k int) []*lifeNode {
 	t.Helper()
-	checkLeaks(t)
+	leaktest.Check(t)
 	var all []*lifeNode
 	var addrs []string
 	for i := range n {
@@ -103,13 +103,6 @@ func lifeCluster(t *testing.T, n, k int) []*lifeNode {
 		}
 	}
 	return all
-}
-
-func checkLeaks(t *testing.T) {
-	ignore := goleak.IgnoreCurrent()
-	t.Cleanup(func() {
-		goleak.VerifyNone(t, ignore, goleak.IgnoreAnyFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain"))
-	})
 }
 
 func newLifeNode(t *testing.T, name string, k int) *lifeNode {

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
 var rewriteFixture = flag.String("rewrite-fixture", "", "write the data directory of this release as testdata/data-NAME")
@@ -75,7 +77,7 @@ func ask(t *testing.T, n *Node, method, path string, body []byte) (int, []byte) 
 
 // A node stops cleanly and finds everything again.
 func TestStopAndStartAgain(t *testing.T) {
-	checkLeaks(t)
+	leaktest.Check(t)
 	defer http.DefaultClient.CloseIdleConnections()
 	dir := t.TempDir()
 	n := startNode(t, dir)

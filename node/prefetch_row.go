@@ -12,6 +12,7 @@ type rowRef struct {
 	partition  uint32
 	bucket     hashring.BucketID
 	key        []byte
+	summary    bool // of the record will probably do
 	strong     bool
 	generation uint64
 	// local predicts that the core will read the row from this store. A wrong guess only costs time.
@@ -28,7 +29,7 @@ func (p *prefetcher) rowOf(e *core.Event) (rowRef, bool) {
 	case m.Kind == core.MsgForward:
 		return p.rowOfRequest(m.Request)
 	case m.Kind == core.MsgWrite, m.Kind == core.MsgRead && !m.Fallback:
-		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, local: true}, true
+		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, summary: m.Kind == core.MsgWrite || m.Unless != 0, local: true}, true
 	}
 	return rowRef{}, false
 }
@@ -45,6 +46,7 @@ func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
 	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
 	switch {
 	case !row.strong:
+		row.summary = r.Op == core.OpPut || r.Op == core.OpDelete && r.HasContext
 		row.local = p.ring.Owns(part, p.ring.N(b, part), p.self)
 	case r.Level == core.LevelQuorum, r.Level == core.LevelReplica, r.Level == core.LevelStale:
 		row.local = slices.Contains(p.ring.StrongMembers(part), p.self)
@@ -58,7 +60,7 @@ func (r *rowRef) cached(s backing) bool {
 	if r.strong {
 		return s.StrongValueCached(r.partition, r.generation, r.bucket, r.key)
 	}
-	return s.RecordCached(r.partition, r.bucket, r.key)
+	return s.RecordCached(r.partition, r.bucket, r.key, r.summary)
 }
 
 // read brings the row into memory and returns its size.
@@ -66,6 +68,10 @@ func (r *rowRef) read(s backing) int {
 	if r.strong {
 		v, _ := s.StrongValue(r.partition, r.generation, r.bucket, r.key)
 		return v.Size()
+	}
+	if r.summary {
+		o, _ := s.Summary(r.partition, r.bucket, r.key)
+		return bytesRead(o)
 	}
 	o, _ := s.Record(r.partition, r.bucket, r.key)
 	return o.Size()

@@ -31,6 +31,10 @@ func (d coldDisk) Record(p uint32, b hashring.BucketID, key []byte) (*version.Ob
 	return d.Store.Record(p, b, key)
 }
 
+func (d coldDisk) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	return d.Record(p, b, key)
+}
+
 func (coldDisk) BlocksRead() (int64, bool) { return 0, false }
 
 // warmDisk has everything in the page cache.

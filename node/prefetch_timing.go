@@ -44,6 +44,22 @@ func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*versio
 	return o, err
 }
 
+// Summary is for core.Engine.
+func (t *timedEngine) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	start := time.Since(t.began)
+	o, err := t.backing.Summary(p, b, key)
+	t.observe(start, bytesRead(o))
+	return o, err
+}
+
+// bytesRead is about what a store has read for o.
+func bytesRead(o *version.Object) int {
+	if o.IsSummary() {
+		return 0
+	}
+	return o.Size()
+}
+
 // StrongValue is for core.Engine.
 func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	t.generations[p] = generation

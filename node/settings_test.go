@@ -6,11 +6,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
 // What a cluster was created with stays, and who asks for something else is told so.
 func TestIgnoredSettingsAreNamed(t *testing.T) {
-	checkLeaks(t)
+	leaktest.Check(t)
 	dir := t.TempDir()
 	stopNode(t, startNode(t, dir)) // 8 partitions, 3 replicas
 	cfg := Config{Name: "n1", Data: dir, API: "127.0.0.1:0", Gossip: freeAddr(t), Peer: freeAddr(t), Partitions: 16, Replicas: 5,
@@ -32,7 +34,7 @@ func TestIgnoredSettingsAreNamed(t *testing.T) {
 
 // --advertise names the host of all ports, whatever they are bound to, and the log says so.
 func TestAdvertisedHost(t *testing.T) {
-	checkLeaks(t)
+	leaktest.Check(t)
 	_, gossipPort, err := net.SplitHostPort(freeAddr(t))
 	if err != nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ type outlet interface {
 // backing is the store as a node needs it.
 type backing interface {
 	core.Engine
-	RecordCached(p uint32, b hashring.BucketID, key []byte) bool
+	RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool
 	StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool
 	CommitAll(turn []store.Staged) error
 	Load(l core.Load) core.Loaded

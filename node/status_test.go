@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
 )
@@ -68,7 +69,7 @@ func TestRepairReport(t *testing.T) {
 
 // A node asks its own shards, between two steps of theirs.
 func TestStatusOfARunningNode(t *testing.T) {
-	checkLeaks(t)
+	leaktest.Check(t)
 	n := startNode(t, t.TempDir())
 	defer stopNode(t, n)
 	for _, c := range []struct{ method, path, member string }{

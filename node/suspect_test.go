@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -37,7 +38,7 @@ func wholeCluster(t *testing.T, count int) []*whole {
 // newest.
 func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 	t.Helper()
-	checkLeaks(t)
+	leaktest.Check(t)
 	var join []string
 	all := make([]*whole, count)
 	for i := range all {

@@ -76,6 +76,16 @@ func (e *engine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Obj
 	return r.records[recordKey{b, string(key)}], nil
 }
 
+// Summary treats half of all versions as large. As in the log, damage then hits only their values.
+func (e *engine) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	if o := e.parts[p].records[recordKey{b, string(key)}]; o.Hash()%2 == 1 {
+		if summary := o.Summary(); summary.IsSummary() {
+			return summary, nil
+		}
+	}
+	return e.Record(p, b, key)
+}
+
 func (e *engine) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
 	h := e.parts[p].hints[hintKey{b, target, string(key)}]
 	return h.object, h.gen, nil

@@ -450,7 +450,7 @@ func TestPortInUseNamesPortAndFlag(t *testing.T) {
 	addr := strings.TrimPrefix(srv.URL, "http://")
 	_, port, _ := strings.Cut(addr, ":")
 	for _, flag := range []string{"--api", "--gossip", "--peer"} {
-		r := invoke(t, "", nil, "serve", "--data", t.TempDir(), flag, addr)
+		r := invoke(t, "", nil, "serve", "--data", t.TempDir(), "--api", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", flag, addr)
 		if r.code != exitOther || !strings.Contains(r.err, "port "+port) || !strings.Contains(r.err, flag+" ") || !strings.Contains(r.err, "in use") {
 			t.Errorf("%s: %+v", flag, r)
 		}

@@ -14,12 +14,11 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/quoratedb/quorate/hashring"
-	"go.uber.org/goleak"
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
 func TestMain(m *testing.M) {
-	// goleveldb's buffer pool outlives Close by a second.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain"))
+	leaktest.Exit(m.Run())
 }
 
 // tcpLayer is the peer port of a test.

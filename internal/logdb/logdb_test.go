@@ -13,15 +13,15 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
-	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 )
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain"))
+	leaktest.Exit(m.Run())
 }
 
 const summarySize = 4

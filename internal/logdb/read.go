@@ -46,7 +46,12 @@ func (s *Snapshot) Release() {
 
 // Get returns a copy of the key's value, or nil if it has none. Errors: ErrDamagedValue,
 // goleveldb's for a damaged table, and those of the disk.
-func (db *DB) Get(key []byte) ([]byte, error) {
+func (db *DB) Get(key []byte) ([]byte, error) { return db.get(key, false) }
+
+// Brief is like Get, but returns the summary of a value that has one, without reading the log.
+func (db *DB) Brief(key []byte) ([]byte, error) { return db.get(key, true) }
+
+func (db *DB) get(key []byte, brief bool) ([]byte, error) {
 	if db.o.Separable(prefixOf(key)) && db.filter.Load().excludes(key) {
 		return nil, nil
 	}
@@ -54,14 +59,19 @@ func (db *DB) Get(key []byte) ([]byte, error) {
 	s := db.current()
 	db.mu.RUnlock()
 	defer s.Release()
-	return s.Get(key)
+	return s.get(key, brief)
 }
 
 // Get is DB.Get as of the snapshot.
-func (s *Snapshot) Get(key []byte) ([]byte, error) {
+func (s *Snapshot) Get(key []byte) ([]byte, error) { return s.get(key, false) }
+
+func (s *Snapshot) get(key []byte, brief bool) ([]byte, error) {
 	row, err := s.row(key)
 	if err != nil {
 		return nil, err
+	}
+	if _, summary, _ := s.db.pointerIn(key, row); brief && len(summary) > 0 {
+		return bytes.Clone(summary), nil
 	}
 	return s.db.valueOf(key, row)
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -329,4 +330,26 @@ func TestDamagedFrameIsNotMoved(t *testing.T) {
 			time.Sleep(time.Minute)
 		})
 	}
+}
+
+func TestBackgroundWorkRests(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		must(t, db.StartLog())
+		for _, c := range []struct {
+			reclaiming bool
+			waiters    int32
+			want       time.Duration
+		}{{true, 1, 0}, {true, 0, 2 * reclaimRest}, {false, 0, treeRest}} {
+			db.reclaimer.busy.Store(c.reclaiming)
+			db.waiters.Store(c.waiters)
+			var both sync.WaitGroup
+			began := time.Now()
+			for range 2 {
+				both.Go(func() { db.pace(1) })
+			}
+			if both.Wait(); time.Since(began) != c.want {
+				t.Errorf("%+v: rested %v", c, time.Since(began))
+			}
+		}
+	})
 }

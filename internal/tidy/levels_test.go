@@ -36,6 +36,7 @@ var table = []unit{
 	{dir: "internal/process", level: 0, class: adapter},
 	{dir: "internal/freeport", level: 0, class: adapter},
 	{dir: "internal/httpsent", level: 0, class: adapter},
+	{dir: "internal/leaktest", level: 0, class: forTest},
 	{dir: "internal/limitlog", level: 0, class: adapter},
 	{dir: "internal/intake", level: 0, class: adapter},
 	{dir: "internal/tidy", level: 0, class: forTest},

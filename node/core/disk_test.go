@@ -16,6 +16,8 @@ import (
 
 // disk is an engine in memory that holds just what was synced.
 type disk struct {
+	largeReads int // of records that have a summary
+
 	records  map[rowKey]*version.Object
 	leaves   map[rowKey]leafRow
 	hints    map[rowKey]storedHint
@@ -38,7 +40,26 @@ func newDisk() *disk {
 	return &disk{records: map[rowKey]*version.Object{}, leaves: map[rowKey]leafRow{}, hints: map[rowKey]storedHint{}, counters: map[uint32]Counters{}, corrupt: map[rowKey]bool{}, strong: map[uint32]*strongDisk{}}
 }
 
+// largeRecord is the size from which the disk has summaries.
+const largeRecord = 384
+
+func (d *disk) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	o, err := d.read(p, b, key)
+	if o.Size() >= largeRecord {
+		o = o.Summary()
+	}
+	return o, err
+}
+
 func (d *disk) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	o, err := d.read(p, b, key)
+	if o.Size() >= largeRecord {
+		d.largeReads++
+	}
+	return o, err
+}
+
+func (d *disk) read(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	k := rowKey{partition: p, bucket: b, key: string(key)}
 	if d.warm != nil && !d.warm[k] {
 		d.cold++

@@ -18,6 +18,8 @@ var ErrCorrupt = errors.New("record fails its checksum")
 // objects are shared and immutable. An absent row is nil without error.
 type Engine interface {
 	Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error)
+	// Summary returns the record, or its version.Object.Summary if that is cheaper to read.
+	Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error)
 	Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error)
 	// Counters of a partition; the zero value when there are none.
 	Counters(p uint32) (Counters, error)
@@ -164,6 +166,7 @@ type Load struct {
 	MaxRows   int
 	MaxBytes  int
 	Brief     bool // without values
+	Summaries bool // objects, with Brief: the values need not be read either
 
 	Leaves    []uint16        // leaf rows
 	LeafAfter antientropy.Pos // leaf rows, purgeable: exclusive; zero: from the start

@@ -25,7 +25,7 @@ type getOp struct {
 	strict   bool
 	round    uint64          // of purges, when it was planned
 	heard    uint64          // the newest ring version that a reply was given by
-	own      *version.Object // read here, waiting for its batch
+	own      *version.Object // read here; it counts once its batch is durable
 	started  time.Duration
 	deadline time.Duration
 	hedged   bool
@@ -81,6 +81,7 @@ func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done f
 // gather asks for the replies.
 func (g *getOp) gather(c *Core) {
 	pl, r := &g.plan, g.req
+	g.own = nil
 	g.started, g.round = c.now.Mono, c.ring.Purge(pl.partition).Generation
 	var after version.Vector
 	if r.HasAfter {
@@ -148,19 +149,27 @@ func (g *getOp) ask(c *Core, a quorum.Ask) {
 	case !c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
 	default:
-		c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback})
+		c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback, Unless: g.unless(c, fallback)})
 	}
+}
+
+// unless is the hash of the version that other owners need not send, or 0 (E17).
+func (g *getOp) unless(c *Core, fallback bool) uint64 {
+	if fallback || c.ring.Feature < hashring.FeatureLog {
+		return 0
+	}
+	return g.own.Hash()
 }
 
 // readOwn reads this store's copy. One that is not durable yet counts when it is.
 func (g *getOp) readOwn(c *Core, fallback bool) {
-	o, seq, why := c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback)
+	o, seq, why := c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
+	g.own = o
 	c.turns.saw(o.Size()) // before others, which would hold as much, are begun
 	switch {
 	case why != quorum.ReasonNone:
 		g.tally.Fail(c.cfg.Self, why)
 	case seq > c.durable && !plant.Is(plant.OwnReadBeforeSync):
-		g.own = o
 		c.awaitSync(seq, g.id)
 	default:
 		g.tally.Reply(c.cfg.Self, o)
@@ -194,7 +203,11 @@ func (g *getOp) onMessage(c *Core, m *Message) {
 		if m.From != g.spare { // it was not asked at the start
 			c.pace.took(m.From, c.now.Mono-g.started)
 		}
-		g.tally.Reply(m.From, m.Object)
+		if m.Same {
+			g.tally.Reply(m.From, g.own)
+		} else {
+			g.tally.Reply(m.From, m.Object)
+		}
 	}
 	g.pump(c)
 }

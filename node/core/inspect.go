@@ -38,7 +38,7 @@ func (c *Core) startInspect(to origin, r *Request, pl plan) {
 		case i < len(pl.roles) && pl.roles[i] == hashring.Out:
 			o.set(i, nil, quorum.ReasonSuspect)
 		case s == c.cfg.Self:
-			obj, seq, why := c.replicaRead(pl.partition, pl.bucket, r.Key, o.rows[i].Fallback)
+			obj, seq, why := c.replicaRead(pl.partition, pl.bucket, r.Key, o.rows[i].Fallback, 0)
 			if seq > c.durable {
 				o.own = obj
 				c.awaitSync(seq, o.id)

@@ -114,7 +114,7 @@ func (w *leaveWalk) loaded(c *Core, l *Loaded) {
 		return
 	}
 	rows := slices.DeleteFunc(l.Rows, func(r Row) bool { return r.Bucket != w.bucket || plant.Is(plant.ResizeKeepsRecords) })
-	c.warm(w.part.id, rows, func() {
+	c.warmSummaries(w.part.id, rows, func() {
 		if c.leave.walk == w {
 			w.dropBucket(c, rows)
 		}
@@ -126,7 +126,7 @@ func (w *leaveWalk) dropBucket(c *Core, rows []Row) {
 	bucket, _ := c.ring.BucketByID(w.bucket) // the walk ends with it
 	for i := range rows {
 		key, hash := rows[i].Key, hashring.Hash(bucket.Name, rows[i].Key)
-		old, _, err := c.record(w.part.id, w.bucket, key)
+		old, _, err := c.summary(w.part.id, w.bucket, key)
 		w.miscounted = w.miscounted || err != nil
 		c.stageRecord(w.part, w.bucket, key, hash, old, nil)
 	}

@@ -78,6 +78,10 @@ type Message struct {
 	// Fallback in a read asks for the hints a stand-in holds of the key; in a reply
 	// it says that Object came from them.
 	Fallback bool
+	// Unless in a read is the Object.Hash of the asker's copy, or 0. A replica with that
+	// version replies Same instead of an Object (E17).
+	Unless uint64
+	Same   bool
 	// Timeout is what is left of the client's deadline: forward, write, read, scan. In a
 	// write it marks a fresh one (E9): a last-write-wins bucket's coordinator sets it,
 	// and whoever repairs does not.

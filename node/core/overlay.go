@@ -14,6 +14,24 @@ import (
 // record reads a key's newest object here and the batch that makes it durable
 // (0: it is). ErrCorrupt: there is one that cannot be trusted.
 func (c *Core) record(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
+	return c.readRecord(p, b, key, Engine.Record)
+}
+
+// summary is like record, but large values may be missing (E17).
+func (c *Core) summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
+	return c.readRecord(p, b, key, Engine.Summary)
+}
+
+// summaryIf returns a summary only if enough accepts it, and otherwise the record.
+func (c *Core) summaryIf(p uint32, b hashring.BucketID, key []byte, enough func(summary *version.Object) bool) (*version.Object, uint64, error) {
+	o, seq, err := c.summary(p, b, key)
+	if o.IsSummary() && !enough(o) {
+		return c.record(p, b, key)
+	}
+	return o, seq, err
+}
+
+func (c *Core) readRecord(p uint32, b hashring.BucketID, key []byte, read func(Engine, uint32, hashring.BucketID, []byte) (*version.Object, error)) (*version.Object, uint64, error) {
 	if s := c.overlay.record(p, b, key); s != nil {
 		return s.object, s.seq, nil
 	}
@@ -21,7 +39,7 @@ func (c *Core) record(p uint32, b hashring.BucketID, key []byte) (*version.Objec
 		c.stats.Corrupt++
 		return nil, 0, ErrCorrupt
 	}
-	o, err := c.eng.Record(p, b, key)
+	o, err := read(c.eng, p, b, key)
 	if plant.Is(plant.CorruptIsAbsent) {
 		err = nil
 	}
@@ -83,6 +101,7 @@ func (c *Core) stampBound() uint64 {
 // after a purge round (E5).
 func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64, old, now *version.Object) uint64 {
 	assert.That(now == nil || now.Valid(), "2", "an object must be valid before it is stored: %v", now)
+	assert.That(!now.IsSummary(), "E17", "a summary must not be stored as a record: %v", now)
 	assert.That(old == nil || now == nil || now.Context.Dominates(old.Context), "2.3", "a context only grows: %v then %v", old, now)
 	if plant.Is(plant.TombstoneDropped) && now != nil && onlyTombstones(now) {
 		now = nil

@@ -24,7 +24,7 @@ const (
 	waves        = 8               // in PurgeEvery: rounds that begin together end together and share one command of the ring
 	idleMost     = 4               // rounds that settled nothing double the wait so many times
 	abortsMost   = 4               // and rounds that failed
-	purgeRows    = 256             // of a slice that is read and of the batch that drops them
+	purgeRows    = 256             // of a slice that is read
 	passPatience = 2 * time.Minute // for one exchange, before it is asked for anew
 )
 

@@ -6,11 +6,13 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
-	maxWalks  = 2                // at a time in a shard
-	walkAgain = 30 * time.Second // after one that could not read
+	maxWalks   = 2                // at a time in a shard
+	settleRows = 32               // in one batch
+	walkAgain  = 30 * time.Second // after one that could not read
 )
 
 // purgeWalk goes once over what a purge concerns at a full owner, after its clock has
@@ -27,6 +29,7 @@ type purgeWalk struct {
 	generation uint64
 	after      antientropy.Pos
 	more       bool
+	rows       []Row  // of the slice, not yet settled
 	settled    uint64 // dropped and converted
 }
 
@@ -94,15 +97,28 @@ func (w *purgeWalk) loaded(c *Core, l *Loaded) {
 		w.end(c)
 		return
 	}
+	w.rows, w.after, w.more = l.Rows, l.Last, l.More
+	w.next(c)
+}
+
+// next settles a few rows of the slice. Each is looked up again, and all owners do so at once.
+func (w *purgeWalk) next(c *Core) {
+	rows := w.rows[:min(len(w.rows), settleRows)]
+	w.rows = w.rows[len(rows):]
+	c.pay(antientropy.ClassExchange, int64(len(rows))*RowCost, func() {
+		c.warmSummaries(w.part.id, rows, func() { w.settle(c, rows) })
+	})
+}
+
+func (w *purgeWalk) settle(c *Core, rows []Row) {
 	if role, ok := c.ring.Role(w.part.id, c.cfg.Self); !ok || role != hashring.Full {
 		w.end(c) // it has become another's
 		return
 	}
 	var seq uint64
-	for i := range l.Rows {
-		seq = max(seq, w.key(c, &l.Rows[i]))
+	for i := range rows {
+		seq = max(seq, w.key(c, &rows[i]))
 	}
-	w.after, w.more = l.Last, l.More
 	c.awaitSync(seq, w.id)
 }
 
@@ -120,7 +136,7 @@ func (w *purgeWalk) key(c *Core, r *Row) uint64 {
 	if !ok || !c.ring.Owns(w.part.id, c.ring.N(bucket, w.part.id), c.cfg.Self) {
 		return 0
 	}
-	old, _, err := c.record(w.part.id, r.Bucket, r.Key)
+	old, _, err := c.summaryIf(w.part.id, r.Bucket, r.Key, func(o *version.Object) bool { return !o.IsLive(w.expiredBy(c)) })
 	if err != nil || old == nil {
 		return 0 // quarantined (D4), or gone since it was read
 	}
@@ -141,8 +157,12 @@ func (w *purgeWalk) key(c *Core, r *Row) uint64 {
 	return c.stageRecord(w.part, r.Bucket, r.Key, hashring.Hash(bucket.Name, r.Key), old, now)
 }
 
-// onDurable: the slice is settled; the next one, or the end.
+// onDurable goes on with the next rows or the next slice, or ends the walk.
 func (w *purgeWalk) onDurable(c *Core) {
+	if len(w.rows) > 0 {
+		w.next(c)
+		return
+	}
 	if w.more {
 		w.read(c)
 		return

@@ -63,7 +63,7 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.noQuorum(to, r, &pl, tally)
 		return
 	}
-	local, err := c.localObject(&pl, r.Key, owner)
+	local, err := c.localObject(&pl, r, owner)
 	if err != nil {
 		c.cannotMint(to, r, &pl)
 		return
@@ -121,13 +121,19 @@ func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *qu
 
 // localObject is what this store has of the key: its record, or as a fallback all
 // hints it keeps for it.
-func (c *Core) localObject(pl *plan, key []byte, owner bool) (*version.Object, error) {
+func (c *Core) localObject(pl *plan, r *Request, owner bool) (*version.Object, error) {
 	if owner {
-		o, _, err := c.record(pl.partition, pl.bucket.ID, key)
+		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.replaces)
 		return o, err
 	}
-	o, _, err := c.hintsOf(pl, key)
+	o, _, err := c.hintsOf(pl, r.Key)
 	return o, err
+}
+
+// replaces reports whether mintWrite keeps no sibling of local.
+func (r *Request) replaces(local *version.Object) bool {
+	seen := version.Object{Context: r.Context.Seen}
+	return findRequest(local, r.ID) == nil && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
 }
 
 // mintWrite is the object after the request, and the context its client gets.
@@ -212,7 +218,7 @@ func (c *Core) reduce(o *version.Object) *version.Object {
 // stageOwn puts the object into this owner's record.
 func (o *putOp) stageOwn(c *Core, local *version.Object) {
 	if version.Same(local, o.object) { // a re-sent write: it may be durable, or staged
-		_, seq, _ := c.record(o.plan.partition, o.plan.bucket.ID, o.key)
+		_, seq, _ := c.summary(o.plan.partition, o.plan.bucket.ID, o.key)
 		o.local = append(o.local, localCopy{seq: seq})
 		return
 	}

@@ -50,7 +50,7 @@ func (w *eventualReclaim) records(after antientropy.Pos) { w.leaves(after, w.dro
 func (w *eventualReclaim) drop(slice *Loaded) {
 	switch c := w.c; {
 	case len(slice.Rows) > 0:
-		w.read(Load{Kind: LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows)}, func(l *Loaded) {
+		w.read(Load{Kind: LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows), Brief: true, Summaries: true}, func(l *Loaded) {
 			for i := range l.Rows {
 				w.dropRecord(&slice.Rows[i])
 			}
@@ -69,7 +69,7 @@ func (w *eventualReclaim) drop(slice *Loaded) {
 
 func (w *eventualReclaim) dropRecord(r *Row) {
 	if !w.uncounted {
-		old, _, err := w.c.record(w.partition, r.Bucket, r.Key)
+		old, _, err := w.c.summary(w.partition, r.Bucket, r.Key)
 		w.damaged = w.damaged || err != nil
 		w.part.countRecord(old, -1)
 		w.c.touch(w.part)

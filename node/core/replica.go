@@ -104,7 +104,7 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 	if why := c.room(in); why != quorum.ReasonNone {
 		return 0, why
 	}
-	local, seq, err := c.record(p, b.ID, key)
+	local, seq, err := c.summaryIf(p, b.ID, key, in.Replaces)
 	if err != nil {
 		return 0, quorum.ReasonCorrupt
 	}
@@ -156,7 +156,10 @@ func (c *Core) onRead(m *Message) {
 	bucket, why := c.admit(m)
 	var seq uint64
 	if why == quorum.ReasonNone {
-		reply.Object, seq, why = c.replicaRead(m.Partition, bucket, m.Key, m.Fallback)
+		reply.Object, seq, why = c.replicaRead(m.Partition, bucket, m.Key, m.Fallback, m.Unless)
+	}
+	if m.Unless != 0 && reply.Object.Hash() == m.Unless {
+		reply.Object, reply.Same = nil, true
 	}
 	reply.Reason = why
 	if plant.Is(plant.ReadBeforeSync) {
@@ -165,20 +168,23 @@ func (c *Core) onRead(m *Message) {
 	c.sendAfter(seq, reply)
 }
 
-// replicaRead is this store's copy: an owner's record, or a stand-in's hints.
-func (c *Core) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallback bool) (*version.Object, uint64, quorum.Reason) {
+// replicaRead is this store's copy: an owner's record, or a stand-in's hints. If its hash
+// is unless, it may be a summary.
+func (c *Core) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallback bool, unless uint64) (*version.Object, uint64, quorum.Reason) {
 	if fallback {
 		pl := plan{bucket: b, partition: p, owners: c.ring.Owners(p, c.ring.N(b, p))}
-		o, seq, err := c.hintsOf(&pl, key)
-		if err != nil {
-			return nil, 0, quorum.ReasonCorrupt
-		}
-		return o, seq, quorum.ReasonNone
+		return orCorrupt(c.hintsOf(&pl, key))
 	}
 	if why := c.answers(p, b); why != quorum.ReasonNone {
 		return nil, 0, why
 	}
-	o, seq, err := c.record(p, b.ID, key)
+	if unless == 0 {
+		return orCorrupt(c.record(p, b.ID, key))
+	}
+	return orCorrupt(c.summaryIf(p, b.ID, key, func(o *version.Object) bool { return o.Hash() == unless }))
+}
+
+func orCorrupt(o *version.Object, seq uint64, err error) (*version.Object, uint64, quorum.Reason) {
 	if err != nil {
 		return nil, 0, quorum.ReasonCorrupt
 	}

@@ -12,9 +12,19 @@ const maxWarmed = 1 << 30
 // merges them: one after the other, a hundred reads of tables would let clients wait for ten
 // milliseconds. It promises nothing: the merge reads what is the newest by itself.
 func (c *Core) warm(p uint32, rows []Row, then func()) {
-	if len(rows) == 0 || len(c.loads) >= MaxLoads {
+	c.preload(Load{Partition: p, Keys: rows}, then)
+}
+
+// warmSummaries is warm for records that are about to be dropped.
+func (c *Core) warmSummaries(p uint32, rows []Row, then func()) {
+	c.preload(Load{Partition: p, Keys: rows, Summaries: true}, then)
+}
+
+func (c *Core) preload(l Load, then func()) {
+	if len(l.Keys) == 0 || len(c.loads) >= MaxLoads {
 		then()
 		return
 	}
-	c.load(Load{Kind: LoadObjects, Partition: p, Keys: rows, MaxRows: len(rows), MaxBytes: maxWarmed, Brief: true}, func(*Loaded) { then() })
+	l.Kind, l.MaxRows, l.MaxBytes, l.Brief = LoadObjects, len(l.Keys), maxWarmed, true
+	c.load(l, func(*Loaded) { then() })
 }

@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -159,7 +158,7 @@ func (l *logs) String() string {
 
 func newRig(t testing.TB, change func(*Config)) *rig {
 	t.Helper()
-	ignore := goleak.IgnoreCurrent()
+	leaktest.Check(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +177,6 @@ func newRig(t testing.TB, change func(*Config)) *rig {
 		if s, in, out := r.s.Stats(), r.s.Requests.Stats().Used, r.s.Answers.Stats().Used; s.InFlight != 0 || in != 0 || out != 0 {
 			t.Errorf("closed with %d requests, %d bytes of them and %d of replies counted", s.InFlight, in, out)
 		}
-		goleak.VerifyNone(t, ignore)
 	})
 	return r
 }

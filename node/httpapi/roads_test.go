@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
+	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
 // road is how a rig's requests reach the handler. Every test of this package runs
@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 		benchServer(addr)
 		return
 	}
-	goleak.VerifyTestMain(allRoads{m}, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+	leaktest.Exit(allRoads{m}.Run())
 }
 
 // listening is a server of either kind.

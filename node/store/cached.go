@@ -1,22 +1,26 @@
 package store
 
-import "github.com/quoratedb/quorate/hashring"
+import (
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/wire"
+)
 
-// RecordCached reports whether Record would answer from the row cache.
-func (s *Store) RecordCached(p uint32, b hashring.BucketID, key []byte) bool {
+// RecordCached reports whether Record, or with summary Summary, would answer from the row cache.
+func (s *Store) RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool {
 	var room [keyRoom]byte
-	return s.rows.holds(appendRecordKey(room[:0], p, b, key))
+	return s.rows.holds(appendRecordKey(room[:0], p, b, key), summary)
 }
 
 // StrongValueCached reports whether StrongValue would answer from the row cache.
 func (s *Store) StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool {
 	var room [keyRoom]byte
-	return s.rows.holds(appendValueKey(room[:0], p, generation, b, key))
+	return s.rows.holds(appendValueKey(room[:0], p, generation, b, key), true)
 }
 
-func (c *rowCache) holds(key []byte) bool {
+func (c *rowCache) holds(key []byte, orSummary bool) bool {
 	s, h := c.find(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.entry(h, key) != nil
+	e := s.entry(h, key)
+	return e != nil && (orSummary || !wire.IsSummary(rowOf(e)))
 }

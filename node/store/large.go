@@ -16,13 +16,11 @@ func separable(head uint64) bool {
 }
 
 // summarize appends a large record without its values. The tree keeps that next to the
-// pointer, so that listings of keys and purge rounds never read the log.
+// pointer, so that overwrites, listings of keys and purge rounds do not read the log.
 func summarize(dst, key, row []byte) []byte {
 	switch Kind(key[headSize-1]) {
 	case KindRecord:
-		if o, err := wire.DecodeRecord(row); err == nil {
-			return wire.AppendRecord(dst, trim(o, true))
-		}
+		return wire.AppendSummary(dst, row)
 	case KindValue:
 		if v, err := wire.DecodeStrongValue(row); err == nil {
 			v.Data = nil

@@ -16,7 +16,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// Listings of keys do not read the log. Whatever reads a damaged value there reports that
+// Summaries and listings of keys do not read the log. Whatever reads a damaged value there reports that
 // record, and the store as a whole stays sound.
 func TestLargeValueIsDamaged(t *testing.T) {
 	fs := crashfs.New(1)
@@ -28,6 +28,12 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	segment, _ := log.ReadFile("000001.log")
 	log.Flip("000001.log", bytes.Index(segment, []byte(value)), 0)
 
+	if o, err := s.Summary(1, 2, []byte("a")); err != nil || !o.IsSummary() || o.Size() != object(1, value).Size() {
+		t.Errorf("summary: %v, %v", o, err)
+	}
+	if !s.RecordCached(1, 2, []byte("a"), true) || s.RecordCached(1, 2, []byte("a"), false) {
+		t.Error("the row cache must have the summary, and must not take it for the record")
+	}
 	list := core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 2}
 	if _, err := s.Record(1, 2, []byte("a")); !errors.Is(err, core.ErrCorrupt) || !errors.Is(s.Load(list).Err, core.ErrCorrupt) {
 		t.Error("the damage was not reported:", err)

@@ -119,7 +119,7 @@ func recordRow(it *logdb.Iterator, brief bool) (core.Row, error) {
 	if err != nil {
 		return core.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
 	}
-	o, err := decodeAt(it, brief, wire.DecodeRecord)
+	o, err := decodeAt(it, brief, wire.DecodeSummary)
 	if err != nil {
 		return core.Row{}, err
 	}
@@ -147,7 +147,7 @@ func hintRow(it *logdb.Iterator, brief bool) (core.Row, error) {
 func trim(o *version.Object, brief bool) *version.Object {
 	if brief {
 		for i := range o.Siblings {
-			o.Siblings[i].Value = nil
+			o.Siblings[i].Value, o.Siblings[i].Omitted = nil, 0
 		}
 	}
 	return o

@@ -113,7 +113,7 @@ func (s *Store) loadObjects(l *core.Load) core.Loaded {
 			break
 		}
 		row := core.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
-		o, err := s.record(l.Partition, row.Bucket, row.Key, keep)
+		o, err := s.record(l.Partition, row.Bucket, row.Key, l.Summaries, keep)
 		switch {
 		case errors.Is(err, core.ErrCorrupt):
 			row.Damaged = true
@@ -159,11 +159,11 @@ func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 		walked, read = walked+1, read+len(it.Key())+len(brief)
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Bucket: k.Bucket, Key: key}
-		o, err := wire.DecodeRecord(brief)
+		o, err := wire.DecodeSummary(brief)
 		if err != nil || !concernsPurge(o, l.AtMS) {
 			continue
 		}
-		if o, err = decodeAt(it, l.Brief, wire.DecodeRecord); err != nil {
+		if o, err = decodeAt(it, l.Brief, wire.DecodeSummary); err != nil {
 			continue
 		}
 		size += len(key) + o.Size()

@@ -22,7 +22,16 @@ func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Obje
 		return nil, ErrClosed
 	}
 	defer s.inUse.leave()
-	return s.record(p, b, key, cacheFound)
+	return s.record(p, b, key, false, cacheFound)
+}
+
+// Summary is like Record, but may return the summary of a large record.
+func (s *Store) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
+	if !s.inUse.enter() {
+		return nil, ErrClosed
+	}
+	defer s.inUse.leave()
+	return s.record(p, b, key, true, cacheFound)
 }
 
 // caching is what a read leaves in the row cache.
@@ -34,13 +43,13 @@ const (
 	cacheAbsentToo // for keys that will be asked for again in a moment
 )
 
-func (s *Store) record(p uint32, b hashring.BucketID, key []byte, keep caching) (*version.Object, error) {
+func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, keep caching) (*version.Object, error) {
 	var room [keyRoom]byte
 	at := appendRecordKey(room[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
-	if !ok {
+	if ok = ok && (summary || !wire.IsSummary(v)); !ok {
 		var err error
-		if v, err = s.row(at); err != nil {
+		if v, err = s.read(at, summary); err != nil {
 			return nil, err
 		}
 	}
@@ -50,7 +59,7 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, keep caching) 
 		}
 		return nil, nil
 	}
-	o, err := wire.DecodeRecord(v)
+	o, err := wire.DecodeSummary(v)
 	if err == nil && !ok && keep != cacheNothing {
 		s.rows.fill(at, v, epoch)
 	}
@@ -87,8 +96,14 @@ func (s *Store) get(key []byte) ([]byte, error) {
 	return s.row(key)
 }
 
-func (s *Store) row(key []byte) ([]byte, error) {
-	v, err := s.db.Get(key)
+func (s *Store) row(key []byte) ([]byte, error) { return s.read(key, false) }
+
+func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
+	if brief {
+		v, err = s.db.Brief(key)
+	} else {
+		v, err = s.db.Get(key)
+	}
 	if err != nil {
 		s.met(err)
 	}

@@ -83,8 +83,11 @@ func (c *rowCache) get(key []byte) (row []byte, epoch uint64, ok bool) {
 		return nil, *s.epoch(h), false
 	}
 	e[entryUsed] = 1
-	from := entryHead + int(binary.LittleEndian.Uint16(e[entryKey:]))
-	return append([]byte(nil), e[from:from+int(binary.LittleEndian.Uint16(e[entryRow:]))]...), *s.epoch(h), true
+	return append([]byte(nil), rowOf(e)...), *s.epoch(h), true
+}
+
+func rowOf(entry []byte) []byte {
+	return entry[entryHead+int(binary.LittleEndian.Uint16(entry[entryKey:])):][:binary.LittleEndian.Uint16(entry[entryRow:])]
 }
 
 // fill remembers a row that was read from the database after get had returned epoch.

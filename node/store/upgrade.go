@@ -60,7 +60,7 @@ func (s *Store) countExpiring(p uint32) (n uint64, err error) {
 	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	for it.Next() {
-		o, err := decodeAt(it, true, wire.DecodeRecord)
+		o, err := decodeAt(it, true, wire.DecodeSummary)
 		if errors.Is(err, core.ErrCorrupt) {
 			continue
 		}

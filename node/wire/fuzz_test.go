@@ -57,8 +57,16 @@ func FuzzDecodeRecord(f *testing.F) {
 	f.Add([]byte{RecordFormat})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, in := range [][]byte{b, sealed(b)} {
-			if o, err := DecodeRecord(in); err == nil && !bytes.Equal(AppendRecord(nil, o), in) {
+			_, _ = DecodeSummary(append([]byte{summaryTag}, in...)) // must not panic
+			o, err := DecodeRecord(in)
+			if err != nil {
+				continue
+			}
+			if !bytes.Equal(AppendRecord(nil, o), in) {
 				t.Fatalf("%x decodes to %v", in, o)
+			}
+			if s, err := DecodeSummary(AppendSummary(nil, in)); err != nil || s.Size() != o.Size() || s.Hash() != o.Hash() {
+				t.Fatalf("the summary of %v is %v: %v", o, s, err)
 			}
 		}
 	})

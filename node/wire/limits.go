@@ -37,6 +37,8 @@ const (
 	// and ring changes in control calls.
 	// protocolBeats brought heartbeats of many strong partitions in one message.
 	protocolBeats uint16 = 8
+	// protocolUnless brought reads that name the version which the asker has (E17).
+	protocolUnless uint16 = 9
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )

@@ -17,13 +17,15 @@ const (
 	msgFallback
 	msgValues
 	msgMore
+	msgUnless
+	msgSame
 )
 
 // messageFlags are the flags each kind may set; index by kind. A kind whose mask
 // is 0 has no flags byte.
 var messageFlags = [core.KindCount]byte{
-	core.MsgRead:      msgFallback,
-	core.MsgReadReply: msgObject | msgFallback,
+	core.MsgRead:      msgFallback | msgUnless,
+	core.MsgReadReply: msgObject | msgFallback | msgSame,
 	core.MsgScan:      msgValues,
 	core.MsgScanReply: msgMore,
 	core.MsgHintPage:  msgMore,
@@ -44,12 +46,15 @@ func protocolOf(k core.Kind) uint16 {
 	return ProtocolMin
 }
 
-// protocolFor is the version that m is sent as: that of its kind, or the one that
-// strong buckets came with if it says anything of those. They are made only when all
-// stores know it.
+// protocolFor is the version that m is sent as: that of its kind, or the later one that
+// a field of it came with. Such fields are set only when all stores know them.
 func protocolFor(m *core.Message) uint16 {
 	strong := false
 	switch m.Kind {
+	case core.MsgRead, core.MsgReadReply:
+		if m.Unless != 0 || m.Same {
+			return protocolUnless
+		}
 	case core.MsgForward:
 		strong = strongRequest(m.Request)
 	case core.MsgForwarded:
@@ -79,7 +84,7 @@ func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
 	}
 	if known := messageFlags[m.Kind]; known != 0 {
 		dst = append(dst, known&(bitIf(m.Object != nil, msgObject)|bitIf(m.Fallback, msgFallback)|
-			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)))
+			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)|bitIf(m.Unless != 0, msgUnless)|bitIf(m.Same, msgSame)))
 	}
 	return sp.appendBody(dst, m)
 }
@@ -92,7 +97,10 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 		dst = append(appendKey(dst, m), m.Target[:]...)
 		return sp.appendObject(dst, m.Object)
 	case core.MsgRead:
-		return appendDuration(appendKey(dst, m), m.Timeout)
+		dst = appendDuration(appendKey(dst, m), m.Timeout)
+		if m.Unless != 0 {
+			return binary.BigEndian.AppendUint64(dst, m.Unless)
+		}
 	case core.MsgReadReply:
 		if m.Object != nil {
 			return sp.appendObject(dst, m.Object)
@@ -158,7 +166,7 @@ func DecodeMessage(b []byte) (core.Message, error) {
 		return core.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
 	v := uint16(b[0])
-	if v != protocolOf(m.Kind) && v != protocolStrong {
+	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless {
 		return core.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
 	}
 	d.head(&m)
@@ -212,9 +220,17 @@ func (d *decoder) body(m *core.Message, strong bool) {
 	case core.MsgRead:
 		d.key(m)
 		m.Timeout = d.duration()
+		if f&msgUnless != 0 {
+			if m.Unless = d.u64(); m.Unless == 0 {
+				d.fail()
+			}
+		}
 	case core.MsgReadReply:
 		if f&msgObject != 0 {
 			m.Object = d.object()
+		}
+		if m.Same = f&msgSame != 0; m.Same && m.Object != nil {
+			d.fail()
 		}
 	case core.MsgForward:
 		m.Timeout = d.duration()

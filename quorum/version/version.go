@@ -155,6 +155,8 @@ type Sibling struct {
 	// Sum is the CRC-32C of Value, taken where the value entered the cluster and
 	// checked where it leaves it.
 	Sum uint32
+	// Omitted is the length of the value that a Summary lacks.
+	Omitted uint32
 }
 
 // Object is what a replica holds of a key: everything it has seen (Context) and
@@ -318,7 +320,7 @@ func (o *Object) Size() int {
 	}
 	n := 16 + 16*len(o.Context)
 	for i := range o.Siblings {
-		n += 64 + len(o.Siblings[i].ContentType) + len(o.Siblings[i].Value)
+		n += 64 + len(o.Siblings[i].ContentType) + len(o.Siblings[i].Value) + int(o.Siblings[i].Omitted)
 	}
 	return n
 }
