@@ -16,6 +16,10 @@ import (
 
 var never = time.Now().AddDate(100, 0, 0)
 
+// betweenTicks is a wait after which a test does not run at the same instant as the reclaimer.
+// Otherwise the scheduler would decide how many of its writes a walk sees.
+const betweenTicks = time.Minute + reclaimEvery/2
+
 func logBytes(fs *crashfs.FS) (n int64) {
 	for _, name := range fs.Dir("log").Names() {
 		n += int64(fs.Dir("log").Written(name))
@@ -52,7 +56,7 @@ func TestSpaceIsGivenBack(t *testing.T) {
 			bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
 				must(t, db.StartLog())
 				fill(t, db, m, 1, value(1, 1000))
-				time.Sleep(time.Minute)
+				time.Sleep(betweenTicks)
 				before := logBytes(fs)
 				fill(t, db, m, 2, v)
 				time.Sleep(minIdle + 2*reclaimEvery)
@@ -270,7 +274,7 @@ func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
 		fill(t, db, m, 1, value(1, 5000))
 		must(t, errors.Join(db.Compact(), db.StartLog()))
 		before := db.treeSize()
-		time.Sleep(time.Minute)
+		time.Sleep(betweenTicks)
 		fill(t, db, m, 1, "tombstone")
 		time.Sleep(time.Minute)
 		if after := db.treeSize(); after > before/4 {
@@ -284,7 +288,7 @@ func TestReclaimingKeepsUp(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
 		must(t, db.StartLog())
-		time.Sleep(time.Minute)
+		time.Sleep(betweenTicks)
 		for round := range 8 {
 			fill(t, db, m, 10, value(round, 1000))
 			if time.Sleep(reclaimEvery); logBytes(fs) > 3*40_000 {
