@@ -13,7 +13,7 @@ import (
 
 const (
 	deleters  = 256              // over frames: the deletes only set the scene, so they take the fastest way
-	settleMax = 10 * time.Second // for what the load and the restart left to do
+	settleMax = 30 * time.Second // for what the load left to do
 	pointsMin = 1000             // operations; a p99 of fewer is chance
 	sayEvery  = 10               // readings
 )
@@ -37,10 +37,11 @@ type reclaim struct {
 
 // measure compares the clients' latency before the deletes with that after them, while a
 // node reclaims. The time of the deletes does not count: they saturate the machine.
-func (r *reclaim) measure(ctx context.Context, o options, c *cluster) error {
+// It calls restart after the baseline, which a node that has just started would disturb.
+func (r *reclaim) measure(ctx context.Context, o options, c *cluster, restart func() error) error {
 	if _, err := c.space(ctx); errors.Is(err, errNoMetrics) {
 		r.Remark = err.Error()
-		return nil
+		return restart()
 	}
 	err := load.Settle(ctx, c.Pids(), settleMax)
 	if err != nil {
@@ -48,6 +49,9 @@ func (r *reclaim) measure(ctx context.Context, o options, c *cluster) error {
 	}
 	var before, after history
 	if r.Baseline, before, err = c.watch(ctx, o, o.baseline, func(history) bool { return false }); err != nil {
+		return err
+	}
+	if err := restart(); err != nil {
 		return err
 	}
 	if r.DirBefore, err = c.dirMiB(); err != nil {

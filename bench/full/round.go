@@ -45,7 +45,10 @@ func (r *round) playNew(ctx context.Context, o options, c *cluster, reclaims boo
 	if r.New, err = c.fill(ctx, o, o.steps); err != nil {
 		return err
 	}
-	if o.restart {
+	restart := func() error {
+		if !o.restart {
+			return nil
+		}
 		began := time.Now()
 		c.Kill(nodes - 1)
 		if err := c.Restart(ctx, nodes-1); err != nil {
@@ -53,11 +56,12 @@ func (r *round) playNew(ctx context.Context, o options, c *cluster, reclaims boo
 		}
 		r.Ready = time.Since(began).Seconds()
 		c.say("ready %.2f s after kill -9", r.Ready)
-	}
-	if !reclaims {
 		return nil
 	}
-	return r.Reclaim.measure(ctx, o, c)
+	if !reclaims {
+		return restart()
+	}
+	return r.Reclaim.measure(ctx, o, c, restart)
 }
 
 // fill loads the keys and returns the steps that it completed.

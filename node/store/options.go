@@ -15,7 +15,7 @@ type Options struct {
 	WriteBuffer int
 	// TableSize is the size of a table, 0: 8 MiB.
 	TableSize int
-	// LargeValue is the size from which an encoded record stays in the log, 0: 384.
+	// LargeValue is the size from which an encoded record stays in the log, 0: 256.
 	LargeValue int
 	// OpenFiles is how many tables and segments are kept open, half each. 0: an eighth of
 	// the process's limit, from 256 to 4,096.
@@ -31,7 +31,7 @@ type Options struct {
 
 const (
 	// defaultLargeValue is discussed in docs/design/2026-12-25-value-log.md.
-	defaultLargeValue = 384
+	defaultLargeValue = 256
 	// maxOpenFiles bounds memory too: an open table keeps its index and filter.
 	maxOpenFiles = 4096
 )
