@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syndtr/goleveldb/leveldb/storage"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
@@ -191,4 +192,29 @@ func TestFailedCheckpointStopsWrites(t *testing.T) {
 	_ = db.Close()
 	db = started(t, fs.Reboot(), small())
 	must(t, errors.Join(m.check(db), db.Close()))
+}
+
+// A process is killed before it has synced the name of a new segment, and its successor loses
+// power while it creates the next one. That must not leave a gap between the segments.
+func TestUnsyncedSegmentName(t *testing.T) {
+	for seed := range uint64(100) {
+		fs := crashfs.New(seed)
+		must(t, started(t, fs, small()).Close())
+		_, err := fs.Dir("log").Create(segmentFile(2))
+		must(t, err)
+		if _, err := Open(fs.Dir("tree"), cutAfterCreate{fs.Dir("log"), fs}, small()); !errors.Is(err, crashfs.ErrPowerCut) {
+			t.Fatalf("the start was not interrupted: %v", err)
+		}
+		must(t, started(t, fs.Reboot(), small()).Close())
+	}
+}
+
+type cutAfterCreate struct {
+	leveldisk.Base
+	fs *crashfs.FS
+}
+
+func (d cutAfterCreate) Create(fd storage.FileDesc) (storage.Writer, error) {
+	defer d.fs.PowerCut()
+	return d.Base.Create(fd)
 }

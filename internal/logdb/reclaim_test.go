@@ -357,3 +357,15 @@ func TestBackgroundWorkRests(t *testing.T) {
 		}
 	})
 }
+
+// A removed file keeps its space for as long as it is open.
+func TestRemovedSegmentsAreClosed(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, errors.Join(db.StartLog(), m.write(db, model{key(1): value(1, 500)}), db.Checkpoint(), m.check(db)))
+		before := db.values.open.Size()
+		must(t, errors.Join(m.write(db, model{key(1): gone}), db.Reclaim()))
+		if synctest.Wait(); before != 1 || db.values.open.Size() != 0 {
+			t.Errorf("%d segments are open, and %d were before", db.values.open.Size(), before)
+		}
+	})
+}
