@@ -58,3 +58,19 @@ func TestEveryReadMayFail(t *testing.T) {
 		}
 	}
 }
+
+// A segment that cannot be read to its end must not keep the others from being reclaimed.
+func TestUnreadableSegmentIsSkipped(t *testing.T) {
+	fs := crashfs.New(1)
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		for i := 1; i <= 2; i++ { // the first segment is the emptier one
+			must(t, errors.Join(m.write(db, model{key(i): value(i, 200*i), "0000a": value(3, 2000)}), db.Checkpoint()))
+		}
+		fs.Dir("log").Truncate(firstSegment, 1000) // after its live value
+		must(t, db.Reclaim())
+		if left := db.usage(); left[1].live == 0 || left[2].live > 0 {
+			t.Errorf("only the first segment should be left: %v", left)
+		}
+	})
+}

@@ -107,7 +107,7 @@ func (m *mover) copyFrom(in *bufio.Reader, id segmentID, offsets []uint32) (left
 		n := id.frameSize(header, offset)
 		f.bytes = slices.Grow(f.bytes[:0], int(n))[:n]
 		if _, err := io.ReadFull(in, f.bytes); n == 0 || err != nil {
-			return left, err
+			break // an error would end every pass at this segment, before the fuller ones
 		}
 		if f.rowsIntact() {
 			err = f.each(func(c change) {
