@@ -275,3 +275,14 @@ func FuzzFrame(f *testing.F) {
 		}
 	})
 }
+
+func TestBriefReturnsOnlyAcceptedSummaries(t *testing.T) {
+	db, large := started(t, crashfs.New(1), small()), value(1, 1000)
+	defer db.Close()
+	must(t, model{}.write(db, model{key(1): large}))
+	for accepted, want := range map[bool]string{true: large[:summarySize], false: large} {
+		if got, err := db.Brief([]byte(key(1)), func([]byte) bool { return accepted }); err != nil || string(got) != want {
+			t.Errorf("accepted %v: %d bytes, %v", accepted, len(got), err)
+		}
+	}
+}

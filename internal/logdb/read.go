@@ -46,12 +46,11 @@ func (s *Snapshot) Release() {
 
 // Get returns a copy of the key's value, or nil if it has none. Errors: ErrDamagedValue,
 // goleveldb's for a damaged table, and those of the disk.
-func (db *DB) Get(key []byte) ([]byte, error) { return db.get(key, false) }
+func (db *DB) Get(key []byte) ([]byte, error) { return db.Brief(key, nil) }
 
-// Brief is like Get, but returns the summary of a value that has one, without reading the log.
-func (db *DB) Brief(key []byte) ([]byte, error) { return db.get(key, true) }
-
-func (db *DB) get(key []byte, brief bool) ([]byte, error) {
+// Brief is like Get, but does not read the log if the value has a summary that accept takes.
+// It then returns that summary. A nil accept takes none.
+func (db *DB) Brief(key []byte, accept func(summary []byte) bool) ([]byte, error) {
 	if db.o.Separable(prefixOf(key)) && db.filter.Load().excludes(key) {
 		return nil, nil
 	}
@@ -59,18 +58,18 @@ func (db *DB) get(key []byte, brief bool) ([]byte, error) {
 	s := db.current()
 	db.mu.RUnlock()
 	defer s.Release()
-	return s.get(key, brief)
+	return s.get(key, accept)
 }
 
 // Get is DB.Get as of the snapshot.
-func (s *Snapshot) Get(key []byte) ([]byte, error) { return s.get(key, false) }
+func (s *Snapshot) Get(key []byte) ([]byte, error) { return s.get(key, nil) }
 
-func (s *Snapshot) get(key []byte, brief bool) ([]byte, error) {
+func (s *Snapshot) get(key []byte, accept func(summary []byte) bool) ([]byte, error) {
 	row, err := s.row(key)
 	if err != nil {
 		return nil, err
 	}
-	if _, summary, _ := s.db.pointerIn(key, row); brief && len(summary) > 0 {
+	if _, summary, _ := s.db.pointerIn(key, row); accept != nil && len(summary) > 0 && accept(summary) {
 		return bytes.Clone(summary), nil
 	}
 	return s.db.valueOf(key, row)

@@ -100,7 +100,7 @@ func (s *Store) row(key []byte) ([]byte, error) { return s.read(key, false) }
 
 func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 	if brief {
-		v, err = s.db.Brief(key)
+		v, err = s.db.Brief(key, wire.IsSummary) // one without the tag would pass for a record
 	} else {
 		v, err = s.db.Get(key)
 	}
