@@ -93,8 +93,8 @@ const FeatureRefound uint16 = 7
 const FeatureMoves uint16 = 8
 
 // FeatureLog is the feature level from which stores write a value log (D8), reads
-// name the version that they have (E17), a drain may
-// ask to be the only one (SetStoreState.Alone), and a recovery records State.RecoveredFrom.
+// name the version that they have (E17), a drain may ask to be the only one
+// (SetStoreState.Alone), and a recovery records State.RecoveredFrom.
 const FeatureLog uint16 = 9
 
 // FeatureNonce is the feature level from which registrations carry the nonce of their

@@ -77,7 +77,6 @@ type DB struct {
 	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
 	logging   atomic.Bool            // recovery is over, and writes go to the log
 	waiters   atomic.Int32           // goroutines that wait for a checkpoint
-	resting   chan struct{}          // held during restInTurn
 	reclaimer reclaimer
 
 	background sync.WaitGroup
@@ -89,8 +88,7 @@ type DB struct {
 // Open opens the tree and replays the log. The two directories stay the caller's to close if
 // it fails. Errors: those of leveldisk.OpenOn, and *leveldisk.ErrDamaged for the log.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
-	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{},
-		resting: make(chan struct{}, 1), stopped: make(chan struct{})}
+	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
 	o.Tree.OnFatal, o.Tree.Pace = db.fail, db.pace
 	err := log.SyncDir() // a killed process may have created a segment and not synced its name
 	if err != nil {

@@ -12,21 +12,9 @@ const treeRest = 4
 
 // pace is called between the slices of a checkpoint or a compaction.
 func (db *DB) pace(worked time.Duration) {
-	switch {
-	case db.hurried():
-	case db.reclaimer.busy.Load():
-		db.restInTurn(reclaimRest * worked)
-	default:
+	if !db.hurried() {
 		db.rest(treeRest * worked)
 	}
-}
-
-// restInTurn rests after those who rest already. Reclaiming causes checkpoints and compactions,
-// and this gives the three one share of a processor rather than one each.
-func (db *DB) restInTurn(d time.Duration) {
-	db.resting <- struct{}{}
-	db.rest(d)
-	<-db.resting
 }
 
 // hurried reports whether somebody waits for the tree, or writes may soon have to. The

@@ -131,7 +131,7 @@ func (db *DB) Reclaim() error {
 // restReclaiming follows a slice of work that started at began.
 func (db *DB) restReclaiming(began time.Time) {
 	if !db.behind() {
-		db.restInTurn(reclaimRest * time.Since(began))
+		db.rest(reclaimRest * time.Since(began))
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -336,23 +335,14 @@ func TestDamagedFrameIsNotMoved(t *testing.T) {
 	}
 }
 
-func TestBackgroundWorkRests(t *testing.T) {
+func TestCheckpointsRestUnlessSomebodyWaits(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
 		must(t, db.StartLog())
-		for _, c := range []struct {
-			reclaiming bool
-			waiters    int32
-			want       time.Duration
-		}{{true, 1, 0}, {true, 0, 2 * reclaimRest}, {false, 0, treeRest}} {
-			db.reclaimer.busy.Store(c.reclaiming)
-			db.waiters.Store(c.waiters)
-			var both sync.WaitGroup
+		for waiters, want := range []time.Duration{treeRest * time.Millisecond, 0} {
+			db.waiters.Store(int32(waiters))
 			began := time.Now()
-			for range 2 {
-				both.Go(func() { db.pace(1) })
-			}
-			if both.Wait(); time.Since(began) != c.want {
-				t.Errorf("%+v: rested %v", c, time.Since(began))
+			if db.pace(time.Millisecond); time.Since(began) != want {
+				t.Errorf("with %d waiting: rested %v", waiters, time.Since(began))
 			}
 		}
 	})
