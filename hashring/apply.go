@@ -5,13 +5,12 @@ import (
 	"slices"
 )
 
-// Apply carries out one command and returns the new state, whose version is the
-// given one: any number above the old version, the Raft log's index being a good
-// one. On an error, always a *Refusal, nothing has changed. s is never written to:
-// parts that do not change are shared. A nil s is the empty state.
+// Apply executes one command and returns the new state with the given version, which must exceed the old
+// one (normally it is the Raft log index). An error is always a *Refusal and means that nothing changed.
+// Apply never modifies s; the new state shares the unchanged parts. A nil s is the empty state.
 //
-// Apply is the Raft group's state machine: it must give the same result on every
-// node, so what a command does may change only together with the feature level.
+// Apply is the Raft group's state machine and must return the same result on every node, so changing the
+// effect of a command requires a new feature level.
 func (s *State) Apply(version uint64, c Command) (*State, error) {
 	if s == nil {
 		s = &State{}
@@ -35,7 +34,7 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 	return &next, nil
 }
 
-// wrongTime refuses an init of a cluster that exists, and everything else before it.
+// wrongTime returns the error for a second init, or for any other command before init.
 func (s *State) wrongTime(c Command) error {
 	switch {
 	case c.Kind != KindInit:
@@ -47,7 +46,7 @@ func (s *State) wrongTime(c Command) error {
 	}
 }
 
-// apply changes s, a shallow copy: what it changes below the top it copies first.
+// apply modifies s, which is a shallow copy. Handlers must clone a slice or map before they change it.
 func (s *State) apply(c Command) error {
 	switch c.Kind {
 	case KindInit:
@@ -182,7 +181,7 @@ func (s *State) deleteBucket(name string) error {
 	return nil
 }
 
-// find gives the place of a store in Stores, or where it belongs.
+// find returns the index of a store in Stores, or the index at which to insert it.
 func (s *State) find(sid SID) (int, bool) {
 	return slices.BinarySearchFunc(s.Stores, sid, func(st Store, sid SID) int { return st.SID.Compare(sid) })
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// applyBuild carries out the commands that came with FeatureBuilding and later.
+// applyBuild executes the commands of FeatureBuilding and later levels.
 func (s *State) applyBuild(c Command) error {
 	switch c.Kind {
 	case KindStrong:
@@ -63,8 +63,8 @@ func (s *State) replaceStore(c *ReplaceStore) error {
 	return nil
 }
 
-// admit registers the store that takes a place. One that is registered already, at
-// this very boot, may take the place of a store that was retired before.
+// admit registers a replacement store. It also accepts a store already registered at the same boot, which
+// can then replace a store that was retired earlier.
 func (s *State) admit(st Store) error {
 	st.State = StoreUp
 	if err := s.speaks(&st); err != nil {
@@ -82,7 +82,7 @@ func (s *State) admit(st Store) error {
 	return s.addStore(i, st)
 }
 
-// takePlaces gives every place of one store to another, as building.
+// takePlaces transfers every place of one store to another, which becomes a building replica.
 func (s *State) takePlaces(from, to SID) {
 	s.editPartitions()
 	s.forgetRetired(from)
@@ -97,7 +97,7 @@ func (s *State) takePlaces(from, to SID) {
 		}
 		part.built(from)
 		part.Replicas = slices.Clone(part.Replicas)
-		if slices.Contains(part.Replicas, to) { // an old log's replacement that has grown into the list since
+		if slices.Contains(part.Replicas, to) { // a replacement from an old log that has since been added to the list
 			part.Replicas = slices.Delete(part.Replicas, i, i+1)
 		} else {
 			part.Replicas[i] = to
@@ -107,15 +107,14 @@ func (s *State) takePlaces(from, to SID) {
 				part.build(to)
 			}
 		}
-		if part.Primary == from && part.Strong == nil { // else it is the epoch's, whatever becomes of it (S1)
+		if part.Primary == from && part.Strong == nil { // a strong primary is fixed for its epoch (S1)
 			part.Primary = SID{}
 		}
 		s.newStage(p)
 	}
 }
 
-// at finds the partition of a place whose epoch, the one that places and roles have, is
-// as expected.
+// at returns partition p if its plan epoch is the expected one.
 func (s *State) at(p uint32, epoch uint64) (*Partition, error) {
 	if int(p) >= len(s.Partitions) {
 		return nil, refuse(ErrInvalid, "partition %d of %d", p, len(s.Partitions))
@@ -190,7 +189,7 @@ func (s *State) purge(c *PurgeRounds) error {
 	return nil
 }
 
-// purgeOne works on s's own Partitions.
+// purgeOne commits one round. The caller must have called editPartitions.
 func (s *State) purgeOne(c *PurgeRound) error {
 	part, err := s.at(c.Partition, c.Epoch)
 	if err != nil {
@@ -220,9 +219,8 @@ func (s *State) purgeOne(c *PurgeRound) error {
 	return nil
 }
 
-// unsettled names the replica that keeps part from a deletion round, and how it is:
-// a round is only sound while every owner holds everything and can say so. "" when
-// nobody does.
+// unsettled returns the replica that blocks a purge round in part and its condition, or "" if none does. A
+// round is safe only while every owner holds all data and can confirm it.
 func (s *State) unsettled(part *Partition) (sid SID, how string) {
 	switch {
 	case len(part.Building) > 0:

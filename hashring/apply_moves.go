@@ -6,8 +6,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// places carries out a batch of steps. Those that the state refuses are left out: the
-// partitions have nothing to do with each other.
+// places executes a batch of steps. It skips the refused ones, because partitions are independent.
 func (s *State) places(c *Places) error {
 	if s.Feature < FeatureMoves {
 		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindPlaces, FeatureMoves, s.Feature)
@@ -16,13 +15,13 @@ func (s *State) places(c *Places) error {
 	return anyOf(c.Changes, s.placeOne)
 }
 
-// placeOne works on s's own Partitions; on an error nothing has changed.
+// placeOne executes one step; on error nothing changes. The caller must have called editPartitions.
 func (s *State) placeOne(c *PlaceChange) error {
 	part, err := s.at(c.Partition, c.Epoch)
 	if err != nil {
 		return err
 	}
-	switch c.Kind { // who is in neither list counts for nothing: that needs no stage
+	switch c.Kind { // these stores count toward no quorum, so no new stage is needed
 	case PlaceReturned:
 		if !slices.Contains(part.Absent, c.From) {
 			return refuse(ErrSame, "partition %d misses nothing of store %s", c.Partition, c.From.Short())
@@ -46,7 +45,7 @@ func (s *State) placeOne(c *PlaceChange) error {
 	return nil
 }
 
-// step makes the next stage of part, a copy.
+// step advances part, which is a copy, to its next stage.
 func (s *State) step(part *Partition, c *PlaceChange) error {
 	switch c.Kind {
 	case PlaceCopy:
@@ -90,7 +89,7 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// give puts another store into a place of the list.
+// give replaces one store of the replica list with another.
 func (part *Partition) give(from, to SID) {
 	part.Replicas = slices.Clone(part.Replicas)
 	part.Replicas[slices.Index(part.Replicas, from)] = to
@@ -99,7 +98,7 @@ func (part *Partition) give(from, to SID) {
 	}
 }
 
-// mayMove refuses what the copy stage cannot begin with.
+// mayMove checks the preconditions of the copy stage.
 func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 	if part.Moving != nil {
 		return refuse(ErrUnsettled, "partition %d: a place moves from store %s to %s", c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
@@ -117,7 +116,7 @@ func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 	return s.mayJoin(part, c)
 }
 
-// mayJoin refuses stores that cannot be given a place of part.
+// mayJoin checks that c.To can receive a place in part.
 func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
 	i, ok := s.find(c.To)
 	switch {
@@ -131,7 +130,7 @@ func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
 	return part.mayReturn(c.Partition, c.To)
 }
 
-// mayReturn refuses a store that holds something of former times (V9).
+// mayReturn refuses a store that still holds old data of the partition (V9).
 func (part *Partition) mayReturn(p uint32, sid SID) error {
 	switch {
 	case slices.Contains(part.Absent, sid):
@@ -142,10 +141,9 @@ func (part *Partition) mayReturn(p uint32, sid SID) error {
 	return nil
 }
 
-// rebuild gives the place of a store that is retired or silent for good to another one
-// (V13). What the ring can know is checked here: one at a time, others that are full, and
-// a list of two only where the store is retired. That it is silent, and the others are a
-// majority, is the planner's to know.
+// rebuild reassigns the place of a retired or permanently silent store (V13). It checks what the ring
+// state shows: only one replica builds at a time, another owner is full, and in a list of two the store is
+// retired. The planner checks that the store is silent and that the others form a majority.
 func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 	i := slices.Index(part.Replicas, c.From)
 	if i < 0 {
@@ -176,7 +174,7 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// await has part wait for what a store may hold that had place i, or was getting it.
+// await records that part must wait for the data of sid, which had or was receiving place i.
 func (s *State) await(part *Partition, i int, sid SID) {
 	part.Absent = with(part.Absent, sid)
 	if i == 0 {
@@ -184,20 +182,20 @@ func (s *State) await(part *Partition, i int, sid SID) {
 	}
 }
 
-// forget ends the wait for what a store may hold.
+// forget stops waiting for the data of sid.
 func (part *Partition) forget(sid SID) {
 	if part.Absent = less(part.Absent, sid); len(part.Absent) == 0 {
 		part.Sole = 0
 	}
 }
 
-// with is a sorted list with sid.
+// with returns a copy of a sorted list with sid inserted.
 func with(list []SID, sid SID) []SID {
 	at, _ := slices.BinarySearchFunc(list, sid, SID.Compare)
 	return slices.Insert(slices.Clone(list), at, sid)
 }
 
-// less is a list without sid, nil when nothing is left: that is its form in the codec.
+// less returns a copy of list without sid. An empty result is nil, as it is after decoding.
 func less(list []SID, sid SID) (left []SID) {
 	for _, at := range list {
 		if at != sid {
@@ -207,11 +205,11 @@ func less(list []SID, sid SID) (left []SID) {
 	return left
 }
 
-// endMove drops what has lost its sense: a move whose From is not full any more, or whose To
-// is out of service or in the list; and the end of a last place while not all are full.
+// endMove cancels changes that can no longer finish: a move whose From is no longer full or whose To is
+// out of service or already in the list, and the removal of the last place while some owner is not full.
 //
-// To drops what it has got, unless no full owner is left: then it may have the only copy, and
-// hands it over first, like a store that was away.
+// To then drops the data it received. If no full owner is left, it may have the only copy, so it first
+// hands the data over, like an absent store.
 func (s *State) endMove(part *Partition) {
 	part.Leaving = part.Leaving && s.mayLeave(part)
 	m := part.Moving
@@ -233,13 +231,12 @@ func (s *State) endMove(part *Partition) {
 	}
 }
 
-// concerns tells whether a store that goes out of service changes the stage of part.
+// concerns reports whether part needs a new stage when sid goes out of service.
 func (part *Partition) concerns(sid SID) bool {
 	return slices.Contains(part.Replicas, sid) || part.Moving != nil && part.Moving.To == sid
 }
 
-// forgetRetired ends the wait for what a retired store may hold. It works on s's own
-// Partitions.
+// forgetRetired stops waiting for the data of a retired store. The caller must have called editPartitions.
 func (s *State) forgetRetired(sid SID) {
 	for p := range s.Partitions {
 		part := &s.Partitions[p]

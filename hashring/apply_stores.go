@@ -32,7 +32,7 @@ func (s *State) register(c *Register) error {
 	return s.addStore(i, st)
 }
 
-// speaks refuses a store that does not fit the cluster's feature level.
+// speaks checks that a store is compatible with the cluster's feature level.
 func (s *State) speaks(st *Store) error {
 	if st.FeatureMax < s.Feature {
 		return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
@@ -43,7 +43,7 @@ func (s *State) speaks(st *Store) error {
 	return nil
 }
 
-// addStore puts a newcomer into its place, unless its node name is taken.
+// addStore inserts a new store at index i, unless its node name is taken.
 func (s *State) addStore(i int, st Store) error {
 	if err := s.freeName(&st); err != nil {
 		return err
@@ -52,12 +52,11 @@ func (s *State) addStore(i int, st Store) error {
 		return refuse(ErrTooMany, "%d stores is the most", MaxStores)
 	}
 	s.Stores = slices.Insert(slices.Clone(s.Stores), i, st)
-	s.Accepted = false // what was accepted did not count on this one
+	s.Accepted = false // the accepted plan did not include this store
 	return nil
 }
 
-// reboot checks a new start of the store old, and carries over what the Raft
-// group knows of it.
+// reboot validates a restart of the store old and carries its state over to st.
 func (old *Store) reboot(st *Store, c *Register) error {
 	switch {
 	case old.State == StoreRetired:
@@ -77,7 +76,7 @@ func (old *Store) reboot(st *Store, c *Register) error {
 	return nil
 }
 
-// retire takes the store that st replaces out of service, as old logs have it.
+// retire retires the store that st replaces. Only logs from before FeatureBuilding use it.
 func (s *State) retire(st *Store, replaces SID) error {
 	if replaces.IsZero() {
 		return nil
@@ -95,7 +94,7 @@ func (s *State) retire(st *Store, replaces SID) error {
 	return nil
 }
 
-// freeName makes sure that no other store in service has the node name of st.
+// freeName checks that no other unretired store has the node name of st.
 func (s *State) freeName(st *Store) error {
 	for i := range s.Stores {
 		other := &s.Stores[i]
@@ -149,7 +148,7 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	return nil
 }
 
-// mayChange refuses a state that st cannot have after the one it was in.
+// mayChange checks that st may enter its new state from the state was.
 func (s *State) mayChange(st *Store, was StoreState) error {
 	switch {
 	case was == StoreSuspect && st.State != StoreRetired:
@@ -162,7 +161,7 @@ func (s *State) mayChange(st *Store, was StoreState) error {
 	return nil
 }
 
-// serviceChange begins a new stage wherever st, as it is now, stops to count as an owner.
+// serviceChange begins a new stage in every partition where st no longer counts as an owner.
 func (s *State) serviceChange(st *Store, was StoreState) {
 	if was.serves() == st.State.serves() && st.State != StoreRetired {
 		return

@@ -6,9 +6,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// strong carries out a batch of changes of strong configurations. Those that the state
-// refuses are left out, so that a partition where another judge was faster does not keep
-// the others from a primary; if all are, the answer is the first one's reason.
+// strong executes a batch of strong configuration changes. It skips the refused ones, so that losing a
+// race to another failover controller in one partition does not leave the others without a primary.
 func (s *State) strong(c *StrongChanges) error {
 	if s.Feature < FeatureStrong {
 		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindStrong, FeatureStrong, s.Feature)
@@ -17,8 +16,7 @@ func (s *State) strong(c *StrongChanges) error {
 	return anyOf(c.Changes, s.strongOne)
 }
 
-// anyOf carries out those changes of a batch that are not refused. If all are, its error is the
-// first one's.
+// anyOf executes every change that is not refused. If all are refused, it returns the first error.
 func anyOf[T any](changes []T, do func(*T) error) (first error) {
 	done := false
 	for i := range changes {
@@ -34,8 +32,8 @@ func anyOf[T any](changes []T, do func(*T) error) (first error) {
 	return first
 }
 
-// strongOne works on s's own Partitions. It is a compare-and-swap on the epoch: of two
-// changes made for one epoch the second is refused (S1).
+// strongOne executes one change as a compare-and-swap on the epoch: it refuses a second change for the
+// same epoch (S1). The caller must have called editPartitions.
 func (s *State) strongOne(c *StrongChange) error {
 	if int(c.Partition) >= len(s.Partitions) || s.Partitions[c.Partition].Strong == nil {
 		return refuse(ErrInvalid, "partition %d of %d has no strong configuration", c.Partition, len(s.Partitions))
@@ -81,13 +79,13 @@ func (part *Partition) activate(c *StrongChange) error {
 	return nil
 }
 
-// learners do not raise the epoch: they count for nothing.
+// learners sets the learners. The epoch stays, because learners count toward no quorum.
 func (s *State) learners(part *Partition, c *StrongChange) error {
 	if err := s.inService(part.Strong, c); err != nil {
 		return err
 	}
 	next := *part.Strong
-	next.Learners = append([]SID(nil), c.Stores...) // nil when there are none: its form in the codec
+	next.Learners = append([]SID(nil), c.Stores...) // nil if empty, as it is after decoding
 	slices.SortFunc(next.Learners, SID.Compare)
 	for _, sid := range next.Learners {
 		if next.IsMember(sid) {
@@ -101,7 +99,7 @@ func (s *State) learners(part *Partition, c *StrongChange) error {
 	return nil
 }
 
-// nextConfig is what T1 to T5 make of part's configuration, epoch and primary apart.
+// nextConfig returns part's configuration after one of T1 to T5. The caller sets epoch and primary.
 func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, error) {
 	next := *part.Strong
 	joint := len(next.Sets) == 2
@@ -135,7 +133,7 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 		return next, refuse(ErrUnsettled, "partition %d is in no joint configuration", c.Partition)
 	case c.Kind == StrongAbort && !plant.Is(plant.StrongAbortForward):
 		next.Sets = next.Sets[:1:1]
-	case !next.Activated && !plant.Is(plant.StrongJointUnactivated) && !plant.Is(plant.StrongAbortForward): // S7: what the old set has acked may be missing from the new one
+	case !next.Activated && !plant.Is(plant.StrongJointUnactivated) && !plant.Is(plant.StrongAbortForward): // S7: the new set may lack writes that the old set acknowledged
 		return next, refuse(ErrUnsettled, "partition %d: the joint epoch %d is not active", c.Partition, c.Epoch)
 	default:
 		next.Sets = next.Sets[1:]
@@ -143,8 +141,8 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 	return next, nil
 }
 
-// reconfigure begins the next epoch of strong mode; requests of eventual buckets go on
-// under the plan epoch that they have.
+// reconfigure begins the next strong epoch. The plan epoch stays, so requests to eventual buckets are
+// unaffected.
 func (part *Partition) reconfigure(primary SID, next StrongConfig) {
 	part.Placed = part.PlanEpoch()
 	if part.Epoch++; plant.Is(plant.StrongEpochKept) && len(next.Sets) == 1 && next.Activated {
@@ -154,10 +152,9 @@ func (part *Partition) reconfigure(primary SID, next StrongConfig) {
 	part.Primary, part.Strong = primary, &next
 }
 
-// recovered is the next incarnation of a configuration that has lost its majority, with
-// one or two stores: a majority of them is all of them, so that whatever one of them knows
-// to be committed stays. The other members are lost: what they know to be committed may
-// not be so any more.
+// recovered returns the next incarnation of a configuration that has lost its majority. It has one or two
+// stores, so a majority includes all of them and every entry that either knows to be committed survives.
+// The other members are recorded as lost: entries they consider committed may have been discarded.
 func (s *State) recovered(old *StrongConfig, stores []SID) StrongConfig {
 	next := StrongConfig{Incarnation: old.Incarnation + 1, Sets: [][]SID{slices.Clone(stores)}, PossibleLoss: old.PossibleLoss}
 	for _, sid := range slices.Concat(old.Lost, old.Members(), old.Learners) {
@@ -170,9 +167,9 @@ func (s *State) recovered(old *StrongConfig, stores []SID) StrongConfig {
 	return next
 }
 
-// inService refuses stores that cannot come to hold a partition: unknown, retired, suspect
-// or lost ones, or more of them than a list has. Of the members some may be out of service
-// and stay: one place after the other is given to another store.
+// inService refuses unknown, retired, suspect or lost stores, and more stores than a replica list holds. A
+// joint change may keep existing members that are out of service, because members are replaced one at a
+// time.
 func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 	if len(c.Stores) > s.Replicas {
 		return refuse(ErrTooMany, "partition %d: %d stores, %d replicas is the most", c.Partition, len(c.Stores), s.Replicas)
@@ -192,8 +189,7 @@ func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 	return nil
 }
 
-// mayLead tells whether a store may be named primary. Who is alive is the judge's to
-// know.
+// mayLead reports whether a store may become primary. The failover controller checks liveness.
 func (s *State) mayLead(sid SID) bool {
 	i, ok := s.find(sid)
 	return ok && (s.Stores[i].State == StoreUp || s.Stores[i].State == StoreDraining)
@@ -203,7 +199,7 @@ func sameStores(a, b []SID) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(sid SID) bool { return !slices.Contains(b, sid) })
 }
 
-// without drops the stores that are members of c; nil when none is left.
+// without returns the stores that are not members of c, or nil if there are none.
 func without(sids []SID, c *StrongConfig) (left []SID) {
 	for _, sid := range sids {
 		if !c.IsMember(sid) {

@@ -10,30 +10,29 @@ import (
 	"slices"
 )
 
-// A change is what a ring state has that an older one has not, encoded: most commands touch
-// a few partitions of thousands. States are sent and saved as changes where the older one is
-// known there (from FeatureMoves on), and whole where it is not.
+// A change is the encoded difference between two ring states; most commands touch only a few of up to
+// thousands of partitions. From FeatureMoves on, a state is sent or saved as a change if the receiver has
+// the older state, and in full otherwise.
 //
-// A change is not the command that made it: it carries the outcome, so that it needs no
-// build that applies commands alike, several commands are one change, and whoever is between
-// the two states may take it as well. Sum says whether the outcome is right.
+// A change carries the result of commands, not the commands. So it does not depend on how the receiver's
+// build applies them, it can cover several commands, and it also applies to any state between the two. Sum
+// verifies the result.
 type change struct {
 	From uint64 `json:"from"` // the older state's version
 	Sum  uint64 `json:"sum"`  // Ring.Sum of the newer one
-	// State is the newer one, but for its lists, which have only what is not in the older one.
+	// State is the newer state, with only the new or changed entries in its lists.
 	State   State    `json:"state"`
-	At      []uint32 `json:"at,omitempty"`      // which partitions State.Partitions are, rising
-	Dropped []string `json:"dropped,omitempty"` // buckets, by name
-	// Terms are further partitions, in a short form.
+	At      []uint32 `json:"at,omitempty"`      // the numbers of State.Partitions, ascending
+	Dropped []string `json:"dropped,omitempty"` // names of deleted buckets
+	// Terms lists further changed partitions in a compact form.
 	Terms []termChange `json:"terms,omitempty"`
 }
 
-// ErrNotFollowed is a change that does not lead from the ring there is to the one that it
-// names: the whole state is needed.
+// ErrNotFollowed means that a change does not apply to the known ring, so the caller needs the full state.
 var ErrNotFollowed = errors.New("the ring change does not follow the known ring")
 
-// Change gives what r has that old has not, an older ring that r has come of. It has been
-// read back: a saved change that nobody can take would keep the node from starting.
+// Change encodes the difference between r and old, an ancestor of r. It decodes and checks the result,
+// because an unreadable saved change would prevent the node from starting.
 func (r *Ring) Change(old *Ring) ([]byte, error) {
 	if !r.cameOf(old) {
 		return nil, fmt.Errorf("%w: ring %d", ErrNotFollowed, r.Version)
@@ -76,9 +75,8 @@ func (r *Ring) Change(old *Ring) ([]byte, error) {
 	return b, back.check(r.State)
 }
 
-// Follow takes changes, each of which begins where the one before ends or earlier, and gives
-// the ring after the last of them; r itself when it is as new. Errors: ErrNotFollowed,
-// ErrMalformed.
+// Follow applies changes in order and returns the resulting ring, or r if none is newer. Each change must
+// begin at or before the end of the previous one. It fails with ErrNotFollowed or ErrMalformed.
 func (r *Ring) Follow(changes [][]byte) (*Ring, error) {
 	if r == nil {
 		return nil, fmt.Errorf("%w: none is known", ErrNotFollowed)
@@ -109,7 +107,7 @@ func (r *Ring) Follow(changes [][]byte) (*Ring, error) {
 	return ring, nil
 }
 
-// take works on s's own lists.
+// take applies c in place, so s must not share its lists.
 func (s *State) take(c *change) error {
 	if c.From > s.Version {
 		return fmt.Errorf("%w: it begins at ring %d, ring %d is known", ErrNotFollowed, c.From, s.Version)
@@ -149,7 +147,7 @@ func (s *State) take(c *change) error {
 	return c.check(s)
 }
 
-// check holds the partitions that have changed against the rules, as if outcome had no others.
+// check runs State.Check on outcome, restricted to the changed partitions.
 func (c *change) check(outcome *State) error {
 	few := *outcome
 	few.Partitions = slices.Clone(c.State.Partitions)
@@ -164,13 +162,13 @@ func (c *change) check(outcome *State) error {
 	return nil
 }
 
-// sums are what Ring.Sum is made of, so that the next ring's takes only what has changed.
+// sums caches the parts of Ring.Sum, so that the next ring rehashes only what changed.
 type sums struct {
 	stores, buckets uint64
 	partitions      []uint64
 }
 
-// Sum is a checksum of the whole state, the same on every node.
+// Sum returns a checksum of the whole state. It is the same on every node.
 func (r *Ring) Sum() uint64 {
 	s := r.sums
 	if s == nil {
@@ -185,7 +183,7 @@ func (r *Ring) Sum() uint64 {
 	return sumOf(0, []any{top, s.stores, s.buckets, partitions})
 }
 
-// sumsAfter computes what r has not kept of old.
+// sumsAfter computes r's sums, reusing those of old for unchanged parts.
 func (r *Ring) sumsAfter(old *Ring) *sums {
 	if old != nil && old.sums == nil {
 		old = nil
@@ -211,7 +209,7 @@ func (r *Ring) sumsAfter(old *Ring) *sums {
 	return s
 }
 
-// sumOf is of the one form in which v is written, and of its place.
+// sumOf hashes the canonical encoding of v together with its index.
 func sumOf(at int, v any) uint64 {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// The first strong bucket, a failover and the activations after both change hundreds of
-// partitions, but only in who leads them. A change lists such partitions by number under
+// Creating the first strong bucket, a failover, and the activations that follow either one change the
+// leadership of hundreds of partitions and nothing else. A change lists such partitions by number under
 // their new term, which takes about 5 bytes each instead of 400.
 
-// term is who leads a strong partition in which epoch.
+// term is the primary and epoch of a strong partition.
 type term struct {
 	Primary   SID    `json:"primary"`
 	Epoch     uint64 `json:"epoch"`
@@ -35,8 +35,8 @@ func (t term) applyTo(part Partition) Partition {
 	return part
 }
 
-// addTerm lists partition p under its term, if the term is all that turns was into is.
-// index has the position of each term in c.Terms.
+// addTerm lists partition p under its term if was and is differ in nothing else, and reports whether it
+// did. index maps each term to its position in c.Terms.
 func (c *change) addTerm(index map[term]int, p int, was, is *Partition) bool {
 	if is.Strong == nil {
 		return false
@@ -53,7 +53,7 @@ func (c *change) addTerm(index map[term]int, p int, was, is *Partition) bool {
 	return true
 }
 
-// takeTerms works on s's own list of partitions.
+// takeTerms applies terms in place, so s must not share its partitions.
 func (s *State) takeTerms(terms []termChange) error {
 	count := 0
 	for _, t := range terms {

@@ -8,7 +8,7 @@ import (
 // Compare orders store ids by their bytes.
 func (s SID) Compare(t SID) int { return bytes.Compare(s[:], t[:]) }
 
-// ValidBucketName tells whether name is [a-z0-9][a-z0-9._-]{0,62}.
+// ValidBucketName reports whether name is [a-z0-9][a-z0-9._-]{0,62}.
 func ValidBucketName(name string) bool {
 	if name == "" || len(name) > MaxName || !lowerOrDigit(name[0]) {
 		return false
@@ -23,9 +23,8 @@ func ValidBucketName(name string) bool {
 
 func lowerOrDigit(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' }
 
-// ValidNodeName tells whether name can be a node or zone name: 1 to MaxName
-// printable ASCII characters without space, quote, comma or slash, so that it can
-// stand in a log, a header, a list and a picture as it is.
+// ValidNodeName reports whether name is a valid node or zone name: 1 to MaxName printable ASCII characters
+// without spaces, quotes, commas or slashes. Such a name needs no escaping in logs, headers or lists.
 func ValidNodeName(name string) bool {
 	return name != "" && len(name) <= MaxName && plain(name) && !bytes.ContainsAny([]byte(name), `"',/\`)
 }
@@ -131,7 +130,7 @@ func distinct(sids []SID) bool {
 	return len(slices.Compact(sorted)) == len(sids)
 }
 
-// check holds the rules of a registered store, its state apart.
+// check validates a registered store, except for its state.
 func (s *Store) check() error {
 	switch {
 	case s.SID.IsZero():
@@ -161,7 +160,7 @@ func (s StoreState) check() error {
 	return refuse(ErrInvalid, "store state %q", clip(string(s)))
 }
 
-// fill puts the defaults in.
+// fill sets the defaults.
 func (b *Bucket) fill(replicas int) {
 	if b.N == 0 {
 		b.N = replicas
@@ -170,7 +169,7 @@ func (b *Bucket) fill(replicas int) {
 		b.Mode = Eventual
 	}
 	switch {
-	case b.Mode == Strong: // there is one value, and no fallback
+	case b.Mode == Strong: // no siblings and no fallbacks
 		b.Sloppy = false
 		if b.Conflict == Siblings {
 			b.Conflict = ""
@@ -180,7 +179,7 @@ func (b *Bucket) fill(replicas int) {
 	}
 }
 
-// check holds the rules of a bucket, its id apart.
+// check validates a bucket, except for its id.
 func (b *Bucket) check(replicas int) error {
 	switch {
 	case !ValidBucketName(b.Name):
@@ -203,7 +202,7 @@ func (b *Bucket) check(replicas int) error {
 	return nil
 }
 
-// checkStrong: what a strong bucket is, the ring's replicas and majorities decide.
+// checkStrong validates a strong bucket, which always uses all replicas and majority quorums.
 func (b *Bucket) checkStrong(replicas int) error {
 	switch {
 	case b.N != replicas:
@@ -218,7 +217,7 @@ func (b *Bucket) checkStrong(replicas int) error {
 	return nil
 }
 
-// clip keeps a refused name from filling an error message.
+// clip truncates an invalid name for use in an error message.
 func clip(text string) string {
 	if len(text) <= MaxName+1 {
 		return text
@@ -226,8 +225,8 @@ func clip(text string) string {
 	return text[:MaxName+1] + "..."
 }
 
-// Check holds the invariants of a whole state. It runs where a state enters from
-// outside: decoded from disk, from a snapshot or from a peer.
+// Check verifies the invariants of a whole state. It runs on every state decoded from disk, a snapshot or
+// a peer.
 func (s *State) Check() error {
 	if s == nil {
 		return refuse(ErrInvalid, "no state")

@@ -2,16 +2,15 @@ package hashring
 
 import "slices"
 
-// checkStages holds the invariants of what FeatureBuilding added; below that level
-// none of it may be there.
-//  1. The building stores are some of the list's, in its order; there is a session,
-//     not above the ring version, exactly while somebody is building.
-//  2. A purge clock is sorted and within its share; generations begin at 1.
-//  3. A loss is not above the ring version, and at FeatureLoss.
-//  4. A place moves from a full store of the list to one in service outside it; those
-//     that have left are sorted, not retired, and not in the list; at FeatureMoves.
-//  5. A successor is another registered store of the same node, of a retired store
-//     that is in no list (checkPartitions); following successors ends.
+// checkStages verifies the fields added by FeatureBuilding, which must be unset below that level.
+//  1. Building is a subsequence of the replica list. A session exists exactly while a store is building,
+//     moving or leaving, and does not exceed the ring version.
+//  2. A purge clock is sorted and within its size limit; generations begin at 1.
+//  3. Loss does not exceed the ring version and requires FeatureLoss.
+//  4. A place moves from a full store in the list to a store in service outside it. Absent and Left are
+//     sorted and hold no retired or listed store. These require FeatureMoves.
+//  5. A successor is another registered store of the same node. Only a retired store that is in no list
+//     (checkPartitions) has one. Successors form no cycle.
 func (s *State) checkStages() error {
 	for p := range s.Partitions {
 		if err := s.Partitions[p].checkStage(s, p); err != nil {
@@ -52,7 +51,7 @@ func (part *Partition) checkStage(s *State, p int) error {
 	return part.Purge.Clock.check()
 }
 
-// inOrder tells whether some are stores of the list, in its order.
+// inOrder reports whether some is a subsequence of list.
 func inOrder(some, list []SID) bool {
 	for _, sid := range list {
 		if len(some) > 0 && some[0] == sid {

@@ -2,13 +2,12 @@ package hashring
 
 import "slices"
 
-// checkStrong holds the invariants of what FeatureStrong added; below that level none of
-// it may be there.
-//  1. All partitions have a configuration or none; while there is a strong bucket, all.
-//  2. Of the epochs of placement and of strong mode the greater one is the partition's,
-//     and they differ: each change raises one of them (S1).
-//  3. There are one or two sets of distinct registered stores; the primary is in one;
-//     learners are sorted and in none, and so are lost stores, which are no learners.
+// checkStrong verifies the fields added by FeatureStrong, which must be unset below that level.
+//  1. All partitions have a configuration or none has. While a strong bucket exists, all have.
+//  2. The partition's epoch is the greater of its plan epoch and its strong epoch. The two differ, because
+//     each change raises only one (S1).
+//  3. There are one or two sets of distinct registered stores, and the primary is a member. Learners and
+//     lost stores are sorted, disjoint, and in no set.
 func (s *State) checkStrong() error {
 	begun := len(s.Partitions) > 0 && s.Partitions[0].Strong != nil
 	if len(s.Partitions) > 0 && !begun && s.hasStrongBucket() {
@@ -89,9 +88,9 @@ func (c *StrongChanges) check() error {
 	return nil
 }
 
-// check: each kind has its members and no others.
+// check verifies that only the fields of c's kind are set.
 func (c *StrongChange) check() error {
-	var stores, primary bool // what there must be; a joint, settled or aborted one may name a primary
+	var stores, primary bool // required fields; the primary is optional for joint, settle and abort
 	free := false
 	switch c.Kind {
 	case StrongActivate:

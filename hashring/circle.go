@@ -2,29 +2,29 @@ package hashring
 
 import "slices"
 
-// circle is the working form of Claim: virtual nodes in ring order, the replica
-// lists that follow from them, and a score of how evenly these spread.
+// circle is the working state of Claim: the virtual nodes in ring order, the replica lists derived from
+// them, and a score of their imbalance.
 type circle struct {
 	stores, zones, n int
-	zone             []int // of a store
+	zone             []int // by store
 	head             []int // store of each virtual node
 	flat             []int // replica lists, n entries each
 	reach            []int // how many virtual nodes the walk of a list looked at
 	far              int   // the longest reach so far
 
 	load  [][]int // [k][store]: lists that have the store among their first k+1
-	pairs []int   // [a*stores+b]: lists of a's virtual nodes that have b too
+	pairs []int   // [a*stores+b]: lists that begin with a and contain b
 	next  []int   // [a*stores+b]: those that have b right after a
-	score int64   // the less the better
+	score int64   // lower is better
 
-	inList, inZone []int // per store and zone: mark of the walk that met it
+	inList, inZone []int // by store and by zone: the mark of the last walk that visited it
 	mark           int
-	touched        []int // scratch of swap and give
+	touched        []int // scratch space for swap and give
 }
 
-// What a unit of unevenness weighs. Load over the whole list decides disk and
-// traffic of ordinary buckets, over its first k that of buckets with a smaller n;
-// pairs only matter once a store is dead.
+// Weights of the kinds of imbalance. Load over the whole list determines disk use and traffic for ordinary
+// buckets, and load over a prefix does so for buckets with a smaller n. Pairs matter only when a store is
+// down.
 const (
 	weighWhole  = 64
 	weighPrefix = 16
@@ -49,12 +49,12 @@ func newCircle(stores []Store, partitions, n int) *circle {
 	return c
 }
 
-// list is partition p's replica list.
+// list returns the replica list of partition p.
 func (c *circle) list(p int) []int { return c.flat[p*c.n : (p+1)*c.n] }
 
-// walk fills in p's list: its own store, then clockwise the first store of each
-// further zone, then the nearest of the others; stores without a virtual node (more
-// stores than partitions) last, each partition beginning at another one.
+// walk computes p's list: its own store, then the first store of each other zone clockwise, then the
+// nearest remaining stores. If there are more stores than partitions, those without a virtual node come
+// last, rotated by partition.
 func (c *circle) walk(p int) {
 	c.mark++
 	list, got := c.list(p), 0
@@ -84,7 +84,7 @@ func (c *circle) walk(p int) {
 	c.far = max(c.far, c.reach[p])
 }
 
-// count adds p's list to the counters, or takes it away with by = -1.
+// count adds p's list to the counters, or removes it if by is -1.
 func (c *circle) count(p, by int) {
 	list := c.list(p)
 	head := list[0] * c.stores
@@ -113,13 +113,13 @@ func (c *circle) add(counter *int, by int, weight int64) {
 	c.score += weight * (now*now - old*old)
 }
 
-// Bounds of improve, so that a large ring is claimed in a second or two: it is
-// done once in a cluster's life, on every node, while the Raft log waits.
+// These limits let improve finish a large ring in a second or two. It runs once per cluster, on every
+// node, and blocks the Raft state machine.
 const (
-	swapDistance = 96      // virtual nodes that change places are at most this far apart
-	swapPasses   = 24      // over all virtual nodes
-	swapWork     = 2 << 20 // lists recomputed in all
-	tradeWork    = 1 << 12 // lists recomputed for one virtual node that may change its store
+	swapDistance = 96      // maximum distance between swapped virtual nodes
+	swapPasses   = 24      // passes over all virtual nodes
+	swapWork     = 2 << 20 // total lists recomputed
+	tradeWork    = 1 << 12 // lists recomputed while trying to reassign one virtual node
 )
 
 // improve swaps virtual nodes as long as that lowers the score.
@@ -144,8 +144,8 @@ func (c *circle) improve() {
 	}
 }
 
-// tryTrades gives virtual node i to another store, where that keeps the stores'
-// numbers of virtual nodes within one of each other.
+// tryTrades reassigns virtual node i if that lowers the score and keeps the stores' virtual node counts
+// within one of each other.
 func (c *circle) tryTrades(i int) (work int) {
 	few := len(c.head) / c.stores
 	if len(c.head)%c.stores == 0 || c.load[0][c.head[i]] == few {
@@ -175,7 +175,7 @@ func (c *circle) give(i, to int) int {
 	return len(touched)
 }
 
-// recount takes lists out of the counters, or walks them anew and puts them in.
+// recount removes lists from the counters, or recomputes and adds them.
 func (c *circle) recount(touched []int, by int) {
 	for _, p := range touched {
 		if by > 0 {
@@ -185,8 +185,7 @@ func (c *circle) recount(touched []int, by int) {
 	}
 }
 
-// trySwap swaps two virtual nodes, and back unless the score sank. It answers how
-// many lists it recomputed.
+// trySwap swaps two virtual nodes if that lowers the score. It returns the number of lists recomputed.
 func (c *circle) trySwap(i, j int) int {
 	before := c.score
 	work := c.swap(i, j)
@@ -205,7 +204,7 @@ func (c *circle) swap(i, j int) int {
 	return len(touched)
 }
 
-// reaching adds the partitions whose lists looked at virtual node at.
+// reaching appends the partitions whose walk visited virtual node at.
 func (c *circle) reaching(at int, to []int) []int {
 	for back := 0; back < min(c.far, len(c.head)); back++ {
 		p := at - back

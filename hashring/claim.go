@@ -5,22 +5,21 @@ import (
 	"slices"
 )
 
-// Claim makes the first ring: partitions equal arcs, each a virtual node of one
-// store, shared so that
-//   - the stores' numbers of virtual nodes differ by at most one;
-//   - a replica list is its virtual node's store, then the next distinct stores
-//     clockwise, stores of zones that the list lacks first, min(replicas,
-//     len(stores)) in all;
-//   - the first n stores of all lists, for every n, spread as evenly over the
-//     stores as zones allow (a zone of one store is in every list);
-//   - a store's virtual nodes have different successors, so that the work of a
-//     dead store falls on many.
+// Claim builds the first ring. Each partition is an equal arc and a virtual node of one store. They are
+// assigned so that:
+//   - the stores' virtual node counts differ by at most one;
+//   - a replica list has min(replicas, len(stores)) entries: the virtual node's store, then the next
+//     distinct stores clockwise, preferring zones that the list lacks;
+//   - for every n, the first n places of the lists are spread over the stores as evenly as zones allow
+//     (the only store of a zone is in every list);
+//   - a store's virtual nodes have different successors, so that many stores share the load of a failed
+//     one.
 //
-// The first two hold always, the others as far as a bounded search gets. The
-// result depends only on the set of stores (ids and zones), not on their order;
-// Apply uses it, so another result needs another feature level.
+// The first two properties always hold; a bounded search approximates the others. The result depends only
+// on the stores' ids and zones, not on their order. Apply calls Claim, so changing the result requires a
+// new feature level.
 //
-// Stores without a zone share one: nobody said that they fail apart.
+// Stores without a zone count as one zone, since they may fail together.
 func Claim(partitions int, stores []Store, replicas int) []Partition {
 	if partitions < 1 || len(stores) == 0 {
 		return nil
@@ -39,7 +38,7 @@ func Claim(partitions int, stores []Store, replicas int) []Partition {
 	return out
 }
 
-// zoneNumbers gives each store's zone as a small number, in order of appearance.
+// zoneNumbers numbers the zones in order of appearance and returns each store's zone number.
 func zoneNumbers(stores []Store) (of []int, zones int) {
 	of = make([]int, 0, len(stores))
 	names := make(map[string]int)
@@ -52,11 +51,11 @@ func zoneNumbers(stores []Store) (of []int, zones int) {
 	return of, len(names)
 }
 
-// The search ends in the first arrangement that no swap improves. A short ring is
-// searched from several beginnings; a longer one also as a repetition of a short one,
-// which keeps its evenness. The best is taken.
+// The search stops at the first local optimum. arrange therefore tries several starting points for a small
+// ring, and for a large ring also tries repeating a small one, which preserves its balance. It keeps the
+// best result.
 const (
-	tile       = 256 // virtual nodes of a ring that is short
+	tile       = 256 // maximum number of virtual nodes in a small ring
 	beginnings = 4
 )
 
@@ -78,8 +77,8 @@ func arrange(stores []Store, partitions, n int) *circle {
 	return best
 }
 
-// settled deals a ring, lays the pattern over it as often as it fits, and improves
-// it as far as the search gets.
+// settled makes an initial assignment, overwrites it with as many copies of pattern as fit, and improves
+// the result.
 func settled(stores []Store, partitions, n, begin int, pattern []int) *circle {
 	c := newCircle(stores, partitions, n)
 	c.deal(begin)
@@ -96,13 +95,13 @@ func settled(stores []Store, partitions, n, begin int, pattern []int) *circle {
 	return c
 }
 
-// deal gives every virtual node a first store, clockwise, in rounds in which each
-// store comes once: zones take turns, and each round orders the stores of a zone
-// by another stride, so that neighbours vary. Another begin deals otherwise.
+// deal makes the initial assignment of virtual nodes, clockwise, in rounds that use each store once. Zones
+// alternate, and each round orders a zone's stores with a different stride so that neighbours vary. begin
+// selects the variant.
 func (c *circle) deal(begin int) {
 	turn := c.turns()
 	members := make([][]int, c.zones)
-	nth := make([]int, c.stores) // place among the members of its zone
+	nth := make([]int, c.stores) // index within its zone
 	for _, s := range turn {
 		z := c.zone[s]
 		nth[s] = len(members[z])
@@ -115,7 +114,7 @@ func (c *circle) deal(begin int) {
 	}
 }
 
-// turns orders the stores so that zones take turns as long as they have stores.
+// turns orders the stores round-robin by zone.
 func (c *circle) turns() []int {
 	turn := make([]int, c.stores)
 	nth := make([]int, c.stores) // how many stores of its zone come before it
@@ -130,8 +129,8 @@ func (c *circle) turns() []int {
 	return turn
 }
 
-// stride is the round-th number, around and around, that is below n and coprime to
-// it: its multiples visit all of 0..n-1.
+// stride returns the round-th number below n that is coprime to n, wrapping around. Its multiples modulo n
+// visit all of 0..n-1.
 func stride(round, n int) int {
 	for at, left := 0, round; ; at = (at + 1) % n {
 		if gcd(at, n) != 1 {

@@ -8,24 +8,23 @@ import (
 	"slices"
 )
 
-// Dot is one event of one actor, as quorum/version has it: this package, being
-// below, keeps the numbers only.
+// Dot is one event of one actor. It mirrors the type in quorum/version, which this package may not import.
 type Dot struct {
 	Actor   uint64
 	Counter uint64
 }
 
-// Clock is a version vector in the ring state: for each actor the highest counter,
-// sorted by actor, no actor twice, no counter 0. Treat it as immutable.
+// Clock is a version vector in the ring state. It holds the highest counter of each actor, sorted by
+// actor, without duplicates or zero counters. Treat it as immutable.
 //
-// As text it is base64url of eight bytes of actor, big-endian, and a uvarint of the
-// counter for each: 15 characters an actor where JSON's numbers would take 50.
+// Its text form is base64url of the entries, each an 8-byte big-endian actor and a uvarint counter. That
+// takes 15 characters per actor instead of 50 as JSON numbers.
 type Clock []Dot
 
-// Covers tells whether the dot is at or below the clock. It allocates nothing.
+// Covers reports whether the dot is at or below the clock. It allocates nothing.
 func (c Clock) Covers(d Dot) bool { return d.Counter <= c.Counter(d.Actor) }
 
-// Counter is the highest counter of the actor, 0 when it has none.
+// Counter returns the actor's highest counter, or 0.
 func (c Clock) Counter(actor uint64) uint64 {
 	i, ok := slices.BinarySearchFunc(c, actor, func(d Dot, a uint64) int { return cmp.Compare(d.Actor, a) })
 	if !ok {
@@ -34,7 +33,7 @@ func (c Clock) Counter(actor uint64) uint64 {
 	return c[i].Counter
 }
 
-// Join is the least clock that covers what either covers. It writes to neither.
+// Join returns the smallest clock that covers both c and o. It modifies neither.
 func (c Clock) Join(o Clock) Clock {
 	out := make(Clock, 0, len(c)+len(o))
 	for len(c) > 0 && len(o) > 0 {
@@ -60,7 +59,7 @@ func (c Clock) check() error {
 	return nil
 }
 
-// Bytes is the size of the clock as MaxClockBytes counts it.
+// Bytes returns the binary size of the clock, which MaxClockBytes limits.
 func (c Clock) Bytes() (n int) {
 	for _, d := range c {
 		n += 9
@@ -71,7 +70,7 @@ func (c Clock) Bytes() (n int) {
 	return n
 }
 
-// MarshalText and UnmarshalText are the form described at the type.
+// MarshalText returns the text form described at Clock.
 func (c Clock) MarshalText() ([]byte, error) {
 	b := make([]byte, 0, 12*len(c))
 	for _, d := range c {
@@ -85,7 +84,7 @@ func (c *Clock) UnmarshalText(text []byte) error {
 	if err != nil {
 		return fmt.Errorf("clock: %w", err)
 	}
-	out := make(Clock, 0, len(b)/9) // no entry is shorter, so this is bounded by the input
+	out := make(Clock, 0, len(b)/9) // an entry has at least 9 bytes
 	for len(b) > 0 {
 		if len(b) < 9 {
 			return fmt.Errorf("clock: %d bytes left for an entry", len(b))
@@ -101,5 +100,5 @@ func (c *Clock) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// clockShare is how many bytes of clock a partition of so many may have.
+// clockShare returns the size limit in bytes of each partition's purge clock.
 func clockShare(partitions int) int { return min(MaxClockBytes, MaxPurgeBytes/max(1, partitions)) }

@@ -6,25 +6,25 @@ import (
 	"fmt"
 )
 
-// A command or a state is one format byte, then JSON. The JSON must be exactly
-// what Encode writes: a member unknown here, in another case, or twice could be
-// read differently by two versions of quorate, and the nodes would part ways.
+// A command or state is encoded as one format byte followed by JSON. Decoders accept only the canonical
+// form: two versions of quorate could interpret an unknown, duplicate or differently capitalised field
+// differently, and their states would diverge.
 const (
 	commandFormat = 1
 	stateFormat   = 1
 	changeFormat  = 1
 )
 
-// Bounds of the decoders' input.
+// Size limits of encoded data.
 const (
-	// MaxCommandBytes: the longest command has MaxPlaces places, 120 bytes each.
+	// MaxCommandBytes fits the longest command: MaxPlaces places of 120 bytes each.
 	MaxCommandBytes = 64 << 10
-	// MaxStateBytes: a state at all its bounds takes less, and in base64 it fits a
-	// control call between nodes (16 MiB).
+	// MaxStateBytes fits the largest valid state. In base64 it still fits a control call between nodes (16
+	// MiB).
 	MaxStateBytes = 11<<20 + 256<<10
 )
 
-// EncodeCommand gives the form of a command in the Raft log and in peer RPC.
+// EncodeCommand encodes a command for the Raft log and peer RPCs.
 func EncodeCommand(c Command) ([]byte, error) {
 	if err := c.check(); err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 	return encode(commandFormat, MaxCommandBytes, c)
 }
 
-// DecodeCommand reads what EncodeCommand wrote; anything else is ErrMalformed.
+// DecodeCommand decodes the output of EncodeCommand. It returns ErrMalformed for any other input.
 func DecodeCommand(b []byte) (c Command, err error) {
 	if err := decode(commandFormat, MaxCommandBytes, b, &c); err != nil {
 		return Command{}, fmt.Errorf("command: %w", err)
@@ -43,7 +43,7 @@ func DecodeCommand(b []byte) (c Command, err error) {
 	return c, nil
 }
 
-// EncodeState gives the form of a state in snapshots, in the store and in peer RPC.
+// EncodeState encodes a state for snapshots, the store and peer RPCs.
 func EncodeState(s *State) ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -51,8 +51,8 @@ func EncodeState(s *State) ([]byte, error) {
 	return encode(stateFormat, MaxStateBytes, s)
 }
 
-// DecodeState reads what EncodeState wrote; anything else, and a state that breaks
-// a rule of State.Check, is ErrMalformed.
+// DecodeState decodes the output of EncodeState. It returns ErrMalformed for any other input, and for a
+// state that fails State.Check.
 func DecodeState(b []byte) (*State, error) {
 	s := &State{}
 	if err := decode(stateFormat, MaxStateBytes, b, s); err != nil {

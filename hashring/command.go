@@ -2,41 +2,41 @@ package hashring
 
 import "time"
 
-// Bounds of the ring state: every node holds all of it in memory and every Raft
-// snapshot carries it, so it must stay small.
+// Limits of the ring state. It must stay small, because every node holds it in memory and every Raft
+// snapshot contains it.
 const (
-	// MaxPartitions: each has 100 to 250 bytes in the state, and its own exchanges.
+	// MaxPartitions limits partitions. Each takes 100 to 250 bytes of state and runs its own exchanges.
 	MaxPartitions = 4096
-	// MaxStores counts retired stores too: their boot counts are kept for ever, so
-	// that a disk that comes back from the past is refused.
+	// MaxStores includes retired stores. Their boot counts are kept forever, so that an old disk cannot
+	// rejoin.
 	MaxStores = 1024
-	// MaxCapacity of a store, in hundredths: a hundred usual ones.
+	// MaxCapacity is 100 times the default capacity of a store, in hundredths.
 	MaxCapacity = 100 * usualCapacity
-	// MaxBuckets: a bucket is a mode and its defaults, not a tenant's folder.
+	// MaxBuckets is small because buckets select a mode and defaults; they are not meant to separate
+	// tenants.
 	MaxBuckets = 1024
-	// MaxReplicas: more copies cost a round trip each and save nothing.
+	// MaxReplicas limits the length of a replica list. More copies would add round trips and no benefit.
 	MaxReplicas = 15
-	// MaxName bounds bucket names (API.md) and, for the gossip metadata's limit,
-	// node and zone names, in bytes.
+	// MaxName limits bucket names (API.md), in bytes. It also limits node and zone names, which must fit
+	// the gossip metadata.
 	MaxName = 63
-	// MaxPlaces of one batch: so many fit MaxCommandBytes with the longest numbers.
+	// MaxPlaces limits a batch so that it always fits MaxCommandBytes.
 	MaxPlaces = 512
-	// MaxClockBytes bounds one partition's purge clock as it is encoded: some 1,400
-	// actors. MaxPurgeBytes bounds all of them together, an equal share for each
-	// partition, because every node holds them and every push of the state carries
-	// them. A round beyond the bound is refused: tombstones wait, nothing is lost.
+	// MaxClockBytes limits one partition's encoded purge clock to about 1,400 actors. MaxPurgeBytes limits
+	// all clocks together, divided equally among partitions, because every copy of the state contains
+	// them. A round that exceeds the limit is refused: tombstones remain, and no data is lost.
 	MaxClockBytes = 16 << 10
 	MaxPurgeBytes = 3 << 20
-	// MaxAddress: a DNS name has at most 253 bytes, a port six more.
+	// MaxAddress fits a DNS name of 253 bytes and a port.
 	MaxAddress = 260
 	// DefaultBucket exists from the start.
 	DefaultBucket = "default"
 )
 
-// CommandKind says which member of a Command is set.
+// CommandKind says which field of a Command is set.
 type CommandKind string
 
-// The kinds, named as they stand in the Raft log.
+// Command kinds. The values are stored in the Raft log.
 const (
 	KindInit          CommandKind = "init"
 	KindRegister      CommandKind = "register"
@@ -66,50 +66,43 @@ const (
 	KindSilence     CommandKind = "silence"
 )
 
-// FeatureBuilding is the feature level from which there are building replicas and
-// purge clocks. Below it the commands for them are refused and the older ones mean
-// what they meant, so that every node reads an old log alike. A binary may announce
-// it (Store.FeatureMax) only if its data path counts full owners and no others.
+// FeatureBuilding adds building replicas and purge clocks. Below this level their commands are refused and
+// older commands keep their original meaning, so that all nodes replay an old log identically. A binary
+// may announce it (Store.FeatureMax) only if its data path counts only full owners.
 const FeatureBuilding uint16 = 3
 
-// FeatureStrong is the feature level from which buckets may be strong and partitions
-// have a Strong part. Below it both are refused.
+// FeatureStrong adds strong buckets and Partition.Strong.
 const FeatureStrong uint16 = 4
 
-// FeatureLoss is the feature level from which an operator may give up the last full owner
-// of a partition, and Partition.Loss says so for ever.
+// FeatureLoss lets an operator give up the last full owner of a partition, which Partition.Loss records
+// permanently.
 const FeatureLoss uint16 = 5
 
-// FeatureLease is the feature level from which primaries may ask for leases, and reads may
-// go by them. Below it nobody does.
+// FeatureLease lets primaries request leases and serve reads under them.
 const FeatureLease uint16 = 6
 
-// FeatureRefound is the feature level from which a ring may name its Raft group
-// (State.Group), and SetStoreState the start that it means.
+// FeatureRefound adds State.Group and SetStoreState.Boot.
 const FeatureRefound uint16 = 7
 
-// FeatureMoves is the feature level from which places of replica lists move between
-// stores, lists shrink, and stores have a capacity.
+// FeatureMoves adds moves between stores, shrinking replica lists, and store capacities.
 const FeatureMoves uint16 = 8
 
-// FeatureLog is the feature level from which stores write a value log (D8), reads
-// name the version that they have (E17), a drain may ask to be the only one
-// (SetStoreState.Alone), and a recovery records State.RecoveredFrom.
+// FeatureLog adds the value log (D8), reads that name the version they already have (E17),
+// SetStoreState.Alone and State.RecoveredFrom.
 const FeatureLog uint16 = 9
 
-// FeatureNonce is the feature level from which registrations carry the nonce of their
-// start (Store.Nonce, Register.ExpectsNonce). Below it a nonce is refused, because
-// older binaries cannot read one and every node must come to the same state. It is the
-// next level after the ones that exist, so it comes with FeatureBuilding.
+// FeatureNonce adds a per-boot nonce to registrations (Store.Nonce, Register.ExpectsNonce). Below this
+// level a nonce is refused, because older binaries cannot decode it and all nodes must reach the same
+// state.
 const FeatureNonce = FeatureBuilding
 
-// Command is one change of the ring state. Exactly the member that Kind names is set.
+// Command is one change to the ring state. Only the field that Kind names is set.
 type Command struct {
 	Kind          CommandKind    `json:"kind"`
 	Init          *Init          `json:"init,omitempty"`
 	Register      *Register      `json:"register,omitempty"`
 	FirstRing     *FirstRing     `json:"first_ring,omitempty"`
-	CreateBucket  *Bucket        `json:"create_bucket,omitempty"` // ID zero; N zero: all replicas; empty Mode and Conflict: eventual, siblings
+	CreateBucket  *Bucket        `json:"create_bucket,omitempty"` // ID must be zero; defaults: all replicas, eventual, siblings
 	UpdateBucket  *UpdateBucket  `json:"update_bucket,omitempty"`
 	DeleteBucket  *DeleteBucket  `json:"delete_bucket,omitempty"`
 	SetStoreState *SetStoreState `json:"set_store_state,omitempty"`
@@ -126,38 +119,35 @@ type Command struct {
 	Silence       *Silence       `json:"silence,omitempty"`
 }
 
-// Init makes the cluster: its id, the length of replica lists, the feature level.
+// Init creates the cluster with its id, replica count and feature level.
 type Init struct {
 	Cluster  ClusterID `json:"cluster"`
 	Replicas int       `json:"replicas"` // 1..MaxReplicas
 	Feature  uint16    `json:"feature"`
 }
 
-// Register admits a store, or a new start of a known one (D6). Store.State is
-// ignored: a newcomer is up; a store that was down is up again; suspect and
-// draining stay.
+// Register admits a new store or records the restart of a known one (D6). Store.State is ignored: a new or
+// down store becomes up, and a suspect or draining store keeps its state.
 type Register struct {
 	Store Store `json:"store"`
-	// Expects is the boot count that the proposer saw registered for this sid;
-	// 0: not checked. Another one is ErrStaleEpoch.
+	// Expects is the registered boot count that the proposer saw. A mismatch fails with ErrStaleEpoch; 0
+	// skips the check.
 	Expects uint64 `json:"expects"`
-	// ExpectsNonce is the nonce that the proposer saw registered for this sid and
-	// knows as one of its store's own starts (D6); 0: none. Always checked: another
-	// one is ErrStaleEpoch.
+	// ExpectsNonce is the registered nonce that the proposer saw and recognised from one of its own boots
+	// (D6), or 0 if there is none. A mismatch always fails with ErrStaleEpoch.
 	ExpectsNonce uint64 `json:"expects_nonce,omitempty"`
-	// Replaces names the store that has the node name now and is known to be dead:
-	// it is retired by this command and stays in replica lists. Only below
-	// FeatureBuilding; above it ReplaceStore is the way, which also takes its places.
+	// Replaces names a dead store that holds the node name. The command retires it but leaves it in the
+	// replica lists. From FeatureBuilding on, use ReplaceStore instead, which also transfers its places.
 	Replaces SID `json:"replaces,omitzero"`
 }
 
-// FirstRing shares the partitions among the given stores by Claim.
+// FirstRing assigns the partitions to the given stores using Claim.
 type FirstRing struct {
 	Partitions int   `json:"partitions"` // 1..MaxPartitions
 	Stores     []SID `json:"stores"`     // registered, distinct
 }
 
-// UpdateBucket changes the members that are set.
+// UpdateBucket changes the fields that are not nil.
 type UpdateBucket struct {
 	Name   string         `json:"name"`
 	N      *int           `json:"n,omitempty"` // from FeatureMoves on; partitions follow one by one (V15)
@@ -167,27 +157,27 @@ type UpdateBucket struct {
 	TTL    *time.Duration `json:"ttl,omitempty"`
 }
 
-// DeleteBucket ends a bucket; its id is never used again.
+// DeleteBucket deletes a bucket. Its id is never reused.
 type DeleteBucket struct {
 	Name string `json:"name"`
 }
 
-// SetStoreState records what the Raft group decides about a store. Retired is final.
-// From FeatureBuilding on a store that becomes suspect or retired raises the epoch of
-// each partition that lists it; suspect ends by ReplaceStore or retirement only (D4);
-// and a store that some partition has as its last full owner is not retired.
+// SetStoreState changes a store's state. Retired is final. From FeatureBuilding on:
+//   - marking a store suspect or retired raises the epoch of each partition that lists it;
+//   - a suspect store can only be replaced or retired (D4);
+//   - the last full owner of a partition cannot be retired.
 type SetStoreState struct {
 	SID   SID        `json:"sid"`
 	State StoreState `json:"state"`
-	// Boot is the registered boot count that the proposer saw; another one is
-	// ErrStaleEpoch. 0: not checked, as below FeatureRefound.
+	// Boot is the registered boot count that the proposer saw. A mismatch fails with ErrStaleEpoch. 0
+	// skips the check, and is required below FeatureRefound.
 	Boot uint64 `json:"boot,omitempty"`
 	// Alone refuses the command while another store is being drained (State.OtherDrain). From
 	// FeatureLog on.
 	Alone bool `json:"alone,omitempty"`
 }
 
-// SetFeature raises the feature level; all stores in service must speak it.
+// SetFeature raises the feature level. All unretired stores must support it.
 type SetFeature struct {
 	Feature uint16 `json:"feature"`
 }

@@ -1,62 +1,56 @@
 package hashring
 
-// ReplaceStore puts Store, a new store of the same node, in the place of Old, which
-// is lost or damaged: in every replica list, in one entry, as building. Old is
-// retired and remembers its successor; Store is registered by the same command,
-// because two stores in service cannot have one node name.
+// ReplaceStore replaces the lost or damaged store Old with a new store of the same node, which becomes a
+// building replica in all of Old's lists at once. Old is retired and records its successor. The same
+// command registers Store, because two unretired stores cannot share a node name.
 //
-// It compares and swaps on the identity of what is replaced, not on epochs: Boot is
-// the start of Old that the proposer took for dead, and whatever lists Old has come
-// into meanwhile are meant too.
+// The command is a compare-and-swap on Old's boot count, not on epochs, so it also covers lists that Old
+// has entered since it was proposed.
 //
-// Refused with ErrLastFull when a partition would be left without a full owner: a
-// machine that lost the mount of its disk must not make the ring forget that the
-// disk is all there is.
+// It fails with ErrLastFull if a partition would have no full owner left: a disk that merely failed to
+// mount may hold the only copy.
 type ReplaceStore struct {
 	Old   SID    `json:"old"`
-	Boot  uint64 `json:"boot"`  // registered of Old; another one is ErrStaleEpoch
-	Store Store  `json:"store"` // State is ignored: up
+	Boot  uint64 `json:"boot"`  // Old's registered boot count; a mismatch fails with ErrStaleEpoch
+	Store Store  `json:"store"` // State is ignored; the store becomes up
 }
 
-// Place is one store in one partition, in a batch.
+// Place identifies one store in one partition.
 type Place struct {
 	Partition uint32 `json:"partition"`
-	Epoch     uint64 `json:"epoch"` // PlanEpoch that the partition has: a compare-and-swap
+	Epoch     uint64 `json:"epoch"` // the expected PlanEpoch
 	SID       SID    `json:"sid"`
-	Session   uint64 `json:"session,omitempty"` // Filled: the one of the stream; Grow: 0
+	Session   uint64 `json:"session,omitempty"` // the stream's session for Filled; 0 for Grow
 }
 
-// Grow appends stores, as building, to replica lists that are shorter than
-// State.Replicas: all of the places or none. See PlanGrow.
+// Grow atomically appends building replicas to lists that are shorter than State.Replicas. See PlanGrow.
 type Grow struct {
 	Places []Place `json:"places"` // 1..MaxPlaces, partitions ascending
 }
 
-// Filled says that building replicas are full: all of the places or none. A place's
-// proof is one complete pass from a full owner, begun in this session, so after the
-// stage's fence held, and after the full owners had come to agree (E13).
+// Filled atomically marks building replicas as full. Each needs one complete pass from a full owner that
+// began in this session, that is, after the stage's fence took effect and the full owners converged (E13).
 type Filled struct {
 	Places []Place `json:"places"` // 1..MaxPlaces, partitions ascending
 }
 
-// PurgeRounds commits deletion rounds: all of them or none. Each commit is saved and
-// computed anew by every node, so rounds that end together go together.
+// PurgeRounds atomically commits purge rounds. Rounds are batched because every node saves and recomputes
+// the ring after each commit.
 type PurgeRounds struct {
 	Rounds []PurgeRound `json:"rounds"` // 1..MaxPlaces, partitions ascending, within MaxCommandBytes
 }
 
-// PurgeRound is a deletion round of one partition (PROTOCOLS.md, 2.1). Clock and time
-// are joined with what there is. Refused with ErrUnsettled while an owner is building,
-// down, suspect or retired.
+// PurgeRound is one partition's purge round (PROTOCOLS.md, 2.1). Its clock and time are joined with the
+// current ones. It fails with ErrUnsettled while an owner is building, down, suspect or retired.
 type PurgeRound struct {
 	Partition  uint32 `json:"partition"`
-	Epoch      uint64 `json:"epoch"`      // PlanEpoch that the partition has
-	Generation uint64 `json:"generation"` // the one this round makes: the present one + 1
+	Epoch      uint64 `json:"epoch"`      // the expected PlanEpoch
+	Generation uint64 `json:"generation"` // the current generation + 1
 	Clock      Clock  `json:"clock"`      // K, the cut
-	TimeMS     int64  `json:"time_ms"`    // T, the least of the owners' clocks
-	// Stores is how many stores, retired ones included, the lead knew: every one in
-	// service has reported. One registered since may hold a hint that nobody counted;
-	// then the round is refused. 0: not compared.
+	TimeMS     int64  `json:"time_ms"`    // T, the minimum of the owners' clocks
+	// Stores is the number of stores, including retired ones, that the round's leader knew; all those in
+	// service have reported. The round is refused if another store has registered since, because it may
+	// hold an uncounted hint. 0 skips the check.
 	Stores int `json:"stores,omitempty"`
 }
 
@@ -73,7 +67,7 @@ func (c *ReplaceStore) check() error {
 	return nil
 }
 
-// checkNew holds the rules of a store that is to be registered.
+// checkNew validates a store that is about to be registered.
 func (s *Store) checkNew() error {
 	if !s.Successor.IsZero() || s.SilentMS != 0 {
 		return refuse(ErrInvalid, "store %s is registered with a successor, or as silent", s.SID.Short())
@@ -81,7 +75,8 @@ func (s *Store) checkNew() error {
 	return s.check()
 }
 
-// checkPlaces: the ascending order makes one place a partition and one form a batch.
+// checkPlaces validates a batch. Strictly ascending order allows only one place per partition and makes
+// the encoding canonical.
 func checkPlaces(places []Place, session bool) error {
 	if len(places) < 1 || len(places) > MaxPlaces {
 		return refuse(ErrInvalid, "%d places, not 1 to %d", len(places), MaxPlaces)

@@ -1,43 +1,42 @@
 package hashring
 
-// PlaceKind is one step in the life of a place of a replica list (PROTOCOLS.md, 2.2).
+// PlaceKind is a kind of change to a place in a replica list (PROTOCOLS.md, 2.2).
 type PlaceKind string
 
-// The kinds, named as they stand in the Raft log. All but the last two begin a stage.
+// Kinds of place changes. The values are stored in the Raft log. All but the last two begin a stage.
 const (
-	PlaceCopy     PlaceKind = "copy"     // the place of From begins to move to To
-	PlaceJoint    PlaceKind = "joint"    // To has had one complete pass: the place acks and answers with both
-	PlaceGone     PlaceKind = "gone"     // and one more, begun since: the place is To's
-	PlaceAbort    PlaceKind = "abort"    // the place stays From's
-	PlaceRebuild  PlaceKind = "rebuild"  // From is retired or silent for good: its place is To's, which is built (V13)
-	PlaceLeave    PlaceKind = "leave"    // From has the last place of a list that is too long: it is being given up (V12)
-	PlaceStay     PlaceKind = "stay"     // From keeps it after all
-	PlaceShorter  PlaceKind = "shorter"  // all have been compared since, and it is gone
-	PlaceResize   PlaceKind = "resize"   // the bucket whose n is being changed begins to get the place of From, or to give it up (V15)
-	PlaceResized  PlaceKind = "resized"  // all have been compared since: it has the place, or has it no more
+	PlaceCopy     PlaceKind = "copy"     // start moving From's place to To
+	PlaceJoint    PlaceKind = "joint"    // To has received one complete pass; reads and writes now need both stores
+	PlaceGone     PlaceKind = "gone"     // a second pass, begun in the joint stage, is complete; To owns the place
+	PlaceAbort    PlaceKind = "abort"    // cancel the move; From keeps the place
+	PlaceRebuild  PlaceKind = "rebuild"  // From is retired or permanently silent; To takes its place and builds (V13)
+	PlaceLeave    PlaceKind = "leave"    // start removing From, the last store of a list that is too long (V12)
+	PlaceStay     PlaceKind = "stay"     // cancel the removal; From keeps the place
+	PlaceShorter  PlaceKind = "shorter"  // all owners have been compared since the removal began; remove the place
+	PlaceResize   PlaceKind = "resize"   // start adding From's place to the bucket being resized, or removing it (V15)
+	PlaceResized  PlaceKind = "resized"  // all owners have been compared since the resize step began; finish it
 	PlaceCleared  PlaceKind = "cleared"  // From holds no records of that bucket
-	PlaceReturned PlaceKind = "returned" // From was absent and has handed over all that it holds
-	PlaceDropped  PlaceKind = "dropped"  // From has left, and has dropped what it held
+	PlaceReturned PlaceKind = "returned" // From was absent and has handed over all its data
+	PlaceDropped  PlaceKind = "dropped"  // From has left and has dropped its data
 )
 
 // PlaceChange is a compare-and-swap on the stage of one partition.
 type PlaceChange struct {
 	Partition uint32    `json:"partition"`
-	Epoch     uint64    `json:"epoch"` // PlanEpoch that the partition has
+	Epoch     uint64    `json:"epoch"` // the expected PlanEpoch
 	Kind      PlaceKind `json:"kind"`
 	From      SID       `json:"from"`
-	To        SID       `json:"to,omitzero"`       // of the first five
-	Session   uint64    `json:"session,omitempty"` // of the passes that are the proof: joint, gone, shorter
+	To        SID       `json:"to,omitzero"`       // for copy, joint, gone, abort and rebuild
+	Session   uint64    `json:"session,omitempty"` // the session of the completed passes, for joint, gone and shorter
 }
 
-// Places is a batch, ascending by partition, each partition at most once. Changes that the
-// state refuses, mostly because their epoch has passed, are left out; if all are, the
-// command is refused as the first one was.
+// Places is a batch of changes in strictly ascending partition order. Apply skips changes that it refuses,
+// usually for a stale epoch. If it refuses all, it returns the first error.
 type Places struct {
 	Changes []PlaceChange `json:"changes"` // 1..MaxMoved
 }
 
-// MaxMoved changes of one command: so many fit MaxCommandBytes with the longest numbers.
+// MaxMoved limits a Places batch so that it always fits MaxCommandBytes.
 const MaxMoved = 256
 
 func (c *Places) check() error {

@@ -4,30 +4,29 @@ package hashring
 // (PROTOCOLS.md, 3.1).
 type StrongKind string
 
-// The kinds, named as they stand in the Raft log. All but activate and learners raise
-// the partition's epoch and leave it not activated.
+// Kinds of strong changes. The values are stored in the Raft log. All but activate and learners begin a
+// new epoch, which is not yet activated.
 const (
 	StrongPrimary  StrongKind = "primary"  // T1: Primary, a member of the sets, leads the next epoch
-	StrongJoint    StrongKind = "joint"    // T2: [V] -> [V, Stores]; without Primary the present one goes on
-	StrongSettle   StrongKind = "settle"   // T3: [V, V'] -> [V'], if the joint epoch is activated; Primary, or the present one, is in V'
-	StrongAbort    StrongKind = "abort"    // T4: [V, V'] -> [V]; Primary, or the present one, is in V
-	StrongRecover  StrongKind = "recover"  // T5, by an operator only: sets [Stores], one or two, Primary in them, next incarnation, possible loss
+	StrongJoint    StrongKind = "joint"    // T2: [V] -> [V, Stores]; Primary defaults to the current one
+	StrongSettle   StrongKind = "settle"   // T3: [V, V'] -> [V'], if the joint epoch is activated; the primary must be in V'
+	StrongAbort    StrongKind = "abort"    // T4: [V, V'] -> [V]; the primary must be in V
+	StrongRecover  StrongKind = "recover"  // T5, operator only: a new incarnation with one or two Stores, including Primary; may lose data
 	StrongActivate StrongKind = "activate" // the primary of the epoch has committed its barrier
-	StrongLearners StrongKind = "learners" // the learners are Stores
+	StrongLearners StrongKind = "learners" // set the learners to Stores
 )
 
 // StrongChange is a compare-and-swap on one partition's strong configuration.
 type StrongChange struct {
 	Partition uint32     `json:"partition"`
-	Epoch     uint64     `json:"epoch"` // Strong.Epoch as the proposer knows it
+	Epoch     uint64     `json:"epoch"` // the expected Strong.Epoch
 	Kind      StrongKind `json:"kind"`
 	Primary   SID        `json:"primary,omitzero"`
 	Stores    []SID      `json:"stores,omitempty"`
 }
 
-// StrongChanges is a batch, ascending by partition, each partition at most once. Those
-// that the state refuses, mostly because their epoch has passed, are left out; if all
-// are, the command is refused as the first one was.
+// StrongChanges is a batch of changes in strictly ascending partition order. Apply skips changes that it
+// refuses, usually for a stale epoch. If it refuses all, it returns the first error.
 type StrongChanges struct {
 	Changes []StrongChange `json:"changes"` // 1..MaxPlaces
 }

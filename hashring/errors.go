@@ -5,13 +5,12 @@ import (
 	"fmt"
 )
 
-// Refusal is why a command changed nothing. It is plain data, so that it crosses
-// the peer RPC as JSON and is still the same error to errors.Is on the other side:
-// two refusals are the same error when their codes are.
+// Refusal explains why a command changed nothing. It is plain data, and errors.Is compares only its code,
+// so it survives a peer RPC as JSON.
 type Refusal struct {
-	Code   string `json:"code"`             // closed set, below
-	Detail string `json:"detail,omitempty"` // one sentence with the numbers
-	// Other is the store that stands in the way: ErrNameTaken, ErrBootNotNewer.
+	Code   string `json:"code"`             // one of the codes below
+	Detail string `json:"detail,omitempty"` // a sentence for humans
+	// Other is the conflicting store, for example with ErrNameTaken or ErrBootNotNewer.
 	Other *Store `json:"other,omitempty"`
 }
 
@@ -28,18 +27,17 @@ func (r *Refusal) Is(target error) bool {
 	return ok && t.Code == r.Code
 }
 
-// What Apply answers when it refuses; use errors.Is, and errors.As with *Refusal
-// for the detail.
+// Errors returned by Apply. Match them with errors.Is; use errors.As with *Refusal for details.
 var (
-	// ErrInvalid: the command breaks a rule by itself.
+	// ErrInvalid: the command is invalid.
 	ErrInvalid error = &Refusal{Code: "invalid"}
-	// ErrNotSupported: reserved for a later feature.
+	// ErrNotSupported: the feature level or the bucket's mode does not allow the command.
 	ErrNotSupported error = &Refusal{Code: "not_supported"}
 	// ErrNoCluster: the first command must be init.
 	ErrNoCluster error = &Refusal{Code: "no_cluster"}
-	// ErrExists: it exists with other properties.
+	// ErrExists: the cluster or bucket exists with different properties.
 	ErrExists error = &Refusal{Code: "exists"}
-	// ErrSame: nothing to change; what was asked for is so already.
+	// ErrSame: the state is already as requested.
 	ErrSame error = &Refusal{Code: "same"}
 	// ErrUnknownBucket: no bucket of that name.
 	ErrUnknownBucket error = &Refusal{Code: "unknown_bucket"}
@@ -49,24 +47,23 @@ var (
 	ErrBootNotNewer error = &Refusal{Code: "boot_not_newer"}
 	// ErrNameTaken: another store that is not retired has the node name.
 	ErrNameTaken error = &Refusal{Code: "name_taken"}
-	// ErrRetired: a retired store never comes back; its node needs a new one.
+	// ErrRetired: a retired store cannot rejoin; its node needs a new store.
 	ErrRetired error = &Refusal{Code: "retired"}
 	// ErrStaleEpoch: the command was made for an older configuration.
 	ErrStaleEpoch error = &Refusal{Code: "stale_epoch"}
-	// ErrLastFull: a partition would be left without a full owner, or, with strong
-	// buckets, a set without a majority.
+	// ErrLastFull: a partition would lose its last full owner, or a strong set its majority.
 	ErrLastFull error = &Refusal{Code: "last_full_owner"}
-	// ErrUnsettled: the partition's replicas are not in the state for it.
+	// ErrUnsettled: the current state of the partition's replicas does not allow the command.
 	ErrUnsettled error = &Refusal{Code: "unsettled"}
-	// ErrTooMany: a bound of this package is reached.
+	// ErrTooMany: the command would exceed a limit.
 	ErrTooMany error = &Refusal{Code: "too_many"}
-	// ErrNoRoom: the other stores, their zones or their disks cannot carry it.
+	// ErrNoRoom: there are not enough stores, zones or disk space.
 	ErrNoRoom error = &Refusal{Code: "no_room"}
-	// ErrMalformed: bytes that are no command or state of a version known here.
+	// ErrMalformed: the bytes are not a command or state in a known format.
 	ErrMalformed = errors.New("malformed ring data")
 )
 
-// refuse builds the detailed form of a sentinel.
+// refuse returns a Refusal with the code of kind and a formatted detail.
 func refuse(kind error, format string, args ...any) *Refusal {
 	var r *Refusal
 	errors.As(kind, &r)

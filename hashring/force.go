@@ -6,26 +6,25 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Force is an operator's way out where the last full owner of a partition is lost (D2):
-// what is left of it becomes full, and that something may be missing is recorded for ever.
-// All of the places or none.
+// Force lets an operator recover partitions that have lost their last full owner (D2). The remaining
+// replicas become full, and the possible data loss is recorded permanently. The batch is atomic.
 type Force struct {
 	Places []ForcePlace `json:"places"` // 1..MaxForced, partitions ascending
 }
 
-// MaxForced places of one command: so many fit MaxCommandBytes with the longest lists.
+// MaxForced limits a Force batch so that it always fits MaxCommandBytes.
 const MaxForced = 64
 
-// ForcePlace gives up some owners of a partition. It is refused while another one of the
-// first n is full, for the n of some bucket or all.
+// ForcePlace gives up some owners of a partition. It is refused unless the whole list, or the first n
+// owners for some bucket's n, would have no full owner without them.
 //
-// Given up means building: whatever the stores hold they keep, and should they come back
-// they are compared and filled like any other, so that nothing is lost by it that can be
-// read. The other stores of the list that were building are full. Where there are none,
-// the first store that takes a place is: empty, but the others can be filled from it.
+// Stores that are given up become building replicas. They keep their data, and if they return they are
+// compared and filled as usual, so no readable data is lost. The other building replicas become full. If
+// there are none, the first store that takes a place becomes full while empty, so that the others have a
+// source to fill from.
 type ForcePlace struct {
 	Partition uint32 `json:"partition"`
-	Epoch     uint64 `json:"epoch"`             // PlanEpoch that the partition has: a compare-and-swap
+	Epoch     uint64 `json:"epoch"`             // the expected PlanEpoch
 	GiveUp    []SID  `json:"give_up,omitempty"` // owners, distinct
 }
 
@@ -58,7 +57,7 @@ func (s *State) force(c *Force) error {
 	return nil
 }
 
-// forceOne works on s's own Partitions.
+// forceOne forces one partition. The caller must have called editPartitions.
 func (s *State) forceOne(c *ForcePlace) error {
 	part, err := s.at(c.Partition, c.Epoch)
 	if err != nil {
@@ -87,9 +86,9 @@ func (s *State) forceOne(c *ForcePlace) error {
 	if plant.Is(plant.ForceForgets) {
 		part.Loss = 0
 	}
-	// That an object is absent at a full owner means that it was deleted, at and below the
-	// purge clock (E6). Here it may mean that it was lost, and its last copy at a store
-	// that comes back would be refused. So the clock begins anew.
+	// Reset the purge clock. Normally, an object that the clock covers and a full owner lacks was deleted
+	// (E6). Now it may have been lost instead, and the clock would reject its last copy when a store
+	// returns with it.
 	if g := part.Purge; g != nil && !plant.Is(plant.ForceKeepsClock) {
 		part.Purge = &Purge{Generation: g.Generation + 1, TimeMS: g.TimeMS}
 	}
@@ -97,9 +96,8 @@ func (s *State) forceOne(c *ForcePlace) error {
 	return nil
 }
 
-// ownerless is the greatest number of owners that some bucket has, or all, of which none
-// is full but those given up; 0: there is always one. As in alone, n=1 does not count in a
-// longer list.
+// ownerless returns the largest n for which none of the first n owners is full, ignoring those in given,
+// or 0 if there is no such n. It tests the same values of n as alone.
 func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int) {
 	full := 0
 	for at, sid := range part.Replicas {
@@ -114,8 +112,8 @@ func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int
 	return most
 }
 
-// heirs are those of the first n owners that become full when some are given up: they
-// were building, and stand for what they have.
+// heirs returns the stores among the first n owners that become full when those in given are given up: the
+// building replicas that are in service.
 func (s *State) heirs(part *Partition, n int, given []SID) (out []SID) {
 	for _, sid := range part.Replicas[:n] {
 		if slices.Contains(part.Building, sid) && s.serves(sid) && !slices.Contains(given, sid) {
@@ -125,9 +123,9 @@ func (s *State) heirs(part *Partition, n int, given []SID) (out []SID) {
 	return out
 }
 
-// nobodyLeft tells that the store which has just come to place i of part's list has nobody
-// to be filled from, because an operator has given up what there was: a store that is out,
-// and not given up, may be all that holds something.
+// nobodyLeft reports whether the new store at place i has no source to fill from because an operator has
+// given up all others. It is false if a store is out of service but not given up, since that store may
+// hold the only copy of some data.
 func (s *State) nobodyLeft(part *Partition, i int) bool {
 	n := s.ownerless(part, s.widths(), part.Replicas[i:i+1])
 	if part.Loss == 0 || n <= i {
@@ -141,21 +139,21 @@ func (s *State) nobodyLeft(part *Partition, i int) bool {
 	return true
 }
 
-// givenUp tells whether an operator has given up what the suspect store sid has of part.
+// givenUp reports whether an operator has given up the suspect store sid's replica of part.
 func (s *State) givenUp(part *Partition, sid SID) bool {
 	return part.Loss != 0 && slices.Contains(part.Building, sid) && !s.serves(sid)
 }
 
-// Forced is a partition that only Force can bring back.
+// Forced describes a partition that only Force can recover.
 type Forced struct {
 	ForcePlace
-	N      int   // of its first N owners none is full that answers
-	Become []SID // full by it; empty: the first store that takes a place begins empty
+	N      int   // none of the first N owners is both full and reachable
+	Become []SID // the stores that become full; if none, the first store to take a place starts empty
 }
 
-// PlanForce finds the partitions without a full owner that answers, for the n of some
-// bucket or all of its list; answers is the caller's knowledge. Those for which there is
-// nothing to be done are left out: they wait for new stores.
+// PlanForce finds the partitions that have no reachable full owner, in the whole list or for some bucket's
+// n. answers reports whether a store is reachable. It omits partitions that Force would not change; they
+// need new stores.
 func PlanForce(s *State, answers func(SID) bool) (out []Forced) {
 	widths := s.widths()
 	for p := range s.Partitions {

@@ -7,19 +7,19 @@ import (
 	"github.com/spaolacci/murmur3"
 )
 
-// hashSmall holds nearly every bucket name and key: a larger stack buffer would be
-// zeroed on each call for nothing. hashLarge holds the longest pair the contract
-// allows (63 + 1 + 1,024 bytes), so that no request allocates.
+// Sizes of the stack buffers in Hash. hashSmall fits nearly every bucket name and key and is cheap to
+// zero. hashLarge fits the longest pair that the API allows (63 + 1 + 1,024 bytes), so no request
+// allocates.
 const (
 	hashSmall = 128
 	hashLarge = 1152
 )
 
-// Hash places a key: murmur3.Sum64 of bucket, a zero byte, key. The zero byte
-// cannot be in a bucket name, so no two pairs share an input.
+// Hash returns a key's position on the ring: murmur3.Sum64 of bucket, a zero byte, and key. Bucket names
+// cannot contain a zero byte, so different pairs have different inputs.
 //
-// The result is part of the storage format: golden vectors pin it. Only Sum64 of
-// the library is used; its Sum32 crashes under the race detector.
+// The result is part of the storage format, and golden vectors pin it. Do not use the library's Sum32,
+// which crashes under the race detector.
 func Hash(bucket string, key []byte) uint64 {
 	switch size := len(bucket) + 1 + len(key); {
 	case size <= hashSmall:
@@ -39,10 +39,9 @@ func join(b []byte, bucket string, key []byte) []byte {
 	return append(b, key...)
 }
 
-// unseen hides a slice from escape analysis. Sum64 keeps no reference to its
-// argument, but parks it in a struct while it runs, so the compiler would move the
-// buffer to the heap: one allocation a request. The result must not outlive b.
-// (The road not taken: a murmur3 of our own that takes bucket and key in turn.)
+// unseen hides a slice from escape analysis; the result must not outlive b. Sum64 does not retain its
+// argument, but stores it in a struct while it runs, which would cost one heap allocation per request. The
+// alternative would be our own murmur3 implementation.
 func unseen(b []byte) []byte {
 	type header struct {
 		data     uintptr
@@ -52,9 +51,8 @@ func unseen(b []byte) []byte {
 	return *(*[]byte)(unsafe.Pointer(&h))
 }
 
-// PartitionOf gives the partition of a hash: the high word of hash * partitions.
-// So the arcs are equal (to one in 2^64 / partitions) for any number of
-// partitions, power of two or not. With no partitions it is 0.
+// PartitionOf returns the partition of a hash: the high word of hash * partitions. The arcs are equal to
+// within one hash value for any partition count. It returns 0 if there are no partitions.
 func PartitionOf(hash uint64, partitions int) uint32 {
 	high, _ := bits.Mul64(hash, uint64(partitions))
 	return uint32(high)

@@ -7,13 +7,12 @@ import (
 	"text/tabwriter"
 )
 
-// PreferenceString draws who serves the first n owners of partition p: the owners
-// in order, a dead one as name(down), then the stand-ins in the order in which they
-// are asked, each live one that is needed with the owner whose place it takes:
+// PreferenceString formats the preference list of partition p: the first n owners, then the fallbacks in
+// order. A fallback in use is shown with the owner it substitutes for:
 //
 //	a b(down) c | d for b, e
 //
-// An owner that counts for nothing is drawn as name(building) or name(out).
+// An owner that does not count toward quorums is shown as name(building) or name(out).
 func (r *Ring) PreferenceString(p uint32, n int, alive func(SID) bool) string {
 	var out strings.Builder
 	var missing []SID
@@ -64,14 +63,14 @@ func (s *State) nodeName(sid SID) string {
 	return sid.Short()
 }
 
-// Picture draws the whole state as text: stores with their virtual nodes (lists that
-// begin with the store) and places, then every partition's list, then the buckets.
+// Picture formats the whole state as text: the stores with their counts of virtual nodes and places, then
+// each partition's replica list, then the buckets.
 func (s *State) Picture() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "ring %d, cluster %s, feature %d, replicas %d\n", s.Version, s.Cluster.Short(), s.Feature, s.Replicas)
 	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
 	s.drawStores(w)
-	_ = w.Flush() // into memory: cannot fail
+	_ = w.Flush() // writes to memory cannot fail
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		fmt.Fprintf(w, "p%d\tepoch %d\t%s\n", p, part.Epoch, s.drawPartition(part))
@@ -85,7 +84,7 @@ func (s *State) Picture() string {
 	return trimLines(out.String())
 }
 
-// drawPartition draws a list with what is not settled in it.
+// drawPartition formats a replica list and its pending changes.
 func (s *State) drawPartition(part *Partition) string {
 	var out strings.Builder
 	for i, sid := range part.Replicas {
@@ -112,8 +111,8 @@ func (s *State) drawPartition(part *Partition) string {
 	return out.String()
 }
 
-// drawStrong draws a configuration: epoch and incarnation, the sets with the primary
-// marked by a star, and what is not settled in it:
+// drawStrong formats a configuration: epoch and incarnation, the sets with a star on the primary, and any
+// pending changes:
 //
 //	7.1 [a* b c] -> [a* b d], inactive, learners e, possible loss
 func (s *State) drawStrong(primary SID, c *StrongConfig) string {
@@ -167,7 +166,7 @@ func (s *State) drawStores(w *tabwriter.Writer) {
 	}
 }
 
-// PlanPicture draws a plan, one change a line.
+// PlanPicture formats a plan with one change per line.
 func (s *State) PlanPicture(p Plan) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%d changes at ring %d", len(p.Changes)+len(p.Grow), p.Version)

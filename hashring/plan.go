@@ -1,45 +1,44 @@
 package hashring
 
-// Aims is what a plan has to know and the ring does not say.
+// Aims holds the planner's inputs that are not in the ring state.
 type Aims struct {
-	// Alive tells who answers at present; nil: everybody.
+	// Alive reports whether a store is reachable. Nil means that all are.
 	Alive func(SID) bool
-	// Gone tells who has been silent for so long that others take its places; nil: nobody.
+	// Gone reports whether a store has been silent long enough to lose its places. Nil means that none
+	// has.
 	Gone func(SID) bool
-	// MaxGone bounds how many stores may be silent, for good or for a while (Store.SilentMS): if
-	// there are more, it is the network, and nothing is rebuilt. 0: a quarter of the stores in
-	// service, but one in any case.
+	// MaxGone limits how many stores may be gone or silent (Store.SilentMS). Beyond it the planner assumes
+	// a network failure and rebuilds nothing. 0 means a quarter of the unretired stores, but at least one.
 	MaxGone int
-	// Full tells whose disk has no room for more: it keeps what it has and is given nothing;
-	// nil: nobody's.
+	// Full reports whether a store's disk is full. Such a store keeps its places but gets no new ones. Nil
+	// means that no disk is full.
 	Full func(SID) bool
 }
 
-// Plan is what to do next so that the replica lists become what they should be: at most
-// one change for a partition. Carry out any part of it, in any order, and plan again: the
-// new plan asks for the rest.
+// Plan lists the next steps toward the target replica lists, at most one per partition. A caller may
+// execute any subset in any order; the next plan contains the rest.
 type Plan struct {
 	Version uint64 `json:"ring_version"`
-	// Changes are copies, rebuilds and aborts, the most urgent first: moves that are not
-	// wanted any more, then partitions with the fewest full owners, then stores that drain,
-	// then a bucket's new n, then zones and load. Sort what you take by partition for Places.
+	// Changes are ordered by urgency: aborts of unwanted moves, partitions with the fewest full owners,
+	// draining stores, bucket resizes, then zones and load. Sort a selection by partition before
+	// submitting it as Places.
 	Changes []PlaceChange `json:"changes"`
-	// Grow are places with which short lists grow, by partition.
+	// Grow holds the places to add to short lists, sorted by partition.
 	Grow []Place `json:"grow,omitempty"`
-	// Long are partitions that have too many places and cannot give one up now, or do already.
+	// Long lists the partitions with too many places that are already removing one or cannot start yet.
 	Long []uint32 `json:"long,omitempty"`
-	// Moving places are on their way, and right.
+	// Moving counts the moves in progress that are still wanted.
 	Moving int `json:"moving"`
-	// Later places are to move too, but cannot yet: another one of their list comes first,
-	// or a store of it does not answer.
+	// Later counts the places whose move must wait for another change in their list or for an unreachable
+	// store.
 	Later int `json:"later"`
-	// Stuck places should leave their store, and no other store can have them.
+	// Stuck counts the places that should leave their store but have no store to go to.
 	Stuck int `json:"stuck"`
-	// Silent are the stores that Aims.Gone named and that have places. Held: so many are
-	// silent, or a whole zone, that nothing of them is rebuilt.
+	// Silent lists the stores that are Aims.Gone and still have places. Held means that they are not
+	// rebuilt, because too many stores or a whole zone are silent.
 	Silent []SID `json:"silent,omitempty"`
 	Held   bool  `json:"held,omitempty"`
 }
 
-// Empty tells whether there is nothing to do now.
+// Empty reports whether there is nothing to do now.
 func (p Plan) Empty() bool { return len(p.Changes)+len(p.Grow) == 0 }

@@ -2,14 +2,12 @@ package hashring
 
 import "github.com/quoratedb/quorate/internal/plant"
 
-// PlanBalance compares the replica lists with what they should be: no places on stores
-// that drain, are retired or gone, as many zones in each list as there can be, loads even
-// by capacity, State.Replicas places in a list. See layout for how the aim is chosen and
-// why plans end.
+// PlanBalance plans the next steps toward the target replica lists: State.Replicas places per list, none
+// on draining, retired or gone stores, as many zones per list as possible, and loads proportional to
+// capacity. See layout for how the target is chosen and why plans converge.
 //
-// Stores that are silent, but not for good, count as if they were there, so a restart
-// moves nothing; what would move to or from them waits. Equal calls have equal answers.
-// Nothing is planned below FeatureMoves.
+// Briefly silent stores keep their share, so a restart moves nothing; moves to or from them wait. The
+// result is deterministic. It is empty below FeatureMoves.
 func PlanBalance(s *State, aims Aims) Plan {
 	plan := Plan{Version: s.Version, Changes: []PlaceChange{}}
 	if s.Feature < FeatureMoves || len(s.Partitions) == 0 {
@@ -35,10 +33,9 @@ func PlanBalance(s *State, aims Aims) Plan {
 	return plan
 }
 
-// findGone bounds the stores that are replaced: when many fall silent together, a switch
-// or a rack is cut off and comes back, and copying what it holds would only load the rest.
-// Those that the ring says are silent count as well as those that are so for good: of a rack
-// one store reaches that age some seconds before the others.
+// findGone decides which silent stores to replace. When many fall silent together, a switch or rack is
+// probably cut off and will return, and rebuilding would only load the rest. Stores recorded as silent
+// count toward the limit too, because the stores of a rack reach the timeout a few seconds apart.
 func (b *balance) findGone(s *State, aims Aims) {
 	if aims.Gone == nil {
 		return
@@ -76,7 +73,7 @@ func (b *balance) findGone(s *State, aims Aims) {
 	b.plan.Held = len(b.plan.Silent) > 0 && away > most
 	for name, n := range silent {
 		if n > 1 && n == zone[name] && len(b.plan.Silent) > 0 {
-			b.plan.Held = true // all of a zone
+			b.plan.Held = true // a whole zone is silent
 		}
 	}
 	if b.plan.Held && !plant.Is(plant.PlanStorm) {

@@ -7,38 +7,37 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// balance turns a layout into the changes that lead there.
+// balance turns a target layout into changes.
 type balance struct {
 	*layout
 	plan     *Plan
 	alive    func(SID) bool
-	gone     map[SID]bool // silent stores that others replace
+	gone     map[SID]bool // silent stores to be replaced
 	widths   uint32
-	room     func(SID) bool // on its disk
-	resizeTo int            // the target of the bucket whose n is being changed; 0: none
+	room     func(SID) bool // whether the store has free disk space
+	resizeTo int            // the target n of the bucket being resized, or 0
 	urgent   []task
 }
 
-// class says what is to be done about a place. The first ones are changes for now, the most
-// urgent first.
+// class says what a place needs. The classes before later call for a change now, most urgent first.
 type class int
 
 const (
-	unwanted   class = iota // a move to be given up
+	unwanted   class = iota // a move to abort
 	endangered              // a place without a full owner
 	drained
-	resized // a bucket gets a place, or gives one up
+	resized // a bucket gains or loses a place
 	uneven
-	later // it waits
+	later // the change must wait
 	moving
-	stuck // it should leave, and nobody can have it
+	stuck // the place should move, but no store can take it
 	rests
 )
 
 type task struct {
 	class  class
-	full   int         // owners of the partition that are full and answer
-	change PlaceChange // without a kind: the list grows by To
+	full   int         // the number of reachable full owners
+	change PlaceChange // an empty Kind means that To is appended to the list
 }
 
 func (b *balance) changes() {
@@ -59,9 +58,10 @@ func (b *balance) changes() {
 	}
 }
 
-// shorten has the last place of a list that is too long given up, or that of a retired store,
-// while all others are full and answer. If they are not, what ails them comes first. Meanwhile
-// writes need a majority of them: if too few answer, the last one keeps its place for now.
+// shorten plans to remove one place from a list that is too long, and reports whether it planned a change.
+// It removes a retired store's place or else the last one, and only if all other owners are full and
+// reachable. During the removal writes need a majority of the others, so it cancels the removal if too few
+// are reachable.
 func (b *balance) shorten(p uint32, part *Partition) bool {
 	last := part.Replicas[len(part.Replicas)-1]
 	for i, sid := range part.Replicas {
@@ -89,7 +89,7 @@ func (b *balance) shorten(p uint32, part *Partition) bool {
 	return true
 }
 
-// partition plans the change of p that comes first.
+// partition plans the most urgent change of p.
 func (b *balance) partition(p int, part *Partition) {
 	first, again := task{class: later}, false
 	for i := range b.lists[p] {
@@ -114,7 +114,7 @@ func (b *balance) partition(p int, part *Partition) {
 	if first.class > resized && b.resize(uint32(p), part) || first.class == later {
 		return
 	}
-	if !again { // else it moves elsewhere afterwards
+	if !again { // otherwise the place still has to move after the abort
 		b.plan.Later--
 	}
 	c := &first.change
@@ -127,8 +127,8 @@ func (b *balance) partition(p int, part *Partition) {
 	b.urgent = append(b.urgent, first)
 }
 
-// resize plans the next step of the bucket whose n is being changed, and tells whether there
-// is one, now or under way. It needs all owners.
+// resize plans the next step for the bucket being resized, which needs all owners. It reports whether a
+// step is planned or in progress.
 func (b *balance) resize(p uint32, part *Partition) bool {
 	z, list := part.Resize, len(part.Replicas)
 	if z.Stage != "" {
@@ -168,7 +168,7 @@ func (b *balance) answering(part *Partition) (n int) {
 	return n
 }
 
-// next says what is to be done about place i of partition p.
+// next returns the task for place i of partition p.
 func (b *balance) next(p, i int, st *seat) task {
 	part := &b.s.Partitions[p]
 	var to SID
@@ -179,7 +179,7 @@ func (b *balance) next(p, i int, st *seat) task {
 	if st.was == nobody {
 		switch {
 		case st.at == nobody:
-			return task{class: rests} // there is nobody to grow by
+			return task{class: rests} // no store is available
 		case !now || part.Moving != nil || len(part.Building) > 0:
 			return task{class: later}
 		}
@@ -207,9 +207,8 @@ func (b *balance) next(p, i int, st *seat) task {
 	return b.copy(part, i, PlaceChange{Kind: PlaceCopy, From: from, To: to}, now)
 }
 
-// copy begins a move between two live stores. While it is joint, its place needs both, so a
-// move for the sake of the load waits until all owners are well, and no move begins in a
-// partition that is without a majority.
+// copy plans a move between two live stores. The joint stage needs both, so a move for load balance waits
+// until all owners are healthy, and no move begins in a partition without a majority.
 func (b *balance) copy(part *Partition, i int, c PlaceChange, now bool) task {
 	full, why := b.answering(part), uneven
 	at, _ := b.s.find(c.From)
@@ -218,20 +217,20 @@ func (b *balance) copy(part *Partition, i int, c PlaceChange, now bool) task {
 	}
 	switch {
 	case !now, part.Moving != nil, part.Leaving, !b.s.full(part, i), !b.alive(c.From), full < Majority(len(part.Replicas)),
-		why == uneven && (full < len(part.Replicas) || b.s.Fewer != 0): // lists that get shorter change the loads
+		why == uneven && (full < len(part.Replicas) || b.s.Fewer != 0): // shrinking lists will change the loads
 		return task{class: later}
 	}
 	return task{class: why, change: c}
 }
 
-// rebuilt tells whether others build what the store had, rather than get it from it.
+// rebuilt reports whether the store's places must be rebuilt from other owners instead of moved.
 func (b *balance) rebuilt(sid SID) bool {
 	i, _ := b.s.find(sid)
 	return b.s.Stores[i].State == StoreRetired || b.gone[sid]
 }
 
-// mayRebuild holds V13: one at a time, and where nobody has retired the store, only while
-// the others that answer are a majority of the list, so never in a list of two.
+// mayRebuild enforces V13: one rebuild at a time and, unless the store is retired, only while the other
+// reachable owners are a majority of the list. That excludes lists of two.
 func (b *balance) mayRebuild(part *Partition, i int) bool {
 	for _, sid := range part.Building {
 		if sid != part.Replicas[i] {
@@ -246,8 +245,7 @@ func (b *balance) mayRebuild(part *Partition, i int) bool {
 	return !alone && b.answering(part) >= need
 }
 
-// stalls tells whether the moving place keeps part from a majority: it needs both its
-// stores, and the new one does not answer.
+// stalls reports whether a joint move costs part its majority because the new store is unreachable.
 func (b *balance) stalls(part *Partition) bool {
 	m := part.Moving
 	if !m.Joint || b.alive(m.To) || plant.Is(plant.PlanAbortsNever) {

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// price is the scale of up and down: two unequal quotients of loads and weights differ by
-// 1/MaxCapacity² at least, and stay unequal.
+// price is the fixed-point scale of up and down. Distinct load/weight ratios differ by at least
+// 1/MaxCapacity², so they stay distinct after rounding.
 const price = 1 << 30
 
-// up is what one more place adds to load²/weight, down what one less takes off. A place
-// goes from s to t if that makes the loads more even: t.up() < s.down().
+// up returns how much one more place adds to load²/weight, and down how much one fewer subtracts. Moving a
+// place from s to t improves the balance if t.up() < s.down().
 func (m *member) up() int64   { return (2*m.load + 1) * price / m.weight }
 func (m *member) down() int64 { return (2*m.load - 1) * price / m.weight }
 
-// even passes places on until the loads are as even as they can be, with as few moves as
-// that takes. Most of it is done by single moves; loops finish it.
+// even balances the loads as well as possible with the fewest moves. Single moves do most of the work, and
+// cycle cancelling does the rest.
 func (l *layout) even() {
 	if !l.uneven() {
 		return
@@ -34,7 +34,7 @@ func (l *layout) even() {
 		l.count(p, 1)
 	}
 	l.direct()
-	for range len(l.barred) + len(l.lists) { // far more than it takes: a plan is wanted in any case
+	for range len(l.barred) + len(l.lists) { // a generous bound that guarantees termination
 		loop := l.loop()
 		if loop == nil {
 			break
@@ -43,8 +43,8 @@ func (l *layout) even() {
 	}
 }
 
-// uneven tells whether there may be something to do: places have moved, or the loads
-// differ by more than a place. It saves the rest on a ring that is at rest.
+// uneven reports whether places have moved or the loads differ by more than one place. It is the fast path
+// for a balanced ring.
 func (l *layout) uneven() bool {
 	least, most := int64(1)<<62, int64(0)
 	for t := range l.stores {
@@ -65,7 +65,7 @@ func (l *layout) uneven() bool {
 	return false
 }
 
-// count adds list p to the ways, or takes it off.
+// count adds list p to l.ways, or removes it if by is -1.
 func (l *layout) count(p int, by int32) {
 	for i := range l.lists[p] {
 		st := &l.lists[p][i]
@@ -80,7 +80,7 @@ func (l *layout) count(p int, by int32) {
 	}
 }
 
-// way gives the least cost of moving some place from u to v.
+// way returns the lowest cost of moving any place from u to v.
 func (l *layout) way(u, v int) (cost int, ok bool) {
 	at := u*len(l.stores) + v
 	if l.barred[at] {
@@ -94,12 +94,12 @@ func (l *layout) way(u, v int) (cost int, ok bool) {
 	return 0, false
 }
 
-// enough places are looked at before one is taken: the best of them by position.
+// enough is the number of candidates that pick compares.
 const enough = 32
 
-// pick finds a place that may go from u to v at the given cost: one at a position of which
-// u has many and v few, so that buckets with a smaller n are shared too. p is nobody if
-// there is none.
+// pick finds a place that can move from u to v at the given cost. It prefers a list position where u has
+// many places and v few, which also balances buckets with a smaller n. p is nobody if there is no such
+// place.
 func (l *layout) pick(u, v, cost int) (p, i int) {
 	lists, from, seen, key := l.held[u], l.next[u], 0, 0
 	p = nobody
@@ -114,7 +114,7 @@ func (l *layout) pick(u, v, cost int) (p, i int) {
 			continue
 		}
 		if p == nobody {
-			l.next[u] = at // what comes before it is gone, or of no use to many
+			l.next[u] = at // earlier entries are stale or rarely usable
 		}
 		if k := l.cross[j][u] - l.cross[j][v]; p == nobody || k > key {
 			p, i, key = q, j, k
@@ -160,11 +160,10 @@ func (l *layout) step(from, to []int) bool {
 	return false
 }
 
-// loop finds stores between which places can be passed on so that the whole gets better:
-// more even, or as even with fewer moves. It is a cycle of negative cost in the graph of
-// the ways (Bellman and Ford), in which one more node, the last, stands for "this store
-// ends with a place more, that one with a place less". nil: there is none, which proves
-// that the loads are as even as single passes of places can make them.
+// loop finds a cycle of moves that improves the balance, or keeps it with fewer moves. It uses
+// Bellman-Ford to find a negative cycle in the graph of l.ways. An extra, last vertex represents one store
+// gaining a place and another losing one. A nil result proves that no chain of single moves improves the
+// layout.
 func (l *layout) loop() []int {
 	n := len(l.stores)
 	dist, prev := make([]int64, n+1), make([]int, n+1)
@@ -204,9 +203,9 @@ func (l *layout) loop() []int {
 	return nil
 }
 
-// cycleOf finds a cycle among predecessors and gives it forwards.
+// cycleOf finds a cycle in a predecessor table and returns it in forward order.
 func cycleOf(prev []int) []int {
-	met := make([]int, len(prev)) // by which walk, from 1
+	met := make([]int, len(prev)) // the walk that visited each vertex, counted from 1
 	for from := range prev {
 		x := from
 		for x != nobody && met[x] == 0 {
@@ -226,8 +225,8 @@ func cycleOf(prev []int) []int {
 	return nil
 }
 
-// turn passes places on along a loop, all or none: two ways may be of one list, and then
-// each of them alone is open. Such a one is barred until the whole has got better.
+// turn makes all moves of a cycle, or none. Two edges may need the same list and exclude each other; the
+// edge that fails is then barred until the layout improves.
 func (l *layout) turn(loop []int) {
 	type link struct {
 		p   int

@@ -2,52 +2,50 @@ package hashring
 
 import "slices"
 
-// Disks is what a forecast has to know about the data.
+// Disks supplies the data sizes that a forecast needs.
 type Disks struct {
-	Bytes func(partition uint32) int64        // of one replica
-	Free  func(SID) (bytes int64, known bool) // on the store's disk
+	Bytes func(partition uint32) int64        // size of one replica
+	Free  func(SID) (bytes int64, known bool) // free space on the store's disk
 }
 
-// Forecast is what a ring comes to by its plans if nothing else happens. To ask what a
-// command would bring, a drain for example, apply it to the state and forecast the result.
+// Forecast describes the ring after all planned changes, assuming that nothing else happens. To preview a
+// command such as a drain, apply it to the state and forecast the result.
 type Forecast struct {
 	Version uint64  `json:"ring_version"`
-	Moves   []Shift `json:"moves"` // places that get another store, or a first one
-	Bytes   int64   `json:"bytes"` // what that copies
+	Moves   []Shift `json:"moves"` // places that move or are added
+	Bytes   int64   `json:"bytes"` // total bytes to copy
 	Stores  []StoreForecast
-	// FewerZones are partitions that end in fewer zones than they are in.
+	// FewerZones lists the partitions that will span fewer zones than now.
 	FewerZones []uint32 `json:"fewer_zones,omitempty"`
-	// Exposed are partitions that end without a majority if one more store is lost. On the
-	// way there are no others: a place that moves is held by both its stores.
+	// Exposed lists the partitions that would then lose their majority with one more store failure. The
+	// moves themselves expose no others, because both stores hold a moving place.
 	Exposed []uint32 `json:"exposed,omitempty"`
-	// End is the plan of the last ring: what waits for stores that are silent, and what has
-	// nowhere to go.
+	// End is the plan for the final ring: the places that wait for silent stores or have nowhere to go.
 	End Plan `json:"end"`
-	// Refusals say why this should not be done, with numbers. All are ErrNoRoom; the one
-	// about zones comes last.
+	// Refusals lists reasons not to proceed. All are ErrNoRoom; the one about zones comes last.
 	Refusals []*Refusal `json:"refusals,omitempty"`
 }
 
-// Shift is one place that gets another store; no From: the list grows by To.
+// Shift is one place that changes stores. A zero From means that To is appended to the list.
 type Shift struct {
 	Partition uint32 `json:"partition"`
 	From      SID    `json:"from,omitzero"`
 	To        SID    `json:"to"`
 }
 
-// StoreForecast is the part of one store.
+// StoreForecast is the forecast for one store.
 type StoreForecast struct {
 	SID    SID   `json:"sid"`
 	Before int   `json:"places_before"`
 	After  int   `json:"places_after"`
 	In     int64 `json:"bytes_in"`
 	Out    int64 `json:"bytes_out"`
-	// Free is what its disk has left at the worst moment: all that comes is there, and
-	// nothing of what leaves is deleted yet. Nil: unknown.
+	// Free is the worst-case free disk space: after all incoming data has arrived and before any outgoing
+	// data is deleted. It is nil if unknown.
 	Free *int64 `json:"bytes_free_least,omitempty"`
 }
 
-// ForecastBalance carries out PlanBalance to the end, on paper.
+// ForecastBalance simulates PlanBalance until no changes remain.
 func ForecastBalance(s *State, aims Aims, disks Disks) Forecast {
 	f := Forecast{Version: s.Version}
 	traffic := make(map[SID]*StoreForecast, len(s.Stores))
@@ -64,7 +62,7 @@ func ForecastBalance(s *State, aims Aims, disks Disks) Forecast {
 		}
 	}
 	end := s.dropped()
-	for range 4 * MaxReplicas { // a place moves once, rarely twice, and a partition one place at a time
+	for range 4 * MaxReplicas { // a partition moves one place at a time, and each place once or rarely twice
 		f.End = PlanBalance(end, aims)
 		if f.End.Empty() && f.End.Moving == 0 && !slices.ContainsFunc(end.Partitions, func(p Partition) bool { return p.Leaving }) {
 			break
@@ -88,8 +86,8 @@ func ForecastBalance(s *State, aims Aims, disks Disks) Forecast {
 	return f
 }
 
-// dropped is the ring once stores have dropped what they held of partitions that they left:
-// until then they get no place there, and after that they can. A bucket's new n counts as reached.
+// dropped returns the state after stores have dropped the partitions they left, which makes them eligible
+// for those partitions again. It treats a bucket resize as finished.
 func (s *State) dropped() *State {
 	next := *s
 	next.Resizing = 0
@@ -100,8 +98,8 @@ func (s *State) dropped() *State {
 	return &next
 }
 
-// after is the ring once a plan, the moves under way and the fills have come to their end,
-// without the stages between. moved hears of each place that another store has got.
+// after returns the state once the plan and all current moves and fills have finished. It calls moved for
+// each place that gets a new store.
 func (s *State) after(plan *Plan, moved func(p uint32, from, to SID)) *State {
 	next := *s
 	next.editPartitions()
@@ -152,13 +150,13 @@ func (s *State) loads() map[SID]int {
 	return loads
 }
 
-// compare looks for what the partitions lose.
+// compare finds the partitions that lose zones or fault tolerance.
 func (f *Forecast) compare(s, end *State, aims Aims) {
 	for p := range end.Partitions {
 		if end.zonesOf(p) < s.zonesOf(p) {
 			f.FewerZones = append(f.FewerZones, uint32(p))
 		}
-		part, left := &end.Partitions[p], -1 // one more is lost
+		part, left := &end.Partitions[p], -1 // assume that one more store fails
 		for i, sid := range part.Replicas {
 			if end.full(part, i) && (aims.Alive == nil || aims.Alive(sid)) {
 				left++

@@ -1,16 +1,14 @@
 package hashring
 
-// PlanGrow gives the places with which replica lists that are shorter than
-// State.Replicas grow, one a list; a list that is building somebody waits until that
-// one is full. Cut the result into batches of MaxPlaces for Grow. From FeatureMoves on
-// PlanBalance plans this too, together with the moves.
+// PlanGrow returns one new place for each replica list that is shorter than State.Replicas and has no
+// building replica. Submit the result as Grow commands of at most MaxPlaces. From FeatureMoves on,
+// PlanBalance plans this together with the moves.
 //
-// A list takes a store that is up, alive and not in it, from a zone that it lacks if
-// there is one, and the loads come out as even as these rules allow. The new place is
-// the last one, so buckets with a smaller n keep their owners. Where no store is left
-// the list stays as it is.
+// It picks a store that is up, alive and not yet in the list, preferring a new zone and then balanced
+// loads. The new place comes last, so buckets with a smaller n keep their owners. A list stays unchanged
+// if no store qualifies.
 //
-// Equal calls have equal answers. Nothing is planned below FeatureBuilding.
+// The result is deterministic. It is empty below FeatureBuilding.
 func PlanGrow(s *State, alive func(SID) bool) []Place {
 	if s.Feature < FeatureBuilding || len(s.Partitions) == 0 {
 		return nil
@@ -35,7 +33,7 @@ func PlanGrow(s *State, alive func(SID) bool) []Place {
 	return places
 }
 
-// lengthen gives list p empty places until it has n.
+// lengthen pads list p to length n with empty places.
 func (l *layout) lengthen(p, n int) {
 	for len(l.lists[p]) < n {
 		l.lists[p] = append(l.lists[p], seat{was: nobody, home: nobody, way: nobody, at: nobody})

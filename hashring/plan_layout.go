@@ -6,29 +6,29 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// layout is the replica lists as they are to become. It starts as they are, without the
-// places of stores that leave, and ends with
+// layout computes the target replica lists. It starts from the current lists, vacates the places of
+// departing stores, and ends with:
 //
-//  1. every place taken, as far as there are stores;
-//  2. in each list as many zones as there can be;
-//  3. the loads as even as they can be: the sum of load²/weight over all stores is the
-//     least that is possible, which is the Sainte-Laguë rule for dividing seats;
-//  4. as few places moved as 1 to 3 ask.
+//  1. every place assigned, if there are enough stores;
+//  2. as many zones as possible in each list;
+//  3. balanced loads: the sum of load²/weight over all stores is minimal (the Sainte-Laguë method of
+//     apportioning seats);
+//  4. no more moves than 1 to 3 require.
 //
-// The aim depends only on who takes part, not on how the lists came to be, and a layout
-// that is partly carried out has the rest as its layout. So plans do not oscillate.
+// The goal depends only on the participating stores, not on the history of the lists, and replanning a
+// partly executed layout yields the remainder. So plans do not oscillate.
 type layout struct {
 	s      *State
 	stores []member
-	number []int // of State.Stores: index into stores, or nobody
+	number []int // by index in State.Stores: the index in stores, or nobody
 	lists  [][]seat
-	cross  [][]int   // [position][store]: places it has there
-	held   [][]int32 // [store]: the lists it is in, and some that it was in; nil until it is needed
-	next   []int     // [store]: where to go on looking in held
-	// ways counts the places that may go from one store to another, by what that costs:
+	cross  [][]int   // [position][store]: number of places
+	held   [][]int32 // [store]: the lists it is in, plus stale entries; nil until needed
+	next   []int     // [store]: where to resume searching held
+	// ways counts the places that can move from one store to another, indexed by
 	// [cost+1][from*len(stores)+to].
 	ways   [3][]int32
-	barred []bool // ways that exist one at a time, not together with others
+	barred []bool // edges that conflicted with another edge of a cycle
 }
 
 // member is a store that has places or may get some.
@@ -38,23 +38,24 @@ type member struct {
 	weight int64
 	load   int64
 	takes  bool // it may have places
-	now    bool // and can be given one at present
+	now    bool // it can also receive one right now
 }
 
 // seat is one place of a list. The stores are indices into layout.stores, or nobody.
 type seat struct {
-	was  int  // who has it
-	home int  // the same, if it may stay there
-	way  int  // who is getting it by a move that has begun
-	at   int  // who is to have it
-	held bool // it stays
+	was  int  // the current store
+	home int  // the current store, if it may keep the place
+	way  int  // the destination of a move in progress
+	at   int  // the target store
+	held bool // the place must not move
 }
 
 type seated struct{ i, at int }
 
 const nobody = -1
 
-// cost counts moves: none to stay, none to finish what has begun.
+// cost returns the number of new moves needed to assign the place to at. Staying, or finishing a move in
+// progress, is free.
 func (st *seat) cost(at int) int {
 	if at == st.home || at == st.way {
 		return 0
@@ -62,7 +63,8 @@ func (st *seat) cost(at int) int {
 	return 1
 }
 
-// newLayout asks role for each store whether it may have places, and be given one now.
+// newLayout loads the current lists. role reports whether a store may have places, and whether it can
+// receive one now.
 func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
 	l := &layout{s: s, number: make([]int, len(s.Stores)), lists: make([][]seat, len(s.Partitions))}
 	zones, _ := zoneNumbers(s.Stores)
@@ -80,7 +82,7 @@ func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
 		l.cross[i] = make([]int, len(l.stores))
 	}
 	n := s.Replicas
-	seats := make([]seat, n*len(s.Partitions)) // one piece of memory for all lists
+	seats := make([]seat, n*len(s.Partitions)) // one allocation for all lists
 	for p := range s.Partitions {
 		l.lists[p] = seats[p*n : p*n : (p+1)*n]
 		l.read(p)
@@ -88,7 +90,7 @@ func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
 	return l
 }
 
-// owning tells which of the stores are in some list or are getting a place of one.
+// owning reports, for each store, whether it has or is receiving a place.
 func (s *State) owning() []bool {
 	owns := make([]bool, len(s.Stores))
 	mark := func(sid SID) {
@@ -115,7 +117,7 @@ func (l *layout) member(sid SID) int {
 	return l.number[i]
 }
 
-// read takes over list p as it is. A place that moves counts as moved.
+// read loads list p. It treats a move in progress as finished.
 func (l *layout) read(p int) {
 	part := &l.s.Partitions[p]
 	for i, sid := range part.Replicas[:min(len(part.Replicas), l.s.Replicas)] {
@@ -135,7 +137,7 @@ func (l *layout) read(p int) {
 	}
 }
 
-// sit gives a place to another store, or to nobody.
+// sit assigns a place to a store, or to nobody.
 func (l *layout) sit(p, i, to int) {
 	st := &l.lists[p][i]
 	if st.at != nobody {
@@ -151,7 +153,7 @@ func (l *layout) sit(p, i, to int) {
 	}
 }
 
-// give makes an exchange. It gives what place i and k had.
+// give performs the change that exchange evaluates, and returns the previous assignments.
 func (l *layout) give(p, i, t int) (was [2]seated) {
 	k, _, _ := l.exchange(p, i, t)
 	was = [2]seated{{i, l.lists[p][i].at}, {k, nobody}}
@@ -165,14 +167,14 @@ func (l *layout) give(p, i, t int) (was [2]seated) {
 	return was
 }
 
-// put is give once the ways are counted.
+// put is like give but also updates l.ways.
 func (l *layout) put(p, i, t int) [2]seated {
 	l.count(p, -1)
 	defer l.count(p, 1)
 	return l.give(p, i, t)
 }
 
-// back takes a put back.
+// back undoes a put.
 func (l *layout) back(p int, was [2]seated) {
 	l.count(p, -1)
 	for _, w := range was {
@@ -183,10 +185,9 @@ func (l *layout) back(p int, was [2]seated) {
 	l.count(p, 1)
 }
 
-// exchange tells whether store t may be in list p instead of the store of place i, and what
-// that costs, from -1 to 1. The list may not end with a zone less. Where t had place k, or was
-// getting it, and was to lose it, it keeps that, and i goes to the store that was to get k;
-// else k is nobody.
+// exchange reports whether store t can replace the store at place i of list p without the list losing a
+// zone, and the cost, from -1 to 1. If t has or is receiving another place k that it was going to lose, it
+// keeps k, and i goes to the store that would have received k. Otherwise k is nobody.
 func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 	list, to := l.lists[p], &l.stores[t]
 	st := &list[i]
@@ -194,7 +195,7 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 		return nobody, 0, false
 	}
 	k = nobody
-	fresh, lone := true, true // t's zone is in no other place, and the old store's neither
+	fresh, lone := true, true // whether no other place is in t's zone, or in the old store's zone
 	for j := range list {
 		o := &list[j]
 		if j == i {
@@ -220,17 +221,17 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 		get, cost = list[k].at, -list[k].cost(list[k].at)
 	}
 	if get == nobody || st.home == nobody && st.way != get && !l.ready(p, get) {
-		return nobody, 0, false // who has to go does not wait
+		return nobody, 0, false // a departing store must not wait for one that is not ready
 	}
 	return k, max(-1, cost+st.cost(get)-st.cost(st.at)), true
 }
 
-// ready tells whether store t can be given a place of list p now.
+// ready reports whether store t can be given a place of list p now.
 func (l *layout) ready(p, t int) bool {
 	return l.stores[t].now && l.s.Partitions[p].mayReturn(uint32(p), l.stores[t].sid) == nil
 }
 
-// fresh tells whether no place of list p but i is in the zone of t.
+// fresh reports whether t's zone is absent from list p, ignoring place i.
 func (l *layout) fresh(p, i, t int) bool {
 	for j := range l.lists[p] {
 		if at := l.lists[p][j].at; j != i && at != nobody && l.stores[at].zone == l.stores[t].zone {
@@ -264,7 +265,8 @@ func (l *layout) seatAll() {
 	}
 }
 
-// lighter: less load for its weight, then fewer places at this position.
+// lighter reports whether t has less weighted load than the other store or, on a tie, fewer places at
+// position i.
 func (l *layout) lighter(i, t, than int) bool {
 	if a, b := l.stores[t].up(), l.stores[than].up(); a != b {
 		return a < b
@@ -272,7 +274,7 @@ func (l *layout) lighter(i, t, than int) bool {
 	return l.cross[i][t] < l.cross[i][than]
 }
 
-// spreadZones gives a place to a zone that a list lacks while it has another one twice.
+// spreadZones moves places from zones that a list has twice to zones that it lacks.
 func (l *layout) spreadZones() {
 	zones := map[int]bool{}
 	for t := range l.stores {

@@ -2,7 +2,7 @@ package hashring
 
 import "slices"
 
-// Rebalance is what an operator says of all moves. Members that are nil stay as they are.
+// Rebalance sets State.Paused and State.Accepted. Nil fields leave the setting unchanged.
 type Rebalance struct {
 	Paused   *bool `json:"paused,omitempty"`
 	Accepted *bool `json:"accepted,omitempty"`
@@ -21,9 +21,8 @@ func (s *State) rebalance(c *Rebalance) error {
 	return nil
 }
 
-// mayDrain refuses to empty a store whose places the other ones could not all take. It is
-// asked when the command is applied, so that of two drains at once the second one counts
-// the first.
+// mayDrain refuses a drain that would leave too few stores. It runs when the command is applied, so the
+// second of two concurrent drains sees the first.
 func (s *State) mayDrain(sid SID) error {
 	longest, left := 0, 0
 	for p := range s.Partitions {
@@ -40,8 +39,8 @@ func (s *State) mayDrain(sid SID) error {
 	return nil
 }
 
-// OtherDrain refuses to drain sid while partitions count on another store that is draining;
-// nil: there is none.
+// OtherDrain returns a refusal if partitions still depend on a draining store other than sid, and nil
+// otherwise.
 func (s *State) OtherDrain(sid SID) *Refusal {
 	for i := range s.Stores {
 		st := &s.Stores[i]
@@ -56,19 +55,19 @@ func (s *State) OtherDrain(sid SID) *Refusal {
 	return nil
 }
 
-// Holding is what a store has to do with partitions.
+// Holding counts the partitions in which a store has a role.
 type Holding struct {
-	Places  int // in replica lists
-	Coming  int // places that are moving to it
-	Members int // in sets of strong partitions, or among their learners
-	Absent  int // partitions that wait for what it may hold
-	Counted int // partitions that count on it in one of the first three ways
+	Places  int // it is in the replica list
+	Coming  int // a place is moving to it
+	Members int // it is a member or learner of the strong configuration
+	Absent  int // the partition waits for its data
+	Counted int // any of the first three applies
 }
 
-// Drained tells whether the store holds nothing that is still needed.
+// Drained reports whether the store holds nothing that is still needed.
 func (h Holding) Drained() bool { return h.Places+h.Coming+h.Members+h.Absent == 0 }
 
-// Holding counts what the store sid has.
+// Holding counts the roles of the store sid.
 func (s *State) Holding(sid SID) (h Holding) {
 	for p := range s.Partitions {
 		part, before := &s.Partitions[p], h

@@ -2,35 +2,35 @@ package hashring
 
 import "slices"
 
-// Refound is how a cluster goes on whose Raft group has lost its majority for good:
-// machines are gone, or were set back to backups of different age. An operator decides it
-// (`quorate ring recover`). It is no command, because nobody is left to commit one: the
-// state that it makes is the first one of a new Raft group.
+// Refound describes the recovery of a cluster whose Raft group has permanently lost its majority, because
+// machines are gone or were restored from backups of different ages. An operator starts it with `quorate
+// ring recover`. It is not a Command, since no group is left to commit one; its result is the first state
+// of a new Raft group.
 type Refound struct {
-	// Copies are stores that were rolled back (D6) and serve again, the newest first.
+	// Copies lists the rolled-back stores (D6) that return to service, newest first.
 	Copies []Copy
-	// Away are stores that do not answer, or whose data cannot be read.
+	// Away lists the stores that are unreachable or unreadable.
 	Away []SID
-	// Logs gives the members of a strong partition whose logs can be read, the furthest first.
+	// Logs returns the members of a strong partition that have readable logs, most up-to-date first.
 	Logs func(partition int) []SID
 }
 
-// Copy is a store as its directory stands now.
+// Copy describes a restored data directory.
 type Copy struct {
 	SID   SID
-	Boot  uint64 // the highest boot count that it knows of its store
-	Nonce uint64 // of its newest start
+	Boot  uint64 // the highest boot count that it knows for its store
+	Nonce uint64 // the nonce of its latest boot
 }
 
-// TakenBack is the nonce under which a copy is registered whose newest start had the given
-// one. No start draws it, so no other ring can hold it, and no other copy answers to it.
+// TakenBack returns the nonce under which a copy is registered, given the nonce of its latest boot. No
+// boot generates that value, so it matches no other ring and no other copy.
 func TakenBack(nonce uint64) uint64 { return max(^nonce, 1) }
 
-// epochGap is more than the epochs that a partition can have had since the newest ring that is
-// left: no store must take what the former group decided for a decision of the new one.
+// epochGap exceeds the number of epochs that a partition can have begun since the newest surviving ring,
+// so no store mistakes a decision of the former group for one of the new group.
 const epochGap = 1 << 16
 
-// Refounded is the state after r, at the given version, which also names the new Raft group.
+// Refounded returns the state after recovery r. The given version also identifies the new Raft group.
 // Every store keeps its places.
 func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 	if version <= s.Version {
@@ -42,7 +42,7 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 		next.RecoveredFrom = s.Version
 	}
 	next.Stores = slices.Clone(s.Stores)
-	// There is nobody who could raise the level before. Nodes of older builds are refused
+	// Without a Raft group the level could not be raised beforehand. Nodes of older builds are refused
 	// until they are upgraded.
 	next.Feature = max(s.Feature, FeatureRefound)
 	for i := range next.Stores {
@@ -74,11 +74,11 @@ func (r *Refound) copied(sid SID) bool {
 	return slices.ContainsFunc(r.Copies, func(c Copy) bool { return c.SID == sid })
 }
 
-// lost tells whether sid may lack something that it has acknowledged, or cannot say.
+// lost reports whether sid may lack acknowledged writes or cannot be asked.
 func (r *Refound) lost(sid SID) bool { return r.copied(sid) || slices.Contains(r.Away, sid) }
 
-// refoundLeft has copies drop what they hold where they have no place: they may have dropped
-// it before, and it may have been purged since (V9).
+// refoundLeft makes copies drop partition p if they have no place in it. The restore may have brought back
+// dropped data that has since been purged (V9).
 func (s *State) refoundLeft(p int, r *Refound) {
 	part := &s.Partitions[p]
 	for _, c := range r.Copies {
@@ -92,9 +92,9 @@ func (s *State) refoundLeft(p int, r *Refound) {
 	}
 }
 
-// refoundPlaces has the lost owners of a partition compared and filled like new ones: what
-// they hold is merged, and counts for nothing until then. Where no full owner is left the
-// newest copy is full. It works on s's own Partitions.
+// refoundPlaces turns the lost owners of a partition into building replicas: their data is merged, but
+// they do not count until they are filled. If no full owner remains, the newest copy becomes full. The
+// caller must have called editPartitions.
 func (s *State) refoundPlaces(p int, r *Refound) {
 	part := &s.Partitions[p]
 	was := part.Building
@@ -105,7 +105,7 @@ func (s *State) refoundPlaces(p int, r *Refound) {
 		}
 	}
 	if lost < Majority(len(part.Replicas)) && !slices.ContainsFunc(part.Replicas, r.copied) {
-		return // the others have all that was acknowledged
+		return // the others have every acknowledged write
 	}
 	for _, sid := range part.Replicas {
 		if r.lost(sid) {
@@ -116,17 +116,17 @@ func (s *State) refoundPlaces(p int, r *Refound) {
 	for n := s.ownerless(part, widths, nil); n > 0; n = s.ownerless(part, widths, nil) {
 		heir := r.newest(part.Replicas[:n], part.Building, was)
 		if heir.IsZero() {
-			break // `repair force-full` is for those
+			break // this partition needs `repair force-full`
 		}
 		part.built(heir)
 	}
 	part.Loss = s.Version
-	if g := part.Purge; g != nil { // a copy may hold what was purged, and lack what was not: as in forceOne
+	if g := part.Purge; g != nil { // a copy may hold purged data and lack live data; see forceOne
 		part.Purge = &Purge{Generation: g.Generation + 1, TimeMS: g.TimeMS}
 	}
 }
 
-// newest is the newest copy among owners that build, before all one that was full.
+// newest returns the newest copy among the building owners, preferring one that was full before.
 func (r *Refound) newest(owners, building, before []SID) (best SID) {
 	for _, c := range r.Copies {
 		switch {
@@ -140,10 +140,9 @@ func (r *Refound) newest(owners, building, before []SID) (best SID) {
 	return best
 }
 
-// refoundStrong recovers a partition (T5) that has lost a majority, or has a copy as a
-// member: a copy has forgotten what it promised, so it must not count where it did (S13).
-// Other than in a recovery by hand, copies may become members again: their logs are the
-// beginning of the furthest one.
+// refoundStrong recovers (T5) a partition that has lost its majority or has a copy as a member. A copy has
+// forgotten its promises, so it must not count in its old configuration (S13). Unlike in a manual
+// recovery, copies may become members again, because their logs are prefixes of the most up-to-date one.
 func (s *State) refoundStrong(p int, r *Refound) {
 	part := &s.Partitions[p]
 	if part.Strong == nil {
@@ -159,10 +158,10 @@ func (s *State) refoundStrong(p int, r *Refound) {
 	}
 	logs := r.Logs(p)
 	if len(logs) == 0 {
-		return // `ring recover --from` names who begins anew
+		return // the operator must choose a store with `ring recover --from`
 	}
 	next := s.recovered(part.Strong, logs[:min(2, len(logs))])
-	var lost []SID // nil when there is none: its form in the codec
+	var lost []SID // nil if empty, as it is after decoding
 	for _, sid := range next.Lost {
 		if !slices.Contains(logs, sid) {
 			lost = append(lost, sid)

@@ -6,13 +6,13 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// SetReplicas changes how many replicas a partition has. Buckets that have all of them go
-// on having all.
+// SetReplicas changes the number of replicas per partition. Buckets that use all replicas continue to do
+// so.
 //
-// More: lists grow as they do after a first start, one store at a time, which counts once
-// it is full. Fewer: State.Fewer is the aim, and the last place of each list is given up
-// by the stages of V12; State.Replicas and the buckets follow when all lists are short.
-// Replicas as it is takes a Fewer back that has not come about.
+// After an increase, lists grow one store at a time, and each counts once it is full. After a decrease,
+// State.Fewer holds the target and each list removes its last place in the stages of V12; State.Replicas
+// and the buckets change when all lists are short enough. Setting the current value cancels a pending
+// decrease.
 type SetReplicas struct {
 	Replicas int `json:"replicas"` // 1..MaxReplicas
 }
@@ -29,7 +29,7 @@ func (s *State) setReplicas(c *SetReplicas) error {
 				return err
 			}
 		}
-		if c.Replicas > s.Fewer { // lists that were to get shorter than that
+		if c.Replicas > s.Fewer { // some lists may be shrinking below the new target
 			s.stay()
 		}
 		s.Fewer = c.Replicas
@@ -44,8 +44,8 @@ func (s *State) setReplicas(c *SetReplicas) error {
 	return nil
 }
 
-// mayHave refuses what a bucket asks for where there are to be so many replicas. One with
-// all replicas goes on having all.
+// mayHave checks that a bucket's n, r and w fit the given replica count. A bucket that uses all replicas
+// adapts its n.
 func (s *State) mayHave(b *Bucket, replicas int) error {
 	if b.N < s.Replicas && b.N > replicas || b.R > replicas || b.W > replicas {
 		return refuse(ErrUnsettled, "bucket %s has n=%d, r=%d and w=%d, partitions are to have %d replicas", clip(b.Name), b.N, b.R, b.W, replicas)
@@ -53,7 +53,7 @@ func (s *State) mayHave(b *Bucket, replicas int) error {
 	return nil
 }
 
-// stay takes back that last places are given up.
+// stay cancels all pending removals of last places.
 func (s *State) stay() {
 	s.editPartitions()
 	for p := range s.Partitions {
@@ -64,7 +64,7 @@ func (s *State) stay() {
 	}
 }
 
-// aim is how long lists should be.
+// aim returns the target length of replica lists.
 func (s *State) aim() int {
 	if s.Fewer != 0 {
 		return s.Fewer
@@ -72,8 +72,8 @@ func (s *State) aim() int {
 	return s.Replicas
 }
 
-// widen gives the buckets that have all replicas the new number of them. That moves them to
-// another hash tree, so comparisons that began before prove nothing: every partition gets a new stage.
+// widen sets the replica count and the n of buckets that use all replicas. That moves them to another hash
+// tree and invalidates running comparisons, so every partition begins a new stage.
 func (s *State) widen(replicas int) {
 	if replicas != s.Replicas && s.Feature >= FeatureLog { // older builds must compute the same state
 		s.editPartitions()
@@ -91,8 +91,7 @@ func (s *State) widen(replicas int) {
 	s.Replicas, s.Buckets = replicas, buckets
 }
 
-// TooLong counts the places that lists, and sets of strong partitions, have yet to give up
-// on the way to fewer replicas.
+// TooLong counts the places that replica lists and strong sets must still remove to reach State.Fewer.
 func (s *State) TooLong() (places int) {
 	if s.Fewer == 0 {
 		return 0
@@ -111,7 +110,7 @@ func (s *State) TooLong() (places int) {
 	return places
 }
 
-// shorten ends the way to fewer replicas once no list and no set has more.
+// shorten completes a decrease in replicas once no list or set is too long.
 func (s *State) shorten() {
 	if s.Fewer == 0 || s.TooLong() > 0 {
 		return
@@ -121,10 +120,10 @@ func (s *State) shorten() {
 	s.widen(fewer)
 }
 
-// leave begins to give up the last place of a list (V12): it counts as before, and a write
-// also needs a majority of the others.
+// leave begins removing the last place of a list (V12). The place still counts, but a write also needs a
+// majority of the others.
 //
-// A retired store gives up its place first, whichever it is: it gets the last one.
+// A retired store is removed first: leave moves it to the end of the list.
 func (s *State) leave(part *Partition, c *PlaceChange) error {
 	i := slices.Index(part.Replicas, c.From)
 	switch {
@@ -146,15 +145,15 @@ func (s *State) leave(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// superfluous tells whether the store at place i is retired and those behind it can move up:
-// no bucket has the place and not the last one, so they hold what it held.
+// superfluous reports whether the store at place i is retired and the stores after it can move up. They
+// can if every bucket that uses place i uses the whole list, because then they hold the same data.
 func (s *State) superfluous(part *Partition, i int, widths uint32) bool {
 	for n := max(i+1, 2); n < len(part.Replicas); n++ {
 		if part.hasWidth(widths, n) {
 			return false
 		}
 	}
-	return s.retired(part.Replicas[i]) && part.Resize.Stage == "" // a stage names its store by place
+	return s.retired(part.Replicas[i]) && part.Resize.Stage == "" // a resize stage identifies its store by position
 }
 
 func (s *State) retired(sid SID) bool {
@@ -162,8 +161,8 @@ func (s *State) retired(sid SID) bool {
 	return ok && s.Stores[i].State == StoreRetired
 }
 
-// mayLeave tells whether the last place can be given up: all are full, or only the last one
-// is not, for good.
+// mayLeave reports whether the last place can be removed: no move is in progress and all owners are full,
+// except that the last may be retired.
 func (s *State) mayLeave(part *Partition) bool {
 	last := len(part.Replicas) - 1
 	if last < 1 || part.Moving != nil || !s.full(part, last) && !s.retired(part.Replicas[last]) {
@@ -177,8 +176,8 @@ func (s *State) mayLeave(part *Partition) bool {
 	return true
 }
 
-// endLeaving ends it: every store that stays has had what the others held, or the last one
-// keeps its place.
+// endLeaving cancels the removal of the last place, or completes it once every remaining store has the
+// others' data.
 func (s *State) endLeaving(part *Partition, c *PlaceChange) error {
 	last := len(part.Replicas) - 1
 	switch {

@@ -2,21 +2,21 @@ package hashring
 
 import "slices"
 
-// A bucket has the first n places of each replica list. When its n is changed (V15), Bucket.N
-// is the target at once, and each partition gets there by itself, one place at a time:
+// A bucket uses the first n places of each replica list. When its n changes (V15), Bucket.N holds the
+// target immediately, and each partition moves toward it independently, one place at a time:
 //
-//	one more    clear, fill    the store of the next place drops any old records, then gets all
-//	one fewer   leave, clear   the others get what the last one holds, then it drops its records
+//	grow    clear, fill   the next store drops any old records, then receives all records
+//	shrink  leave, clear  the others receive the last store's records, then it drops them
 //
-// The lists stay as they are, and so do the roles of their stores in all other buckets.
+// The replica lists, and the stores' roles in other buckets, do not change.
 
-// Resize is how far one partition is with the bucket State.Resizing.
+// Resize is one partition's progress in resizing the bucket State.Resizing.
 type Resize struct {
 	N     int         `json:"n"` // places that count for the bucket here
 	Stage ResizeStage `json:"stage,omitempty"`
 }
 
-// ResizeStage is the step that is under way; empty: none is.
+// ResizeStage is the step in progress, or empty if there is none.
 type ResizeStage string
 
 // The stages. Places are counted from 1.
@@ -26,7 +26,7 @@ const (
 	ResizeLeave ResizeStage = "leave" // place N counts, but a write also needs a majority of the others
 )
 
-// ResizeStore is the store that the present stage is about; zero without one.
+// ResizeStore returns the store affected by the current resize stage, or zero if there is no stage.
 func (part *Partition) ResizeStore() SID {
 	switch z := part.Resize; z.Stage {
 	case "":
@@ -38,10 +38,10 @@ func (part *Partition) ResizeStore() SID {
 	}
 }
 
-// Compares tells whether the stage ends with a comparison of all owners.
+// Compares reports whether the stage ends with a comparison of all owners.
 func (z Resize) Compares() bool { return z.Stage == ResizeFill || z.Stage == ResizeLeave }
 
-// width is how many places get the bucket's writes.
+// width returns the number of places that receive the bucket's writes.
 func (z Resize) width() int {
 	if z.Stage == ResizeFill {
 		return z.N + 1
@@ -49,7 +49,7 @@ func (z Resize) width() int {
 	return z.N
 }
 
-// ResizingBucket is the bucket whose n is being changed; false: none's is.
+// ResizingBucket returns the bucket whose n is being changed, if any.
 func (s *State) ResizingBucket() (Bucket, bool) {
 	if s.Resizing != 0 {
 		for name := range s.Buckets {
@@ -61,7 +61,7 @@ func (s *State) ResizingBucket() (Bucket, bool) {
 	return Bucket{}, false
 }
 
-// ResizeLeft counts the partitions in which that bucket does not have its n yet.
+// ResizeLeft counts the partitions that have not finished the resize.
 func (s *State) ResizeLeft() (partitions int) {
 	b, ok := s.ResizingBucket()
 	if !ok {
@@ -75,7 +75,7 @@ func (s *State) ResizeLeft() (partitions int) {
 	return partitions
 }
 
-// beginResize makes n the target of bucket b. Steps that lead away from it are given up.
+// beginResize makes n the target of bucket b and cancels steps in the opposite direction.
 func (s *State) beginResize(b Bucket, n int) error {
 	if s.Feature < FeatureMoves {
 		return refuse(ErrNotSupported, "changing n needs feature level %d, the cluster is at %d", FeatureMoves, s.Feature)
@@ -97,7 +97,7 @@ func (s *State) beginResize(b Bucket, n int) error {
 	return nil
 }
 
-// quorumsFit refuses an r or w that some partition could not give the bucket yet.
+// quorumsFit refuses an r or w that exceeds the bucket's current n in some partition.
 func (s *State) quorumsFit(b *Bucket) error {
 	if b.ID != s.Resizing {
 		return nil
@@ -110,7 +110,7 @@ func (s *State) quorumsFit(b *Bucket) error {
 	return nil
 }
 
-// endResize ends the change once all partitions are there, or the bucket is deleted.
+// endResize ends the resize once all partitions have finished or the bucket is deleted.
 func (s *State) endResize() {
 	if s.Resizing == 0 || s.ResizeLeft() > 0 {
 		return
@@ -122,7 +122,7 @@ func (s *State) endResize() {
 	}
 }
 
-// resizeStep begins or ends a stage of part, a copy.
+// resizeStep begins or ends a resize stage of part, which is a copy.
 func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 	b, ok := s.ResizingBucket()
 	z, list := &part.Resize, len(part.Replicas)
@@ -151,12 +151,12 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// mayResize tells whether all owners are full and nothing else happens to the list.
+// mayResize reports whether all owners are full and no other change is in progress.
 func (s *State) mayResize(part *Partition) bool {
 	return s.settled(part) && !part.Leaving && len(part.Absent) == 0
 }
 
-// cancel gives a step up. The places that count are still those from before it.
+// cancel aborts the current step. The places that count stay the same.
 func (z *Resize) cancel() {
 	switch z.Stage {
 	case ResizeFill:
@@ -166,8 +166,8 @@ func (z *Resize) cancel() {
 	}
 }
 
-// yieldResize gives a step up when anything else happens to the list, so that no rule of
-// fills and moves has to hold together with it. It begins again afterwards.
+// yieldResize cancels a resize step when the list changes in any other way, so that resizing never
+// interacts with fills and moves. The planner restarts the step afterwards.
 func (s *State) yieldResize(part *Partition) {
 	z := &part.Resize
 	if z.Compares() && (!s.mayResize(part) || z.width() > len(part.Replicas)) {
@@ -178,8 +178,8 @@ func (s *State) yieldResize(part *Partition) {
 	}
 }
 
-// checkResize holds the invariants: all partitions have a Resize while an eventual bucket is
-// being changed and none otherwise, and no stage stands that yieldResize would end.
+// checkResize verifies that partitions have a Resize exactly while an eventual bucket is being resized,
+// and that none is in a stage that yieldResize would cancel.
 func (s *State) checkResize() error {
 	if b, _ := s.ResizingBucket(); s.Resizing != 0 && (b.Mode != Eventual || s.Feature < FeatureMoves) {
 		return refuse(ErrInvalid, "n of bucket %d cannot change at feature level %d", s.Resizing, s.Feature)

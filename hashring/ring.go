@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Ring is a State with what lookups need, computed once. It is immutable and safe
-// for any number of readers; no method but PreferenceString, Widths and Fallbacks allocates.
+// Ring is a State with precomputed lookup tables. It is immutable and safe for concurrent use. Its lookups
+// do not allocate, except for PreferenceString, Widths and Fallbacks.
 type Ring struct {
 	*State
 	stores    map[SID]*Store
@@ -15,24 +15,24 @@ type Ring struct {
 	ids       map[BucketID]*Bucket
 	standings []standing       // per partition
 	lists     [][]int          // replica lists as indices into Stores, for walks
-	joint     map[uint32][]SID // members, of partitions in a joint configuration
+	joint     map[uint32][]SID // the members of each partition in a joint configuration
 	since     since
 	sums      *sums // from FeatureMoves on
 
-	fixedWidths uint32 // the n of all buckets but State.Resizing, as a set of bits
+	fixedWidths uint32 // bit set of the n of all buckets except State.Resizing
 }
 
-// since are the ring versions with which something was last new to this node.
+// since holds the ring version at which this node last saw each part change.
 type since struct {
 	stores, buckets uint64
 	partitions      []uint64
 }
 
-// NewRing computes the lookups of s; nil stands for the empty state.
+// NewRing builds the lookup tables of s. A nil s is the empty state.
 func NewRing(s *State) *Ring { return (*Ring)(nil).Next(s) }
 
-// Next is NewRing(s) for a state that has come of r's: what is as it was is not computed
-// again. r may be nil.
+// Next is like NewRing for a descendant of r's state, but reuses the tables of unchanged parts. r may be
+// nil.
 func (r *Ring) Next(s *State) *Ring {
 	if s == nil {
 		s = &State{}
@@ -79,8 +79,8 @@ func (r *Ring) findBuckets() {
 	}
 }
 
-// findPartitions computes the partitions that are not as old has them. What they are
-// computed from is their entry and the states of stores.
+// findPartitions builds the per-partition tables. It reuses those of old if neither the partition nor any
+// store's state has changed.
 func (r *Ring) findPartitions(old *Ring) {
 	r.standings, r.since.partitions, r.lists = make([]standing, len(r.Partitions)), make([]uint64, len(r.Partitions)), make([][]int, len(r.Partitions))
 	known := len(old.Partitions) == len(r.Partitions) && old.sameStates(r.State)
@@ -106,22 +106,21 @@ func (r *Ring) findPartitions(old *Ring) {
 	}
 }
 
-// Kept tells whether partition p, and what its owners are to it, is as old has it, an older
-// ring that this one has come of: whoever has followed that one need not look at p again. It
-// may say no where nothing has changed.
+// Kept reports whether partition p and its owners' roles are unchanged since old, an ancestor of r. It may
+// return false even if nothing changed.
 func (r *Ring) Kept(p uint32, old *Ring) bool {
 	return r.cameOf(old) && r.since.partitions[p] <= old.Version
 }
 
-// KeptStores tells the same of all stores.
+// KeptStores is like Kept for the list of stores.
 func (r *Ring) KeptStores(old *Ring) bool { return r.cameOf(old) && r.since.stores <= old.Version }
 
-// KeptBuckets tells the same of all buckets, and of whose n is being changed.
+// KeptBuckets is like Kept for the buckets and State.Resizing.
 func (r *Ring) KeptBuckets(old *Ring) bool { return r.cameOf(old) && r.since.buckets <= old.Version }
 
 func (r *Ring) cameOf(old *Ring) bool { return old != nil && old.Version < r.Version }
 
-// Deleted tells whether the bucket with this id was certainly deleted (D10). An id is the ring
+// Deleted reports whether the bucket with this id was certainly deleted (D10). An id is the ring
 // version of the bucket's creation. So the ring may also lack a bucket because that is newer,
 // or because a recovery lost the version that created it.
 func (r *Ring) Deleted(id BucketID) bool {
@@ -130,13 +129,13 @@ func (r *Ring) Deleted(id BucketID) bool {
 	return !exists && !lost && uint64(id) <= r.Version
 }
 
-// Majority of n stores.
+// Majority returns the size of a majority of n stores.
 func Majority(n int) int { return n/2 + 1 }
 
-// HasRing tells that the first ring has been made.
+// HasRing reports whether the first ring exists.
 func (r *Ring) HasRing() bool { return len(r.Partitions) > 0 }
 
-// PartitionOf gives the partition of a key's hash; 0 while there is no ring.
+// PartitionOf returns the partition of a key's hash, or 0 if there is no ring yet.
 func (r *Ring) PartitionOf(hash uint64) uint32 { return PartitionOf(hash, len(r.Partitions)) }
 
 // Bucket finds a bucket by name.
@@ -163,9 +162,9 @@ func (r *Ring) StoreByNode(name string) (*Store, bool) {
 	return st, ok
 }
 
-// Owners are the first n stores of p's replica list, whatever their role, and behind them
-// the one that is getting a place of theirs: those that a write is sent to. Which of them
-// count is Full, and Roles. Shared: do not write to it.
+// Owners returns the stores that receive a write: the first n of p's replica list in any role, followed by
+// the store to which one of their places is moving, if any. Full and Roles say which of them count. The
+// caller must not modify the result.
 func (r *Ring) Owners(p uint32, n int) []SID {
 	if int(p) >= len(r.Partitions) {
 		return nil
@@ -178,10 +177,10 @@ func (r *Ring) Owners(p uint32, n int) []SID {
 	return list[:n:n]
 }
 
-// Fallbacks are the stand-ins of one partition, found anew: see StandIns.
+// Fallbacks computes the fallbacks of one partition. Use StandIns for repeated lookups.
 func (r *Ring) Fallbacks(p uint32, n int) []SID { return r.StandIns().Of(p, n) }
 
-// Owns tells whether sid is one of the first n owners of p.
+// Owns reports whether sid is one of the first n owners of p.
 func (r *Ring) Owns(p uint32, n int, sid SID) bool {
 	for _, owner := range r.Owners(p, n) {
 		if owner == sid {
@@ -193,7 +192,7 @@ func (r *Ring) Owns(p uint32, n int, sid SID) bool {
 
 const usualCapacity = 100
 
-// weight is the store's capacity with its default.
+// weight returns the store's capacity, or the default if it is unset.
 func (s *Store) weight() int64 {
 	if s.Capacity == 0 {
 		return usualCapacity
@@ -201,9 +200,9 @@ func (s *Store) weight() int64 {
 	return int64(s.Capacity)
 }
 
-// takesData tells whether a store may be given data it does not have yet.
+// takesData reports whether a store may receive new data.
 func (s *Store) takesData() bool { return s.State != StoreDraining && s.State != StoreRetired }
 
-// standsIn tells whether a store may be a fallback: what a suspect one says it has
-// synced counts for nothing (D2).
+// standsIn reports whether a store may be a fallback. A suspect store may not, because its
+// acknowledgements cannot be trusted (D2).
 func (s *Store) standsIn() bool { return s.takesData() && s.State.serves() }

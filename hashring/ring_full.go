@@ -2,34 +2,33 @@ package hashring
 
 import "slices"
 
-// Role is what an owner is to its partition.
+// Role is a store's status in a partition.
 type Role uint8
 
 const (
-	// Full: it holds all that was acked. It counts for R, W, n and purge rounds.
+	// Full owners hold the partition's data and count toward R, W, n and purge rounds.
 	Full Role = iota
-	// Building: it gets every write, its reads and acks count for nothing.
+	// Building owners receive every write, but their replies count toward no quorum.
 	Building
-	// Out: its store is suspect or retired. It is asked nothing; what it should get
-	// waits for its successor.
+	// Out owners are suspect or retired. They receive no requests; their writes wait for a successor.
 	Out
-	// Joining: it is getting the place of another owner, and the place acks and answers
-	// only with both (Ring.Joint).
+	// Joining owners are taking over another owner's place, which counts only if both reply (Ring.Joint).
 	Joining
-	// Absent: it was away so long that another store has its place. It is no owner, and
-	// hands over what it holds.
+	// Absent stores lost their place after a long silence. They are not owners, and must hand over their
+	// data.
 	Absent
 )
 
 func (r Role) String() string { return [...]string{"full", "building", "out", "joining", "absent"}[r] }
 
-// standing is one partition's replicas by role, computed once. Most partitions are
-// settled: their full owners are the list itself.
+// standing caches the roles of one partition's replicas. Most partitions are settled: all their owners are
+// full.
 type standing struct {
-	roles []Role // of the list's places
+	roles []Role // by position in the list
 	full  []SID  // in list order
 	first []int  // first[n]: how many of the first n owners are full
-	// Of a list with a moving place: owners and roles of each n, the newcomer behind them.
+	// wide holds the owners and roles for each n, including the destination of a move. It is nil if no
+	// place is moving.
 	wide []ownership
 }
 
@@ -38,7 +37,7 @@ type ownership struct {
 	roles  []Role
 }
 
-// allFull and allFirst serve every settled partition.
+// All settled partitions share allFull and allFirst.
 var (
 	allFull  [MaxReplicas]Role
 	allFirst = func() (first [MaxReplicas + 1]int) {
@@ -72,7 +71,7 @@ func standingOf(s *State, part *Partition) standing {
 	return st
 }
 
-// widen adds the newcomer of a moving place to the owners of each n that has the place.
+// widen appends the destination of a move to the owners of each n that includes the moving place.
 func widen(m *Moving, list []SID, roles []Role) []ownership {
 	wide := make([]ownership, len(list)+1)
 	role := Building
@@ -88,7 +87,7 @@ func widen(m *Moving, list []SID, roles []Role) []ownership {
 	return wide
 }
 
-// settled tells whether all of part's list are full, and stay.
+// settled reports whether all owners are full and no place is moving.
 func (s *State) settled(part *Partition) bool {
 	if part.Moving != nil {
 		return false
@@ -101,7 +100,7 @@ func (s *State) settled(part *Partition) bool {
 	return len(part.Replicas) <= MaxReplicas
 }
 
-// serves tells whether a store, known here, stands for what it holds.
+// serves reports whether a store is registered and in service.
 func (s *State) serves(sid SID) bool {
 	i, ok := s.find(sid)
 	return ok && s.Stores[i].State.serves()
@@ -116,16 +115,16 @@ func (r *Ring) standing(p uint32) *standing {
 
 var noStanding = standing{first: allFirst[:1:1]}
 
-// Full are the first n owners of p that hold everything, in list order: those that
-// count for R, W, n, the default quorum and purge rounds, and that may be the source
-// of a stream. Shared: do not write to it.
+// Full returns the full replicas among the first n owners of p, in list order. Only they count toward R,
+// W, n, the default quorum and purge rounds, and may be the source of a stream. The caller must not modify
+// the result.
 func (r *Ring) Full(p uint32, n int) []SID {
 	s := r.standing(p)
 	n = s.first[max(0, min(n, len(s.first)-1))]
 	return s.full[:n:n]
 }
 
-// Roles says what each of Owners(p, n) is. Shared: do not write to it.
+// Roles returns the role of each of Owners(p, n). The caller must not modify the result.
 func (r *Ring) Roles(p uint32, n int) []Role {
 	st := r.standing(p)
 	n = max(0, min(n, len(st.roles)))
@@ -135,7 +134,7 @@ func (r *Ring) Roles(p uint32, n int) []Role {
 	return st.roles[:n:n]
 }
 
-// Role of a store in p; false when it is no owner.
+// Role returns a store's role in p, and whether it is an owner.
 func (r *Ring) Role(p uint32, sid SID) (Role, bool) {
 	if int(p) >= len(r.Partitions) {
 		return Out, false
@@ -149,8 +148,8 @@ func (r *Ring) Role(p uint32, sid SID) (Role, bool) {
 	return Out, false
 }
 
-// Joint gives the two stores that share a place among the first n owners of p: it acks and
-// answers only with both. Zero when there is none.
+// Joint returns the two stores that share a place among the first n owners of p, or zeros. The place
+// counts only if both reply.
 func (r *Ring) Joint(p uint32, n int) (from, to SID) {
 	if int(p) >= len(r.Partitions) {
 		return SID{}, SID{}
@@ -162,8 +161,7 @@ func (r *Ring) Joint(p uint32, n int) (from, to SID) {
 	return SID{}, SID{}
 }
 
-// Leaving is the store whose place among the first n of p is being given up; zero when none
-// is (V12).
+// Leaving returns the store whose place among the first n of p is being removed (V12), or zero.
 func (r *Ring) Leaving(p uint32, n int) SID {
 	if int(p) >= len(r.Partitions) {
 		return SID{}
@@ -175,9 +173,9 @@ func (r *Ring) Leaving(p uint32, n int) SID {
 	return SID{}
 }
 
-// Missing are the stores that are absent from p and may have the only copy of a key of b: it
-// has one owner, and who is that now was never shown what the one before had (V14). Nil, nearly
-// always: none. Shared: do not write to it.
+// Missing returns the absent stores of p that may hold the only copy of a key in b. That happens if b has
+// one owner, which never received its predecessor's data (V14). The result is almost always nil. The
+// caller must not modify the result.
 func (r *Ring) Missing(p uint32, b *Bucket) []SID {
 	if r.Width(b, p) != 1 || int(p) >= len(r.Partitions) || uint64(b.ID) > r.Partitions[p].Sole {
 		return nil
@@ -185,8 +183,8 @@ func (r *Ring) Missing(p uint32, b *Bucket) []SID {
 	return r.Partitions[p].Absent
 }
 
-// Building gives the session in which p is streamed to sid, and whether it is: sid builds
-// it, or is getting a place of it. A stream under another session is over (E7).
+// Building reports whether sid is building p or receiving a place in it, and returns the current session.
+// Streams of other sessions are obsolete (E7).
 func (r *Ring) Building(p uint32, sid SID) (session uint64, building bool) {
 	if role, ok := r.Role(p, sid); !ok || role != Building && role != Joining {
 		return 0, false
@@ -194,8 +192,7 @@ func (r *Ring) Building(p uint32, sid SID) (session uint64, building bool) {
 	return r.Partitions[p].Session, true
 }
 
-// Owned counts the partitions whose replica list holds a store, and those of them in which
-// it is being filled.
+// Owned counts the partitions that sid is building and the partitions that list it as a replica.
 func (r *Ring) Owned(sid SID) (building, owned int) {
 	for p := range r.Partitions {
 		if slices.Contains(r.Partitions[p].Replicas, sid) {
@@ -208,9 +205,8 @@ func (r *Ring) Owned(sid SID) (building, owned int) {
 	return building, owned
 }
 
-// Unsettled names the owner that keeps p from a purge round, and how it is: building,
-// down, suspect or retired; "" when all are full and in service. Who is alive is the
-// caller's to know.
+// Unsettled returns the store that blocks a purge round in p and its condition, such as "building" or
+// "down", or "" if none does. The caller must check liveness.
 func (r *Ring) Unsettled(p uint32) (sid SID, how string) {
 	if int(p) >= len(r.Partitions) {
 		return SID{}, "unknown"
@@ -218,8 +214,8 @@ func (r *Ring) Unsettled(p uint32) (sid SID, how string) {
 	return r.unsettled(&r.Partitions[p])
 }
 
-// Purge is what deletion rounds have settled in p: the zero value before the first.
-// Its clock is shared: do not write to it.
+// Purge returns the purge state of p, which is zero before the first round. The caller must not modify its
+// clock.
 func (r *Ring) Purge(p uint32) Purge {
 	if int(p) >= len(r.Partitions) || r.Partitions[p].Purge == nil {
 		return Purge{}
@@ -227,15 +223,15 @@ func (r *Ring) Purge(p uint32) Purge {
 	return *r.Partitions[p].Purge
 }
 
-// PurgeClock of p: a sibling at or below it that the local object does not hold was
+// PurgeClock returns the purge clock of p. A sibling that the clock covers and the local object lacks was
 // deleted (E6).
 func (r *Ring) PurgeClock(p uint32) Clock { return r.Purge(p).Clock }
 
-// ClockRoom is how many bytes the purge clock of a partition may have.
+// ClockRoom returns the size limit of a partition's purge clock, in bytes.
 func (r *Ring) ClockRoom() int { return clockShare(len(r.Partitions)) }
 
-// Successor is the store that stands where sid stood, after any number of
-// replacements: sid itself while it has not been replaced. False for an unknown one.
+// Successor follows the chain of replacements from sid and returns the last store, which may be sid
+// itself. It returns false for an unknown store.
 func (r *Ring) Successor(sid SID) (SID, bool) {
 	for range len(r.Stores) + 1 {
 		st, ok := r.stores[sid]
@@ -247,19 +243,17 @@ func (r *Ring) Successor(sid SID) (SID, bool) {
 		}
 		sid = st.Successor
 	}
-	return SID{}, false // a circle: State.Check refuses it
+	return SID{}, false // a cycle, which State.Check rejects
 }
 
-// Quorum gives the default R and W of the first n owners of p, both counted among
-// Full(p, n); 0, 0 while nobody is full. W is a majority of the full owners. R is one
-// too, and so many that it meets every write acked by a majority of the full owners
-// at its time, whoever has been replaced or filled since: of a list of l at most
-// l - Majority(l-1) full owners can lack one, which is so when it was acked by a
-// majority of l-1 just before the last became full.
+// Quorum returns the default R and W for the first n owners of p, counted among Full(p, n), or 0, 0 if
+// none is full. W is a majority of the full owners. R is at least a majority, and large enough to overlap
+// every earlier majority write despite replacements and fills. In a list of length l, at most l -
+// Majority(l-1) full owners can lack such a write; the worst case is a write acknowledged by a majority of
+// l-1 just before the last owner became full.
 //
-// For n up to three, and wherever all owners are full, both are the majority. With
-// n=5 and two owners replaced at once R is 3 of 3: a write may have been acked by
-// those two and one more.
+// Both are a plain majority if n <= 3 or all owners are full. With n=5 and two owners replaced at once, R
+// is 3 of 3, because those two and one other may have acknowledged a write.
 func (r *Ring) Quorum(p uint32, n int) (read, write int) {
 	full, list := len(r.Full(p, n)), min(n, len(r.standing(p).roles))
 	if full == 0 {

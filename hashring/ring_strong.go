@@ -2,8 +2,7 @@ package hashring
 
 import "slices"
 
-// Strong is the configuration of strong mode that p has; nil while there is none.
-// Shared: do not write to it.
+// Strong returns the strong configuration of p, or nil. The caller must not modify the result.
 func (r *Ring) Strong(p uint32) *StrongConfig {
 	if int(p) >= len(r.Partitions) {
 		return nil
@@ -11,8 +10,8 @@ func (r *Ring) Strong(p uint32) *StrongConfig {
 	return r.Partitions[p].Strong
 }
 
-// StrongPrimary is the store that orders the strong writes of p in Strong(p).Epoch,
-// activated or not; zero while there is none.
+// StrongPrimary returns the primary of p in the current strong epoch, whether activated or not, or zero if
+// there is none.
 func (r *Ring) StrongPrimary(p uint32) SID {
 	if r.Strong(p) == nil {
 		return SID{}
@@ -20,7 +19,7 @@ func (r *Ring) StrongPrimary(p uint32) SID {
 	return r.Partitions[p].Primary
 }
 
-// StrongMembers are the stores of all sets of p, once each. Shared: do not write to it.
+// StrongMembers returns the union of p's sets. The caller must not modify the result.
 func (r *Ring) StrongMembers(p uint32) []SID {
 	c := r.Strong(p)
 	switch {
@@ -32,16 +31,17 @@ func (r *Ring) StrongMembers(p uint32) []SID {
 	return r.joint[p]
 }
 
-// HasStrong tells that partitions have a Strong part: there is or was a strong bucket.
+// HasStrong reports whether partitions have strong configurations, that is, whether a strong bucket has
+// ever existed.
 func (r *Ring) HasStrong() bool { return len(r.Partitions) > 0 && r.Partitions[0].Strong != nil }
 
-// IsStrong tells whether id is a strong bucket's; false for an unknown one.
+// IsStrong reports whether id belongs to a known strong bucket.
 func (r *Ring) IsStrong(id BucketID) bool {
 	b, ok := r.ids[id]
 	return ok && b.Mode == Strong
 }
 
-// Members are the stores of all sets, once each, in order.
+// Members returns the union of the sets, in order.
 func (c *StrongConfig) Members() []SID {
 	if len(c.Sets) == 1 {
 		return c.Sets[0]
@@ -57,12 +57,12 @@ func (c *StrongConfig) Members() []SID {
 	return out
 }
 
-// IsMember tells whether sid is in a set.
+// IsMember reports whether sid is in a set.
 func (c *StrongConfig) IsMember(sid SID) bool {
 	return slices.ContainsFunc(c.Sets, func(set []SID) bool { return slices.Contains(set, sid) })
 }
 
-// Holds tells whether sid gets the log: a member or a learner.
+// Holds reports whether sid receives the log, as a member or a learner.
 func (c *StrongConfig) Holds(sid SID) bool {
 	return c.IsMember(sid) || slices.Contains(c.Learners, sid)
 }

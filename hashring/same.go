@@ -2,11 +2,11 @@ package hashring
 
 import "slices"
 
-// Comparisons of what two states have. A newer state shares what has not changed with the
-// one it was made from, so most comparisons end at a pointer.
+// A newer state shares its unchanged parts with its predecessor, so most of these comparisons only compare
+// pointers.
 
-// same tells whether two states have a partition alike. Each member has its place here: one
-// that was left out would change without anybody following (TestSameSeesEveryMember).
+// same reports whether two partitions are equal. It must compare every field, or nodes would miss changes
+// (TestSameSeesEveryMember).
 func (part *Partition) same(as *Partition) bool {
 	return part.Epoch == as.Epoch && part.Primary == as.Primary && part.Session == as.Session && part.Placed == as.Placed && part.Loss == as.Loss &&
 		part.Leaving == as.Leaving && part.Sole == as.Sole && sameList(part.Replicas, as.Replicas) && sameList(part.Building, as.Building) && part.Purge.same(as.Purge) && part.Strong.same(as.Strong) &&
@@ -28,7 +28,7 @@ func sameList(a, b []SID) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
-// sameStates tells whether each store of s is in the same state in a newer one.
+// sameStates reports whether every store of s has the same StoreState in newer.
 func (s *State) sameStates(newer *State) bool {
 	if len(s.Stores) > 0 && len(s.Stores) == len(newer.Stores) && &s.Stores[0] == &newer.Stores[0] {
 		return true

@@ -1,12 +1,11 @@
 package hashring
 
-// Silence says since when a store is silent. The leader of the Raft group has it recorded when
-// a store has been silent for a while, so that the next leader goes on counting and does not
-// begin anew. It ends when the store is heard again, and with its next start.
+// Silence records when a store fell silent. The Raft leader proposes it after a while, so that a new
+// leader does not restart the timeout. It is cleared when the store responds again or restarts.
 type Silence struct {
 	SID     SID    `json:"sid"`
 	Boot    uint64 `json:"boot"`               // registered boot count that the proposer saw
-	SinceMS int64  `json:"since_ms,omitempty"` // the cluster's time (E8) in unix ms; 0: it is heard again
+	SinceMS int64  `json:"since_ms,omitempty"` // cluster time (E8) in Unix ms; 0 clears the record
 }
 
 func (s *State) silence(c *Silence) error {

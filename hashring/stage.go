@@ -6,20 +6,19 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A stage of a partition is what its replicas are to it: full, building, moving, or
-// nothing. Each change of it raises the epoch and closes the session of whoever goes on
-// building or moving (E7). That closing is more than tidiness. Let two stores build in one
-// partition and one become full: writes are then acked by a majority of the full
-// owners that need not hold what the other's pass went over before. Were that one
-// taken as full too on the strength of the old pass, a read majority of the larger
-// set could miss an acked write. With its session closed it must pass once more,
-// after the new epoch's fence.
+// A stage is a period in which the roles of a partition's replicas do not change. Each new stage raises
+// the epoch and ends the session of every store that is still building or moving (E7).
+//
+// Safety depends on ending the session. Suppose that two stores are building and one becomes full. A
+// majority of the full owners can now acknowledge a write in a range that the other store's pass has
+// already covered. If that old pass made the second store full too, a read majority of the larger set
+// could miss the write. So it must repeat its pass after the new epoch's fence.
 
-// editPartitions makes Partitions s's own, so that entries may be replaced; what an
-// entry points to is still shared.
+// editPartitions clones s.Partitions so that entries can be replaced. The slices and pointers inside the
+// entries remain shared.
 func (s *State) editPartitions() { s.Partitions = slices.Clone(s.Partitions) }
 
-// newStage begins the next epoch of p, which is in s's own Partitions.
+// newStage begins the next epoch of p. The caller must have called editPartitions.
 func (s *State) newStage(p int) {
 	part := &s.Partitions[p]
 	s.endMove(part)
@@ -36,13 +35,12 @@ func (s *State) newStage(p int) {
 	}
 }
 
-// staged tells whether stores of part are on their way to something.
+// staged reports whether a store of part is building, moving or leaving.
 func (part *Partition) staged() bool {
 	return len(part.Building) > 0 || part.Moving != nil || part.Leaving
 }
 
-// build makes the list's store sid a building one. The building stores keep the
-// order of the list.
+// build marks the replica sid as building, keeping Building in list order.
 func (part *Partition) build(sid SID) {
 	building := make([]SID, 0, len(part.Building)+1)
 	for _, at := range part.Replicas {
@@ -53,14 +51,14 @@ func (part *Partition) build(sid SID) {
 	part.Building = building
 }
 
-// built takes sid off the building stores.
+// built removes sid from Building.
 func (part *Partition) built(sid SID) { part.Building = less(part.Building, sid) }
 
-// serves tells whether a store in this state stands for what it holds: a suspect one
-// may have forgotten (D2), a retired one is gone.
+// serves reports whether a store in this state is in service, so that its data can be trusted. A suspect
+// store may have lost writes (D2), and a retired one is gone.
 func (s StoreState) serves() bool { return s != StoreSuspect && s != StoreRetired }
 
-// full tells whether the store at place i of part's list holds all that was acked.
+// full reports whether the store at place i is a full replica: in service and not building.
 func (s *State) full(part *Partition, i int) bool {
 	sid := part.Replicas[i]
 	if slices.Contains(part.Building, sid) {
@@ -70,11 +68,9 @@ func (s *State) full(part *Partition, i int) bool {
 	return ok && s.Stores[at].State.serves()
 }
 
-// alone tells for which number of owners the store at place i of part's list has no
-// full fellow: none that could fill it or be all that is left. A bucket's objects are
-// at its first n owners only, so every bucket's n is asked for, and the whole list.
-// Buckets with n=1 are left out where the list is longer: nobody but their one disk
-// ever held their objects.
+// alone looks for an n such that the first n owners include place i but no other full replica. A bucket's
+// objects live only on its first n owners, so it tests every bucket's n and the whole list. It skips n=1
+// in a longer list, because such buckets never had a second copy.
 func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool) {
 	list := len(part.Replicas)
 	full := 0
@@ -91,8 +87,8 @@ func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool)
 	return 0, false
 }
 
-// widths are the numbers of owners that buckets have, as a set of bits. A bucket whose n is
-// being changed is left out: hasWidth adds it for each partition.
+// widths returns the n of all eventual buckets as a bit set. It omits a bucket being resized, which
+// hasWidth adds per partition.
 func (s *State) widths() (set uint32) {
 	for name := range s.Buckets {
 		if b := s.Buckets[name]; b.Mode != Strong && b.ID != s.Resizing {
@@ -102,14 +98,13 @@ func (s *State) widths() (set uint32) {
 	return set
 }
 
-// hasWidth tells whether some eventual bucket counts on just the first n places of part.
+// hasWidth reports whether some eventual bucket uses exactly the first n places of part.
 func (part *Partition) hasWidth(widths uint32, n int) bool {
 	return widths&(1<<n) != 0 || n == part.Resize.N
 }
 
-// LastFull gives the error with which the ring would refuse to replace or retire the
-// store sid: nil, or ErrLastFull with the numbers. A damaged store asks this before
-// it gives its data up.
+// LastFull returns ErrLastFull if the ring would refuse to replace or retire sid, and nil otherwise. A
+// damaged store calls it before giving up its data.
 func (s *State) LastFull(sid SID) error {
 	widths, count := s.widths(), 0
 	var first, of int
@@ -117,7 +112,7 @@ func (s *State) LastFull(sid SID) error {
 		part := &s.Partitions[p]
 		i := slices.Index(part.Replicas, sid)
 		if i < 0 || slices.Contains(part.Building, sid) {
-			continue // what sid was only building is not lost with it
+			continue // losing a building replica loses no data
 		}
 		if n, alone := s.alone(part, i, widths); alone {
 			if count == 0 {

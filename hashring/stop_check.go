@@ -2,24 +2,22 @@ package hashring
 
 import "slices"
 
-// StopCheck says what would be without a quorum if some stores stopped now.
+// StopCheck lists the partitions that would have no quorum if some stores stopped now.
 type StopCheck struct {
-	// Eventual are partitions in which fewer full owners would answer than a strict read or
-	// write of some eventual bucket asks for by default.
+	// Eventual lists the partitions with too few reachable full owners for the default strict quorum of
+	// some eventual bucket.
 	Eventual []uint32 `json:"eventual,omitempty"`
-	// Strong are partitions whose strong buckets would not be served.
+	// Strong lists the partitions whose strong buckets would be unavailable.
 	Strong []uint32 `json:"strong,omitempty"`
-	// Already are those of either that have no quorum now: it is not these stores' stop that
-	// takes it from them, but stopping does not help.
+	// Already lists those partitions of Eventual and Strong that have no quorum even now.
 	Already []uint32 `json:"already,omitempty"`
 }
 
-// Safe tells whether every partition would keep its quorum.
+// Safe reports whether every partition would keep its quorum.
 func (c *StopCheck) Safe() bool { return len(c.Eventual)+len(c.Strong) == 0 }
 
-// StopCheck looks at every partition, whoever of the given stores is in it. Buckets with n=1
-// are left out where lists are longer: their one copy is gone with any stop, and no order of
-// restarts spares them.
+// StopCheck checks all partitions, including those without any of the given stores. It ignores buckets
+// with n=1 in longer lists, because no restart order keeps a single copy available.
 func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 	var out StopCheck
 	now := func(sid SID) bool { return alive(sid) && r.serves(sid) }
@@ -41,8 +39,8 @@ func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 	return out
 }
 
-// meets tells whether the first n full owners of p that answer are a quorum, for each n that
-// a bucket has and for the whole list.
+// meets reports whether the reachable full owners of p form a quorum for every bucket's n and for the
+// whole list.
 func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 	list := len(r.Partitions[p].Replicas)
 	for n := 1; n <= list; n++ {
@@ -56,7 +54,7 @@ func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 			leaving = part.ResizeStore()
 		}
 		for _, sid := range r.Full(p, n) {
-			if answers(sid) && (sid != from || answers(to)) { // a joint place answers with both
+			if answers(sid) && (sid != from || answers(to)) { // a joint place needs both stores
 				have++
 				if sid != leaving {
 					staying++
@@ -71,7 +69,7 @@ func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 	return true
 }
 
-// meets tells whether a majority of each set answers.
+// meets reports whether a majority of each set answers.
 func (c *StrongConfig) meets(answers func(SID) bool) bool {
 	if c == nil {
 		return false

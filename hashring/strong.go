@@ -7,15 +7,15 @@ import "slices"
 // MaxStateBytes.
 const MaxStrongPlaces = 16 << 10
 
-// MaxLost bounds the lost stores of one partition, retired ones not counted: all but two
-// of a joint configuration with five replicas.
+// MaxLost limits the unretired lost stores of one partition. It allows for all but two members of a joint
+// configuration with five replicas.
 const MaxLost = 8
 
-// beginStrong gives every partition what a strong bucket needs. It runs when the first
-// strong bucket comes into being, or the first ring after one.
+// beginStrong gives every partition a strong configuration. It runs when the first strong bucket is
+// created, or with the first ring if such a bucket already exists.
 //
-// Configurations outlive their buckets. One that has lost its majority while there was
-// no strong bucket has nothing to lose: it begins anew, as a recovery without loss.
+// Configurations outlive their buckets. One that lost its majority while no strong bucket existed holds no
+// data, so it is recovered without recording a loss.
 func (s *State) beginStrong() error {
 	if n := len(s.Partitions) * s.Replicas; n > MaxStrongPlaces {
 		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places", len(s.Partitions), s.Replicas, MaxStrongPlaces)
@@ -46,9 +46,9 @@ func (s *State) beginStrong() error {
 	return nil
 }
 
-// balancePrimaries revises the primaries of epochs that this command begins, until none
-// leads two partitions more than another member of its set. Otherwise they would be moved
-// half a minute later. Each step narrows a gap, so it ends.
+// balancePrimaries reassigns the primaries of the new epochs until none leads two more partitions than
+// another member of its set. Otherwise they would be moved half a minute later. Each step narrows a gap,
+// so the loop terminates.
 func (s *State) balancePrimaries(begun []*Partition, led map[SID]int) {
 	for moved := true; moved; {
 		moved = false
@@ -62,8 +62,8 @@ func (s *State) balancePrimaries(begun []*Partition, led map[SID]int) {
 	}
 }
 
-// firstConfig is what a partition begins with: the stores of its list that are not
-// retired; after another incarnation those of them that have its log, if any are left.
+// firstConfig returns a partition's initial configuration: its unretired replicas. If there was an earlier
+// incarnation, it prefers the replicas that still have its log.
 func (s *State) firstConfig(part *Partition) StrongConfig {
 	var set, former []SID
 	for _, sid := range part.Replicas {
@@ -96,7 +96,7 @@ func (s *State) primaries() map[SID]int {
 	return led
 }
 
-// leastBusy is the store of a set that leads least, one that is up if there is one.
+// leastBusy returns the store in set that leads the fewest partitions, preferring stores that are up.
 func (s *State) leastBusy(set []SID, led map[SID]int) SID {
 	best := set[0]
 	for _, sid := range set[1:] {
@@ -113,8 +113,7 @@ func (s *State) isUp(sid SID) bool {
 	return ok && s.Stores[i].State == StoreUp
 }
 
-// holdsMajorities tells whether in EVERY set of c more than half of the stores still
-// stand for what they hold, without the one given.
+// holdsMajorities reports whether every set of c has a majority in service, not counting the given store.
 func (s *State) holdsMajorities(c *StrongConfig, without SID) bool {
 	return !slices.ContainsFunc(c.Sets, func(set []SID) bool {
 		n := 0
@@ -127,7 +126,6 @@ func (s *State) holdsMajorities(c *StrongConfig, without SID) bool {
 	})
 }
 
-// hasStrongBucket tells whether there is anything in strong mode to be lost.
 func (s *State) hasStrongBucket() bool {
 	for name := range s.Buckets {
 		if s.Buckets[name].Mode == Strong {
@@ -137,13 +135,11 @@ func (s *State) hasStrongBucket() bool {
 	return false
 }
 
-// lastMajority refuses what would leave a set without a majority of stores that stand for
-// what they hold. Sets keep a retired store until T2 and T3 have replaced it, so it goes
-// on counting in the size of the majority; of those that are left one more may not be
-// given up, because nobody could lead the partition ever again, and what was acked would
-// be lost without anybody having said so. The way out is a forced recovery (T5), which
-// says it; after it the store is in no set. A suspect store that an operator has given up
-// holds nobody back either: its word counts for nothing ever again.
+// lastMajority refuses to remove sid if a strong set would be left without a majority in service. A
+// retired store counts toward a set's size until T2 and T3 replace it. Without a majority the partition
+// could never have a primary again, and acknowledged writes would be lost silently. The operator must
+// instead force a recovery (T5), which records the loss and removes the store from the sets. A suspect
+// store that an operator has given up is exempt, because it will never count again.
 func (s *State) lastMajority(sid SID) error {
 	if !s.hasStrongBucket() {
 		return nil

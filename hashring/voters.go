@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Voters are the stores that should vote in the Raft group: an odd number, spread
-// over zones. Live stores come first, then those that are not suspect (one of too few
-// candidates keeps its vote: its Raft log has checksums of its own), then zones with few voters, then stores that
-// vote now, then the order of ids; so a voter that lives is only given up for the
-// spread over zones, and equal calls have equal answers. Draining and retired
-// stores never vote. The result is sorted by id.
+// Voters chooses an odd number of Raft voters and returns them sorted by id. It prefers, in order: live
+// stores, stores that are not suspect, zones with few voters, current voters, and low ids. So the result
+// is deterministic, and a healthy voter is replaced only to spread over more zones.
+//
+// Draining and retired stores never vote. A suspect store may if candidates are scarce, because its Raft
+// log has its own checksums.
 func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	type candidate struct {
 		sid                     SID
 		zone                    string
-		down, suspect, newcomer int // 0 or 1, to be compared
+		down, suspect, newcomer int // 0 or 1, for sorting
 	}
 	var left []candidate
 	for i := range s.Stores {
@@ -50,8 +50,8 @@ func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	return voters
 }
 
-// voterCount: an even number would survive no more failures than the odd one
-// below it, and more than five would only make commits slower.
+// voterCount returns the number of voters. An even number tolerates no more failures than the odd number
+// below it, and more than five would only slow down commits.
 func voterCount(stores int) int {
 	switch {
 	case stores == 0:

@@ -6,32 +6,29 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// standIns are the stores of one partition in the order in which they are asked:
-// its replica list, then everybody else, without stores that take no new data.
+// standIns is one partition's stores in order of preference: its replica list, then all others. It omits
+// stores that cannot be fallbacks.
 type standIns struct {
 	order []SID
-	// skip[n] is how many of the first n owners are in order: the stand-ins of a
-	// bucket with n owners begin there.
+	// skip[n] is the index in order at which the fallbacks of a bucket with n owners begin.
 	skip [MaxReplicas + 1]uint8
 }
 
-// StandIns finds the stand-ins of partitions of one ring and remembers them: each list
-// depends on many others, and most are not needed before the ring changes again. It is for
-// one goroutine.
+// StandIns computes and caches the fallbacks of a ring's partitions. It is lazy, because each list depends
+// on many others and most are never needed before the ring changes. It is not safe for concurrent use.
 type StandIns struct {
 	ring  *Ring
-	walk  *walker    // nil until somebody asks
-	found []standIns // by partition, dense since every request looks here; no order: not found yet
+	walk  *walker    // nil until first used
+	found []standIns // by partition, a slice because every request reads it; a nil order is not computed yet
 }
 
-// StandIns of r, none found yet.
+// StandIns returns an empty cache of r's fallbacks.
 func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r} }
 
-// Of are all stores that may stand in for the first n owners of p, in the
-// order in which they are asked: the rest of the replica list, then the next
-// distinct stores clockwise, zones that the list lacks first, then the stores that
-// own nothing, each partition beginning at another of them. Draining, suspect and
-// retired stores are left out; who is alive is the caller's to know. Shared: do not write.
+// Of returns the fallbacks for the first n owners of p in order of preference: the rest of the replica
+// list; then the next distinct stores clockwise, new zones first; then the stores that own nothing,
+// rotated by partition. It omits draining, suspect and retired stores, but does not check liveness. The
+// caller must not modify the result.
 func (f *StandIns) Of(p uint32, n int) []SID {
 	if int(p) >= len(f.ring.Partitions) {
 		return nil
@@ -51,12 +48,12 @@ func (f *StandIns) Of(p uint32, n int) []SID {
 type walker struct {
 	s      *State
 	lists  [][]int // replica lists
-	zone   []int   // zone of a store, as a small number
-	owners int     // stores that are in a list
-	idle   []int   // stores in no list that may stand in, sorted by sid
+	zone   []int   // zone number, by store
+	owners int     // the number of stores in at least one list
+	idle   []int   // possible fallbacks that are in no list, sorted by SID
 
-	seen  []int // per store: last walk that met it
-	zoned []int // per zone: the same
+	seen  []int // by store: the last walk that visited it
+	zoned []int // by zone: the last walk that visited it
 	walk  int
 }
 
@@ -82,18 +79,18 @@ func newWalker(r *Ring) *walker {
 	return w
 }
 
-// indices gives the places of sids in Stores.
+// indices returns the indices of sids in Stores.
 func (s *State) indices(sids []SID) []int {
 	list := make([]int, 0, len(sids))
 	for _, sid := range sids {
-		if at, ok := s.find(sid); ok { // State.Check refuses a state with others; a lookup must not crash on one
+		if at, ok := s.find(sid); ok { // State.Check rejects unknown stores, but a lookup must not crash on one
 			list = append(list, at)
 		}
 	}
 	return list
 }
 
-// from is the order of stores for partition p.
+// from returns the preference order of partition p.
 func (w *walker) from(p int) standIns {
 	w.walk++
 	out := standIns{order: make([]SID, 0, len(w.s.Stores))}
@@ -110,7 +107,7 @@ func (w *walker) from(p int) standIns {
 	for i := range w.idle {
 		out.order = w.add(out.order, w.idle[(p+i)%len(w.idle)])
 	}
-	if m := w.s.Partitions[p].Moving; m != nil && !plant.Is(plant.MoveStandsIn) { // it gets every write itself (V1)
+	if m := w.s.Partitions[p].Moving; m != nil && !plant.Is(plant.MoveStandsIn) { // the destination already receives every write (V1)
 		out.order = slices.DeleteFunc(out.order, func(sid SID) bool { return sid == m.To })
 	}
 	return out
@@ -123,8 +120,8 @@ func (w *walker) add(order []SID, at int) []SID {
 	return append(order, w.s.Stores[at].SID)
 }
 
-// clockwise lists the stores after partition p that this walk has not met yet: by
-// their virtual nodes first, then those that appear only further down a list.
+// clockwise lists the unvisited stores after partition p: first those that head a replica list, then those
+// that appear only at later positions.
 func (w *walker) clockwise(p int) (out []int) {
 	for depth := range MaxReplicas {
 		for i := 1; i < len(w.lists); i++ {
@@ -144,8 +141,7 @@ func (w *walker) clockwise(p int) (out []int) {
 	return out
 }
 
-// zonesFirst moves the first store of each zone that this walk has not met to the
-// front, both groups in their old order.
+// zonesFirst moves the first store of each unvisited zone to the front, and otherwise keeps the order.
 func (w *walker) zonesFirst(stores []int) []int {
 	front := make([]int, 0, len(stores))
 	var rest []int

@@ -1,7 +1,7 @@
-// Package bootstrap decides how a cluster comes to be: who gives its promise to whom,
-// when promises are enough, and who may found (PROTOCOLS.md, 1.1, rules B1 to B8). It is
-// pure; node's lifecycle carries the messages and writes down what is decided here, and
-// a test runs the same decisions under random orders, delays, losses and kills.
+// Package bootstrap decides how a cluster is founded: which initiator a store promises to follow, when
+// there are enough promises, and which store may found the cluster (PROTOCOLS.md, 1.1, rules B1 to B8). It
+// is pure: the node sends the messages and persists the decisions. A model test runs the same code under
+// random reordering, delays, message loss and crashes.
 package bootstrap
 
 import (
@@ -11,44 +11,44 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Promise is a store's word to take part in one bootstrap set. Without a set there is
-// none. The set's id becomes the cluster's id.
+// Promise is a store's commitment to one bootstrap set. A zero Set means no promise. The set's id becomes
+// the cluster id.
 type Promise struct {
 	Set       hashring.SID
 	Initiator hashring.SID
-	Members   []hashring.SID // whom the initiator saw
+	Members   []hashring.SID // the stores that the initiator saw
 }
 
-// Given tells whether there is a promise.
+// Given reports whether there is a promise.
 func (p *Promise) Given() bool { return !p.Set.IsZero() }
 
-// Store is what one store has written down. A change is durable before anybody hears
-// of it.
+// Store is the persistent bootstrap state of one store. The caller must make a change durable before it
+// tells any peer.
 type Store struct {
 	SID     hashring.SID
 	Cluster hashring.ClusterID // zero: none yet
 	Promise Promise
 }
 
-// GaveUp tells whether this store, the initiator of p, can no longer found p's set (B5):
-// it is what releases the others from their promise.
+// GaveUp reports whether this store, the initiator of p, can no longer found p's set. That releases the
+// other stores from their promise (B5).
 func (s *Store) GaveUp(p *Promise) bool { return s.Cluster.IsZero() && s.Promise.Set != p.Set }
 
-// Bound tells whether the store's promise keeps it from promising to a set of by, unless
-// the promise's initiator has given up (B4, B5).
+// Bound reports whether an existing promise prevents the store from promising to the set initiated by by.
+// It stays bound until the earlier initiator gives up (B4, B5).
 func (s *Store) Bound(set, by hashring.SID) bool {
 	p := &s.Promise
 	switch {
 	case !p.Given(), p.Set == set:
 		return false
 	case p.Initiator == s.SID:
-		return by.Compare(s.SID) >= 0 // an initiator gives way to a lower id alone
+		return by.Compare(s.SID) >= 0 // an initiator yields only to a lower id
 	}
 	return true
 }
 
-// Take gives the store's promise to a set of another store; released is the promise
-// that its initiator has given up, if one. False: it stays as it was (B1, B4).
+// Take promises to another store's set and reports whether it succeeded (B1, B4). released is the promise
+// whose initiator has given up, if any.
 func (s *Store) Take(p Promise, released Promise) bool {
 	if !s.Cluster.IsZero() || s.Bound(p.Set, p.Initiator) && !s.free(released) {
 		return false
@@ -59,7 +59,8 @@ func (s *Store) Take(p Promise, released Promise) bool {
 	return true
 }
 
-// Initiate begins a set of the store's own, or goes on with the one that it has begun.
+// Initiate starts the store's own set, or continues the one it has started. It reports whether it
+// succeeded.
 func (s *Store) Initiate(p Promise, released Promise) bool {
 	if !s.Cluster.IsZero() {
 		return false
@@ -74,13 +75,13 @@ func (s *Store) Initiate(p Promise, released Promise) bool {
 	return true
 }
 
-// free tells whether released is the promise that the store has now.
+// free reports whether released is the store's current promise.
 func (s *Store) free(released Promise) bool {
 	return released.Given() && released.Set == s.Promise.Set || plant.Is(plant.BootstrapTwice)
 }
 
-// Found makes the set the store's cluster. False: the store gave the set up while it
-// asked the others (B5).
+// Found makes the set the store's cluster. It returns false if the store gave up the set while collecting
+// promises (B5).
 func (s *Store) Found(set hashring.SID) bool {
 	own := s.Promise.Set == set && s.Promise.Initiator == s.SID
 	if !s.Cluster.IsZero() || !own && !plant.Is(plant.BootstrapLate) {
@@ -90,13 +91,13 @@ func (s *Store) Found(set hashring.SID) bool {
 	return true
 }
 
-// Began tells whether the store's cluster is one that it founded itself.
+// Began reports whether this store founded its cluster.
 func (s *Store) Began() bool {
 	return s.Promise.Given() && s.Promise.Initiator == s.SID && s.Promise.Set == s.Cluster
 }
 
-// Join makes an existing cluster the store's own. A set of its own is given up: a
-// restart would take it for the beginning of the cluster.
+// Join adopts an existing cluster. The store abandons its own set; otherwise it could mistake itself for
+// the founder after a restart.
 func (s *Store) Join(id hashring.ClusterID) bool {
 	if !s.Cluster.IsZero() {
 		return false
@@ -108,19 +109,19 @@ func (s *Store) Join(id hashring.ClusterID) bool {
 	return true
 }
 
-// Founders is the list of one node: itself and the nodes at its --join addresses (B2).
+// Founders lists a node and the nodes at its --join addresses (B2).
 type Founders struct {
-	Count int            `json:"count"` // an address that led to nobody yet counts as one
-	Known []hashring.SID `json:"known"` // those that were found, the store itself included
+	Count int            `json:"count"` // an address that has not answered yet counts as one
+	Known []hashring.SID `json:"known"` // the stores found so far, including this one
 }
 
-// without is the same list for somebody who may not belong to it.
+// without returns the list with sid removed, if it is present.
 func (f Founders) without(sid hashring.SID) Founders {
 	known := slices.DeleteFunc(slices.Clone(f.Known), func(s hashring.SID) bool { return s == sid })
 	return Founders{Count: f.Count - (len(f.Known) - len(known)), Known: known}
 }
 
-// majority tells whether more than half of the founders are among the stores.
+// majority reports whether has accepts more than half of the founders, after subtracting missing.
 func (f Founders) majority(has func(hashring.SID) bool, missing int) bool {
 	n := -missing
 	for _, sid := range f.Known {
@@ -131,10 +132,10 @@ func (f Founders) majority(has func(hashring.SID) bool, missing int) bool {
 	return 2*n > f.Count || f.Count == 0
 }
 
-// Enough tells whether the stores that gave their promise may found a cluster (B3): at
-// least k of them, each of which finds more than half of its own founders among them.
-// Stores that do not are left out, and then perhaps others. given has the founders of
-// each; own are the initiator's, which also stand for a store that told none.
+// Enough reports whether the stores that have promised may found a cluster (B3). There must be at least k
+// of them, and they must include a majority of each one's founders. Stores that fail this test are removed
+// repeatedly until the rest pass. given holds each store's founders; own holds the initiator's, which also
+// serve for a store that reported none.
 func Enough(k int, self hashring.SID, own Founders, given map[hashring.SID]*Founders) bool {
 	in := make(map[hashring.SID]bool, len(given)+1)
 	in[self] = true
@@ -161,18 +162,17 @@ func Enough(k int, self hashring.SID, own Founders, given map[hashring.SID]*Foun
 	return len(in) >= k
 }
 
-// AnyEnough tells whether every k of the members include more than half of the founders
-// of self, whether or not self belongs to them. Only then may self promise to an
-// initiator of an older build, which counts promises and nothing else (B8).
+// AnyEnough reports whether any k of the members include a majority of self's founders, both with and
+// without self. Only then may self promise to an initiator of an older build, which merely counts promises
+// (B8).
 func (f Founders) AnyEnough(k int, self hashring.SID, members []hashring.SID) bool {
 	has := func(sid hashring.SID) bool { return slices.Contains(members, sid) }
 	missing := max(len(members)-k, 0)
 	return f.majority(has, missing) && f.without(self).majority(has, missing) || plant.Is(plant.BootstrapOld)
 }
 
-// Alike tells whether two nodes have one list of founders, as far as they know them.
-// Whether they count themselves does not matter: a node need not name itself, and one
-// outside the list adds itself to it.
+// Alike reports whether two nodes have the same founders, as far as they know them. It ignores the two
+// nodes themselves: a node need not list its own address, and always adds itself.
 func Alike(a hashring.SID, fa Founders, b hashring.SID, fb Founders) bool {
 	fa, fb = fa.without(a).without(b), fb.without(a).without(b)
 	all := len(fa.Known)

@@ -14,10 +14,9 @@ type configuration struct {
 	index   uint64
 }
 
-// configuration reads the newest one, committed or not, by the rule that raft follows at
-// its start: the newest entry behind the newest snapshot, else the one in the snapshot.
-// raft's own GetConfiguration gives the servers without their index (always 0 in 1.8.0),
-// and 0 turns the check off.
+// configuration reads the latest configuration, committed or not, as raft does at startup: from the last
+// configuration entry after the newest snapshot, or else from the snapshot. raft's GetConfiguration is not
+// enough: in 1.8.0 it always returns index 0, which disables the check.
 func (d *disk) configuration() (configuration, error) {
 	c, behind, err := d.snapshotConfiguration()
 	if err != nil {
@@ -46,8 +45,8 @@ func (d *disk) configuration() (configuration, error) {
 	return c, nil
 }
 
-// snapshotConfiguration gives what the newest snapshot holds, and the last index that it
-// covers; nothing and 0 when there is no snapshot.
+// snapshotConfiguration returns the configuration and last index of the newest snapshot, or zero values if
+// there is none.
 func (d *disk) snapshotConfiguration() (c configuration, covers uint64, err error) {
 	metas, err := snapshots{d}.List()
 	if err != nil || len(metas) == 0 {

@@ -15,29 +15,27 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
-// disk is Raft's log, votes and snapshots in one small goleveldb. Every change is
-// one synced batch, so a crash leaves the state before it or the state after it:
-// no gap in the log, no snapshot without its data, no truncation before the
-// snapshot that allows it. It is raft.LogStore and raft.StableStore; snapshots are
-// in snapshots.go.
+// disk stores Raft's log, votes and snapshots in one small goleveldb. Every change is one synced batch, so
+// a crash cannot leave a gap in the log, a partial snapshot, or a truncated log without its snapshot. It
+// implements raft.LogStore and raft.StableStore; see also snapshots.go.
 //
-//	'l' index        -> log entry (version, type, term, time, data length, data, extensions, CRC-32C)
-//	'v' name         -> stable value: term and vote
-//	's' index term   -> snapshot
+//	'l' index       -> log entry (version, type, term, time, data length, data, extensions, CRC-32C)
+//	'v' name        -> stable value: term and vote
+//	's' index term  -> snapshot
 type disk struct {
 	db    *leveldb.DB
 	fatal func(error)
-	bound time.Duration // of one write
+	bound time.Duration // time limit of one write
 
-	// over is set when raft has ended and its streams are closed. A heartbeat may still
-	// be in hand, whose new term raft insists on writing or panics; nobody can be told of
-	// it any more, so it may be forgotten.
+	// over is set once raft has stopped and its streams are closed. raft may still be handling a
+	// heartbeat, and panics if it cannot write the new term. No peer can learn of that write, so it is
+	// safe to discard.
 	over atomic.Bool
 
-	group atomic.Uint64 // to which Raft group all of this belongs (group.go)
+	group atomic.Uint64 // the Raft group that this data belongs to (group.go)
 
 	mu          sync.RWMutex
-	first, last uint64 // of the log; zero when it is empty
+	first, last uint64 // log indices; zero if the log is empty
 }
 
 const (
@@ -47,16 +45,16 @@ const (
 
 	entryVersion = 1
 	entryHeader  = 1 + 1 + 8 + 8 + 4
-	// entryMax bounds what a decoder believes: a ring command is a few KiB.
+	// entryMax limits the size of a decoded entry. A ring command is a few KiB.
 	entryMax = 16 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrCorrupt is an entry or snapshot on disk that cannot be trusted.
+// ErrCorrupt means that a log entry or snapshot on disk is damaged.
 var ErrCorrupt = errors.New("raft store: corrupt")
 
-// errNotFound has the text that raft compares with for stable values.
+// errNotFound has the exact text that raft expects for a missing stable value.
 var errNotFound = errors.New("not found")
 
 func openDisk(db *leveldb.DB, bound time.Duration, fatal func(error)) (*disk, error) {
@@ -98,8 +96,8 @@ func (d *disk) dropBeforeGap(next uint64) error {
 	return d.DeleteRange(d.first, d.last)
 }
 
-// write commits one synced batch. A failed or hanging write ends the process: the
-// heartbeats, which need no disk, would keep a leader in office that commits nothing.
+// write commits one synced batch. A failed or hung write is fatal. Heartbeats need no disk, so otherwise a
+// leader that cannot commit would stay leader.
 func (d *disk) write(b *leveldb.Batch) error {
 	done := make(chan struct{})
 	defer close(done)
@@ -121,11 +119,11 @@ func (d *disk) write(b *leveldb.Batch) error {
 	return nil
 }
 
-// hangTicks is in how many parts the time of a write is counted.
+// hangTicks is the number of ticks into which a write's time limit is divided.
 const hangTicks = 10
 
-// hangs waits for all ticks, or for what is done before. A process that was paused, or whose
-// machine was, misses the ticks of that time: it is not the disk that hung.
+// hangs reports whether hangTicks ticks arrive before done. A paused process or machine misses ticks, so a
+// pause is not mistaken for a hung disk.
 func hangs(ticks <-chan time.Time, done <-chan struct{}) bool {
 	for range hangTicks {
 		select {
@@ -162,14 +160,14 @@ func appendEntry(b []byte, l *raft.Log) []byte {
 	return binary.BigEndian.AppendUint32(b, entryCRC(l.Index, b[start:]))
 }
 
-// entryCRC covers the index too, so that no entry can stand at another's place.
+// entryCRC also covers the index, to detect an entry stored under the wrong key.
 func entryCRC(index uint64, b []byte) uint32 {
 	var i [8]byte
 	binary.BigEndian.PutUint64(i[:], index)
 	return crc32.Update(crc32.Checksum(i[:], castagnoli), castagnoli, b)
 }
 
-// decodeEntry is the inverse; what it gives does not alias b.
+// decodeEntry is the inverse of appendEntry. The result does not alias b.
 func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if len(b) < entryHeader+4 || len(b) > entryMax {
 		return fmt.Errorf("%w: log entry %d has %d bytes", ErrCorrupt, index, len(b))
@@ -197,21 +195,21 @@ func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	return nil
 }
 
-// FirstIndex is 0 for an empty log.
+// FirstIndex returns 0 for an empty log.
 func (d *disk) FirstIndex() (uint64, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.first, nil
 }
 
-// LastIndex is 0 for an empty log.
+// LastIndex returns 0 for an empty log.
 func (d *disk) LastIndex() (uint64, error) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.last, nil
 }
 
-// GetLog reads one entry; raft.ErrLogNotFound when there is none.
+// GetLog reads one entry, or returns raft.ErrLogNotFound.
 func (d *disk) GetLog(index uint64, l *raft.Log) error {
 	b, err := d.db.Get(logKey(index), nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
@@ -229,9 +227,9 @@ func (d *disk) GetLog(index uint64, l *raft.Log) error {
 // StoreLog appends one entry.
 func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries, as one synced batch. When they do not follow the last one,
-// raft has just installed a snapshot that covers everything before them: the old entries
-// go in the same batch, so that the log has no gap.
+// StoreLogs appends entries in one synced batch. If they do not follow the last entry, raft has just
+// installed a snapshot that covers everything before them. The same batch then deletes the old entries, so
+// the log has no gap.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -259,9 +257,9 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange drops entries from..to, both included: a prefix after a snapshot, or
-// a suffix that another leader overruled. One batch, so that no hole can stay; its
-// size is bounded by snapshotEvery and trailingLogs.
+// DeleteRange deletes the inclusive range from..to: a prefix after a snapshot, or a suffix that conflicts
+// with a new leader. It uses one batch, so a crash leaves no gap; snapshotEvery and trailingLogs limit its
+// size.
 func (d *disk) DeleteRange(from, to uint64) error {
 	d.mu.RLock()
 	from, to = max(from, d.first), min(to, d.last)
@@ -312,7 +310,7 @@ func (d *disk) SetUint64(k []byte, v uint64) error {
 	return d.Set(k, binary.BigEndian.AppendUint64(nil, v))
 }
 
-// GetUint64 reads a stable number; 0 when there is none.
+// GetUint64 reads a stable number, or returns 0 if it is unset.
 func (d *disk) GetUint64(k []byte) (uint64, error) {
 	v, err := d.Get(k)
 	if errors.Is(err, errNotFound) {

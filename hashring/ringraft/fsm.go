@@ -9,14 +9,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// fsm is the Raft group's state machine: hashring's Apply and nothing else. The
-// ring version is the Raft index of the command.
+// fsm adapts hashring.State.Apply to raft.FSM. The ring version is the command's Raft index.
 type fsm struct {
 	state   atomic.Pointer[hashring.State]
 	changed chan struct{} // capacity 1
 }
 
-// applied is what a proposer gets back.
+// applied is the result of a proposal.
 type applied struct {
 	state *hashring.State
 	err   error
@@ -36,9 +35,8 @@ func (f *fsm) publish(s *hashring.State) {
 	}
 }
 
-// Apply is raft.FSM; raft calls it and Restore one at a time. A command that this
-// version cannot read is refused, like one that breaks a rule: the feature level
-// keeps such commands from being proposed (PROTOCOLS.md, 1).
+// Apply implements raft.FSM; raft never calls it concurrently with Restore. It refuses a command that it
+// cannot decode. The feature level prevents nodes from proposing such commands (PROTOCOLS.md, 1).
 func (f *fsm) Apply(l *raft.Log) any {
 	c, err := hashring.DecodeCommand(l.Data)
 	if err != nil {
@@ -52,10 +50,10 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return applied{state: next}
 }
 
-// Snapshot is raft.FSM: states are immutable, so the pointer is the snapshot.
+// Snapshot implements raft.FSM. States are immutable, so no copy is needed.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.state.Load()}, nil }
 
-// Restore is raft.FSM.
+// Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, snapshotMax+1))

@@ -11,17 +11,15 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// A Raft group that has lost its majority for good is founded anew, by one store, with the
-// ring state that an operator has agreed to (hashring.State.Refounded). Its number is the ring
-// version of that moment; 0 is the group that the cluster began with. Votes and logs belong
-// to one group:
-//   - the number stands in the database beside them, and what belongs to a former group is
-//     dropped once the ring names a newer one;
-//   - a stream is refused by whoever is in another group (Voter).
+// When a Raft group permanently loses its majority, one store founds a new group from a ring state that an
+// operator has approved (hashring.State.Refounded). The group's number is that state's version; the
+// original group is 0. Votes and logs are valid in one group only:
+//   - the database records their group, and drops them once the ring names a newer one;
+//   - a store refuses streams from other groups (Voter).
 
 var keyGroup = []byte("quorate-group")
 
-// enter makes d the store of the given group, if that is newer than its own.
+// enter switches d to the given group if that is newer than its own.
 func (d *disk) enter(group uint64) error {
 	own, err := d.GetUint64(keyGroup)
 	if err != nil {
@@ -37,7 +35,7 @@ func (d *disk) enter(group uint64) error {
 	return nil
 }
 
-// begin drops everything and begins the given group, in one batch; more adds to it.
+// begin deletes all data and records the given group in one batch. more, if not nil, adds to the batch.
 func (d *disk) begin(group uint64, more func(*leveldb.Batch) error) error {
 	var b leveldb.Batch
 	it := d.db.NewIterator(nil, nil)
@@ -64,8 +62,8 @@ func (d *disk) begin(group uint64, more func(*leveldb.Batch) error) error {
 	return nil
 }
 
-// Found makes the database in dir that of the first and only voter of a new group, whose
-// number is s.Group. The store's part in the former group must have been shut down. The spare gives way on a full disk.
+// Found resets the database in dir so that sid is the only voter of the new group s.Group. The store's
+// Raft must be shut down. If the disk is full, Found takes space from spare.
 func Found(dir string, sid hashring.SID, peerAddr string, s *hashring.State, spare *leveldisk.Spare) (err error) {
 	o := leveldisk.Options{Spare: spare}
 	db, storage, err := leveldisk.Open(dir, o)
@@ -92,16 +90,16 @@ func Found(dir string, sid hashring.SID, peerAddr string, s *hashring.State, spa
 	}
 	return d.begin(s.Group, func(b *leveldb.Batch) error {
 		b.Put(snapshotKey(s.Version, term), value)
-		b.Put(stableKey([]byte("CurrentTerm")), binary.BigEndian.AppendUint64(nil, term)) // raft's name for it
+		b.Put(stableKey([]byte("CurrentTerm")), binary.BigEndian.AppendUint64(nil, term)) // raft's key for the term
 		return nil
 	})
 }
 
-// Group is the Raft group of this store's votes and log.
+// Group returns the Raft group that this store's votes and log belong to.
 func (r *Raft) Group() uint64 { return r.disk.group.Load() }
 
-// Join takes a store that has no part in any group yet into the given one. False: it has
-// votes or a log of another, which only a new Open drops.
+// Join moves a store without Raft state into the given group. It returns false if the store has votes or a
+// log from an older group, which only Open drops.
 func (r *Raft) Join(group uint64) bool {
 	if r.Group() >= group {
 		return true
@@ -113,12 +111,12 @@ func (r *Raft) Join(group uint64) bool {
 	return true
 }
 
-// Voter is how Raft's streams name a store: as a member of its group. So members of a former
-// group can neither vote in the present one nor be elected by it.
+// Voter returns a store's id on Raft streams. The id depends on the group, so members of a former group
+// can neither vote nor be elected in the current one.
 func Voter(sid hashring.SID, group uint64) hashring.SID {
 	binary.BigEndian.PutUint64(sid[8:], binary.BigEndian.Uint64(sid[8:])^group)
 	return sid
 }
 
-// Voter is this store as streams from its group name it.
+// Voter returns this store's id on the streams of its group.
 func (r *Raft) Voter() hashring.SID { return Voter(r.cfg.SID, r.Group()) }

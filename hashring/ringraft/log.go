@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// logger shows raft's own lines to slog. Its INFO is about internals, so it
-// arrives as debug; what an operator needs to know is logged by this package.
+// logger forwards raft's log lines to slog. It lowers INFO to debug, because those lines are about
+// internals; this package logs what operators need.
 type logger struct {
 	log    *slog.Logger
 	name   string
@@ -25,8 +25,7 @@ func newLogger(l *slog.Logger) hclog.Logger {
 	return &logger{log: l.With("part", "raft"), repeat: &repeats{last: map[string]time.Time{}}}
 }
 
-// repeats holds back a warning that was given a moment ago: raft repeats itself
-// several times a second for as long as one voter is down.
+// repeats suppresses duplicate warnings, which raft emits several times a second while a voter is down.
 type repeats struct {
 	mu   sync.Mutex
 	last map[string]time.Time
@@ -51,8 +50,8 @@ func (r *repeats) again(msg string) bool {
 	return false
 }
 
-// quiet warnings are normal here: a store that is not alive has no address, and
-// a node outside the voters has no configuration of its own.
+// quiet reports whether a warning is expected: a dead store has no address, and a non-voter has no
+// configuration.
 func quiet(msg string) bool {
 	return strings.HasPrefix(msg, "unable to get address") || strings.HasPrefix(msg, "no known peers") ||
 		strings.HasPrefix(msg, "not part of stable configuration")

@@ -10,8 +10,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// NotLeaderError: this store does not lead; nothing was done. Leader and Addr are
-// zero and "" when it knows of no leader.
+// NotLeaderError means that this store is not the leader and did nothing. Leader and Addr are zero if no
+// leader is known.
 type NotLeaderError struct {
 	Leader hashring.SID
 	Addr   string
@@ -24,16 +24,16 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("raft: store %s at %s leads", e.Leader.Short(), e.Addr)
 }
 
-// ErrUnknown: the command was on its way and may or may not be committed. Every
-// ring command can be repeated: it carries what it expects.
+// ErrUnknown means that the command may or may not be committed. Ring commands carry their preconditions,
+// so retrying is safe.
 var ErrUnknown = errors.New("raft: outcome unknown")
 
-// enqueueWait bounds the wait for a place in raft's queue.
+// enqueueWait limits the wait for space in raft's queue.
 const enqueueWait = time.Second
 
-// Propose commits one command; the state it gives includes it. Off the leader it is
-// a *NotLeaderError; what the state machine refuses comes back as it is
-// (*hashring.Refusal); ErrUnknown when leadership or ctx ended on the way.
+// Propose commits one command and returns the resulting state. It returns a *NotLeaderError on a follower,
+// a *hashring.Refusal if Apply refuses the command, and ErrUnknown if leadership is lost or ctx ends
+// first.
 func (r *Raft) Propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	b, err := hashring.EncodeCommand(c)
 	if err != nil {
@@ -56,8 +56,8 @@ func (r *Raft) Propose(ctx context.Context, c hashring.Command) (*hashring.State
 	return a.state, nil
 }
 
-// Barrier waits until everything that was committed before the call is in State:
-// the ground for an authoritative read. Only on the leader.
+// Barrier waits until State includes everything committed before the call, which makes the next read
+// linearizable. It works only on the leader.
 func (r *Raft) Barrier(ctx context.Context) error {
 	if !r.IsLeader() {
 		return r.notLeader()
@@ -70,7 +70,7 @@ func (r *Raft) Barrier(ctx context.Context) error {
 
 func (r *Raft) notLeader() error {
 	sid, addr := r.Leader()
-	if sid == r.cfg.SID { // it has just won or lost: not to be asked
+	if sid == r.cfg.SID { // leadership has just changed; do not redirect to ourselves
 		sid, addr = hashring.SID{}, ""
 	}
 	return &NotLeaderError{Leader: sid, Addr: addr}

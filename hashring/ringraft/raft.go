@@ -1,10 +1,9 @@
-// Package ringraft is the small Raft group that commits ring commands
-// (PROTOCOLS.md, 1). The data path never asks it: without a quorum of it, requests
-// go on in the ring state there is.
+// Package ringraft runs the small Raft group that commits ring commands (PROTOCOLS.md, 1). The data path
+// never waits for it: if the group loses its quorum, requests continue with the last known ring.
 //
-// VerifyLeader is not used (it can be satisfied by an answer sent before the call;
-// Barrier is), nor LeadershipTransfer (it can leave a group without a leader), nor
-// pipelined replication (it can deadlock a follower).
+// It avoids three features of hashicorp/raft: VerifyLeader, which a reply sent before the call can satisfy
+// (use Barrier); LeadershipTransfer, which can leave the group leaderless; and pipelined replication,
+// which can deadlock a follower.
 package ringraft
 
 import (
@@ -24,30 +23,30 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/opt"
 )
 
-// Config of Open. SID, PeerAddr, Dir, Layer, AddrOf and Log are required.
+// Config configures Open. SID, PeerAddr, Dir, Layer, AddrOf and Log are required.
 type Config struct {
 	SID      hashring.SID
-	PeerAddr string // host:port of this node's peer port, as others reach it
-	Dir      string // of the small database; made when it is missing
-	// MustExist refuses a missing or empty Dir: a store that has been part of a
-	// cluster must not vote without the votes it gave.
+	PeerAddr string // the advertised host:port of this node's peer port
+	Dir      string // the database directory; created if missing
+	// MustExist refuses a missing or empty Dir. A cluster member that has forgotten its votes must not
+	// vote again.
 	MustExist bool
-	// Group is the Raft group that the saved ring names (hashring.State.Group). What Dir
-	// holds of a former group is void and dropped.
+	// Group is the Raft group of the saved ring (hashring.State.Group). Open drops data of older groups
+	// from Dir.
 	Group uint64
 	Layer Layer
-	// AddrOf gives the peer address of a store as known now; "": not known.
+	// AddrOf returns a store's current peer address, or "" if it is unknown.
 	AddrOf func(hashring.SID) string
-	// OnState gets every new state, on a goroutine of its own, in order; when it is
-	// slow, states in between are left out.
+	// OnState receives new states in order, on a dedicated goroutine. If it is slow, it misses
+	// intermediate states.
 	OnState func(*hashring.State)
-	// OnFatal: the log cannot be written any more, or a write hangs: the process
-	// must end. Called at most once, must not block. Nil: the error is only logged.
+	// OnFatal is called at most once, when a log write fails or hangs; the process must then exit. It must
+	// not block. If it is nil, the error is only logged.
 	OnFatal func(error)
-	// Paused, when true, cuts this node's Raft streams: a test takes the quorum away
-	// while the data path goes on. Nil: never.
+	// Paused, if set, cuts this node's Raft streams while it returns true. Tests use it to remove the
+	// quorum while the data path keeps running.
 	Paused func() bool
-	// Spare is taken from where the disk is full; nil: none.
+	// Spare, if set, supplies space when the disk is full.
 	Spare *leveldisk.Spare
 	Log   *slog.Logger
 
@@ -57,8 +56,8 @@ type Config struct {
 }
 
 const (
-	// snapshotEvery and trailingLogs bound the log: a state is a few KiB and
-	// changes rarely, so a follower that missed more takes a snapshot.
+	// snapshotEvery and trailingLogs limit the log's length. The state is a few KiB and rarely changes, so
+	// sending a snapshot to a lagging follower is cheap.
 	snapshotEvery = 512
 	trailingLogs  = 128
 	// writeBound is how long a synced write of the log may take.
@@ -68,11 +67,11 @@ const (
 	streamsMax = 3 // idle streams kept per voter
 )
 
-// ErrMissing is a Raft directory that should be there and is not.
+// ErrMissing means that Config.MustExist is set and the directory is missing or empty.
 var ErrMissing = errors.New("raft directory is missing or empty")
 
-// Damaged tells whether an error of Open is damage that no crash explains (D4): the
-// votes and entries of this store may be gone, and it must not vote under its id again.
+// Damaged reports whether an error from Open indicates damage that a crash cannot cause (D4). The store
+// may have lost votes and entries, so it must never vote under its id again.
 func Damaged(err error) bool {
 	var d *leveldisk.ErrDamaged
 	if errors.As(err, &d) || errors.Is(err, ErrCorrupt) {
@@ -82,8 +81,8 @@ func Damaged(err error) bool {
 	return errors.As(err, &table)
 }
 
-// Raft is this store's part in the group, voter or not. Its goroutines: publish,
-// which ends with Shutdown, and one per call that waits; raft has its own.
+// Raft is this store's Raft instance, whether or not it votes. Besides the library's goroutines it runs
+// publish until Shutdown, and one goroutine per waiting call.
 type Raft struct {
 	cfg       Config
 	log       *slog.Logger
@@ -100,15 +99,15 @@ type Raft struct {
 	reconcile sync.Mutex // one ReconcileVoters at a time
 
 	mu    sync.Mutex
-	asked int           // futures of raft without an answer
-	idle  chan struct{} // closed when there is none; nil: nobody waits for it
+	asked int           // the number of unresolved raft futures
+	idle  chan struct{} // closed when that number reaches 0; nil if there is no waiter
 
 	shutdown sync.Once
 	stopErr  error
 }
 
-// Open starts this store's part: with what Dir holds, or as a newcomer that waits
-// to be made a voter, or for Bootstrap.
+// Open starts Raft from the state in Dir. Without state, the store waits for a leader to add it or for
+// Bootstrap.
 func Open(cfg Config) (*Raft, error) {
 	r := &Raft{cfg: cfg, log: cfg.Log, fsm: newFSM(), stop: make(chan struct{})}
 	if err := r.openDisk(); err != nil {
@@ -143,7 +142,7 @@ func (r *Raft) openDisk() error {
 	return nil
 }
 
-// openDB opens what is there, or formats. An interrupted format is begun again.
+// openDB opens or creates the database. It restarts an interrupted creation.
 func (r *Raft) openDB() (*leveldb.DB, *leveldisk.Storage, error) {
 	o := leveldisk.Options{OnFatal: r.fatal, Spare: r.cfg.Spare, DB: &opt.Options{
 		WriteBuffer: 1 << 20, DisableBlockCache: true, OpenFilesCacheCapacity: 16, DisableSeeksCompaction: true,
@@ -173,15 +172,14 @@ func (r *Raft) openTransport() {
 	r.streams = newStreams(r.cfg.Layer, r.cfg.Paused, r.disk.group.Load)
 	c := &raft.NetworkTransportConfig{
 		Stream: r.streams, MaxPool: streamsMax, Timeout: rpcTimeout, Logger: newLogger(r.log),
-		MaxRPCsInFlight: 1, // pipelining can deadlock a follower for a whole leadership
+		MaxRPCsInFlight: 1, // pipelining can deadlock a follower until the leader changes
 	}
 	c.ServerAddressProvider = addresses{r.addrOf}
 	r.transport = &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(c), matched: map[raft.ServerID]uint64{}}
 }
 
-// addrOf gives the address that the Raft configuration has where no other is known: voters
-// that restart together know the ring, and with it their addresses, only once they have a
-// leader.
+// addrOf returns a store's address, falling back to the Raft configuration. Voters that restart together
+// need the fallback, because they learn the ring's addresses only after electing a leader.
 func (r *Raft) addrOf(id raft.ServerID) string {
 	sid, err := hashring.ParseSID(string(id))
 	if err != nil {
@@ -197,7 +195,7 @@ func (r *Raft) addrOf(id raft.ServerID) string {
 	return ""
 }
 
-// config gives a new leader about 0.7 to 1.6 s after the old one fell silent.
+// config returns settings that elect a new leader about 0.7 to 1.6 s after the old one fails.
 func (r *Raft) config() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = serverID(r.cfg.SID)
@@ -207,7 +205,7 @@ func (r *Raft) config() *raft.Config {
 	c.CommitTimeout = 100 * time.Millisecond
 	c.SnapshotInterval = time.Minute
 	c.SnapshotThreshold, c.TrailingLogs = snapshotEvery, trailingLogs
-	c.ShutdownOnRemove = false // a store that is no voter now may be one again
+	c.ShutdownOnRemove = false // a removed voter may be added again
 	c.NoLegacyTelemetry = true
 	if r.cfg.Fast {
 		c.HeartbeatTimeout, c.ElectionTimeout = 250*time.Millisecond, 250*time.Millisecond
@@ -223,7 +221,7 @@ func (r *Raft) config() *raft.Config {
 
 func serverID(s hashring.SID) raft.ServerID { return raft.ServerID(s.String()) }
 
-// publish hands states out, newest first when several wait.
+// publish passes the latest state to OnState after each change.
 func (r *Raft) publish() {
 	defer r.wg.Done()
 	var last uint64
@@ -240,14 +238,13 @@ func (r *Raft) publish() {
 	}
 }
 
-// HasState tells whether anything of Raft is on disk: if so there is nothing to
-// bootstrap.
+// HasState reports whether any Raft state is on disk, in which case Bootstrap would fail.
 func (r *Raft) HasState() bool {
 	has, err := raft.HasExistingState(r.disk, r.disk, snapshots{r.disk})
 	return has || err != nil
 }
 
-// Bootstrap makes a group of this store alone. It fails when there is state.
+// Bootstrap creates a group with this store as its only voter. It fails if Raft state exists.
 func (r *Raft) Bootstrap() error {
 	err := r.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: serverID(r.cfg.SID), Address: raft.ServerAddress(r.cfg.PeerAddr),
@@ -258,14 +255,14 @@ func (r *Raft) Bootstrap() error {
 	return nil
 }
 
-// State is the newest state this store has applied; never nil, Version 0 when
-// there is none. It needs no quorum.
+// State returns the latest state that this store has applied, without contacting peers. Before the first
+// command it is an empty state with Version 0.
 func (r *Raft) State() *hashring.State { return r.fsm.state.Load() }
 
-// IsLeader tells whether this store leads, as far as it knows.
+// IsLeader reports whether this store believes that it is the leader.
 func (r *Raft) IsLeader() bool { return r.raft.State() == raft.Leader }
 
-// Leader is who leads, as far as this store knows: zero and "" when nobody is known.
+// Leader returns the id and address of the last known leader, or zero values.
 func (r *Raft) Leader() (hashring.SID, string) {
 	addr, id := r.raft.LeaderWithID()
 	sid, err := hashring.ParseSID(string(id))
@@ -275,12 +272,11 @@ func (r *Raft) Leader() (hashring.SID, string) {
 	return sid, string(addr)
 }
 
-// LeaderCh says true when this store begins to lead and false when it ends; for one
-// reader, who sees the newest value.
+// LeaderCh delivers true when this store gains leadership and false when it loses it. It supports one
+// reader, which sees the latest value.
 func (r *Raft) LeaderCh() <-chan bool { return r.raft.LeaderCh() }
 
-// Shutdown stops everything, in the order that cannot hang: raft is told, its
-// streams are cut, then all of it is waited for.
+// Shutdown stops Raft. To avoid hanging, it signals raft, closes the streams, and only then waits.
 func (r *Raft) Shutdown() error {
 	r.shutdown.Do(func() {
 		r.settle()
@@ -299,12 +295,12 @@ func (r *Raft) Shutdown() error {
 	return r.stopErr
 }
 
-// settlePatience bounds the wait for answers of raft at a shutdown.
+// settlePatience limits the wait for raft's futures at shutdown.
 const settlePatience = 300 * time.Millisecond
 
-// settle waits until raft has answered all that was asked of it. One that is told to
-// stop between committing an entry and applying it answers never, so it is let finish
-// what it can finish first; what waits for a quorum it answers when it stops.
+// settle waits for pending futures. If raft stops between committing and applying an entry, that future
+// never resolves, so Shutdown lets it finish first. Futures that wait for a quorum resolve when raft
+// stops.
 func (r *Raft) settle() {
 	patience := time.NewTimer(settlePatience)
 	defer patience.Stop()
@@ -337,7 +333,7 @@ func (r *Raft) answered() {
 	}
 }
 
-// wait ends with f or with ctx, whichever is first.
+// wait waits until f resolves or ctx ends.
 func (r *Raft) wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	r.mu.Lock()

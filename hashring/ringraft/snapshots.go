@@ -17,13 +17,13 @@ import (
 
 const (
 	snapshotVersion = 1
-	// snapshotsKept: the newest, and the one before it should the newest be damaged.
+	// snapshotsKept includes one older snapshot in case the newest is damaged.
 	snapshotsKept = 2
-	// snapshotMax is the largest ring state with room for its frame.
+	// snapshotMax fits the largest ring state plus its header.
 	snapshotMax = hashring.MaxStateBytes + 1<<20
 )
 
-// snapshotHeader stands before the data: JSON, its length in four bytes before it.
+// snapshotHeader precedes the data, as JSON with a four-byte length prefix.
 type snapshotHeader struct {
 	ID            string `json:"id"`
 	Index         uint64 `json:"index"`
@@ -32,11 +32,11 @@ type snapshotHeader struct {
 	ConfigIndex   uint64 `json:"configuration_index"`
 }
 
-// snapshots is raft.SnapshotStore in the same database as the log: a snapshot is
-// one synced value, there entirely or not at all.
+// snapshots implements raft.SnapshotStore in the log's database. A snapshot is a single synced value, so
+// writing it is atomic.
 type snapshots struct{ d *disk }
 
-// sink gathers one snapshot; Close writes it.
+// sink buffers one snapshot until Close writes it.
 type sink struct {
 	d      *disk
 	header snapshotHeader
@@ -95,7 +95,7 @@ func (s *sink) Close() error {
 	return s.d.write(&b)
 }
 
-// snapshotKeys are oldest first.
+// snapshotKeys returns the keys of all snapshots, oldest first.
 func (d *disk) snapshotKeys() (keys [][]byte, err error) {
 	it := d.db.NewIterator(util.BytesPrefix([]byte{keySnapshot}), nil)
 	defer it.Release()
@@ -105,7 +105,7 @@ func (d *disk) snapshotKeys() (keys [][]byte, err error) {
 	return keys, it.Error()
 }
 
-// List gives the snapshots that are sound, newest first.
+// List returns the intact snapshots, newest first.
 func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	keys, err := s.d.snapshotKeys()
 	if err != nil {
@@ -115,7 +115,7 @@ func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	for i := len(keys) - 1; i >= 0; i-- {
 		meta, _, err := s.read(keys[i])
 		if errors.Is(err, ErrCorrupt) {
-			continue // the one before it takes its place
+			continue // fall back to the previous one
 		}
 		if err != nil {
 			return nil, err
@@ -125,7 +125,7 @@ func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return metas, nil
 }
 
-// Open gives one snapshot's data.
+// Open returns one snapshot's data.
 func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	var index, term uint64
 	if _, err := fmt.Sscanf(id, "%d-%d", &index, &term); err != nil {
@@ -155,7 +155,7 @@ func (s snapshots) read(key []byte) (*raft.SnapshotMeta, []byte, error) {
 		Configuration: c, ConfigurationIndex: h.ConfigIndex, Size: int64(len(data))}, data, nil
 }
 
-// encodeSnapshot: version, header length, header, data, CRC-32C of all before it.
+// encodeSnapshot returns the version, header length, header, data, and a CRC-32C of these.
 func encodeSnapshot(h *snapshotHeader, data []byte) ([]byte, error) {
 	head, err := json.Marshal(h)
 	if err != nil {
@@ -168,7 +168,7 @@ func encodeSnapshot(h *snapshotHeader, data []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), nil
 }
 
-// decodeSnapshot is the inverse; data aliases b.
+// decodeSnapshot is the inverse of encodeSnapshot; data aliases b.
 func decodeSnapshot(b []byte) (h snapshotHeader, data []byte, err error) {
 	if len(b) < 9 {
 		return h, nil, fmt.Errorf("%w: snapshot of %d bytes", ErrCorrupt, len(b))

@@ -11,26 +11,26 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Layer gives raw streams on the peer port; node/peer's Layer is one.
+// Layer provides raw streams on the peer port. Package node/peer implements it.
 type Layer interface {
 	Accept() (net.Conn, error)
 	Close() error
 	Addr() net.Addr
-	// Dial refuses a node at addr that is not target, as Raft.Voter says there.
+	// Dial fails unless Raft.Voter of the node at addr equals target.
 	Dial(addr string, target hashring.SID, timeout time.Duration) (net.Conn, error)
 }
 
 var errNoAddress = errors.New("the store's address is not known")
 
-// errPaused is what Raft's streams say while Config.Paused is true.
+// errPaused is returned by streams while Config.Paused is true.
 var errPaused = errors.New("raft traffic is paused")
 
-// streams is raft.StreamLayer over a Layer. It keeps every stream, so that Close
-// ends calls that wait for an answer instead of sitting them out.
+// streams adapts a Layer to raft.StreamLayer. It tracks open streams so that Close can interrupt pending
+// calls.
 type streams struct {
 	Layer
 	paused func() bool
-	group  func() uint64 // of this store's votes and log
+	group  func() uint64 // returns this store's Raft group
 
 	mu     sync.Mutex
 	conns  map[*stream]struct{}
@@ -71,7 +71,7 @@ func (s *streams) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn
 	}
 	at, target := splitTarget(addr)
 	if target.IsZero() {
-		return nil, errNoAddress // raft falls back to the one in its configuration, which names nobody
+		return nil, errNoAddress // raft fell back to its configured address, which has no store id
 	}
 	return s.keep(s.Layer.Dial(at, Voter(target, s.group()), timeout))
 }
@@ -113,9 +113,8 @@ func (c *stream) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// transport is raft's network transport that also remembers how far each follower
-// has come: raft keeps that to itself, and a newcomer must not vote before it has
-// the log.
+// transport wraps raft's network transport to track each follower's match index, which raft does not
+// expose. A new member must not vote until it has caught up.
 type transport struct {
 	*raft.NetworkTransport
 
@@ -124,7 +123,7 @@ type transport struct {
 	matched map[raft.ServerID]uint64
 }
 
-// AppendEntries is raft.Transport.
+// AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err == nil && resp.Success {
@@ -141,15 +140,15 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// match is the highest index that id is known to hold in this term.
+// match returns the highest index that id is known to hold in this term.
 func (t *transport) match(id raft.ServerID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.matched[id]
 }
 
-// addresses is raft.ServerAddressProvider: a store may have moved since the Raft
-// configuration was written.
+// addresses implements raft.ServerAddressProvider, because a store's address may have changed since the
+// Raft configuration was written.
 type addresses struct{ of func(raft.ServerID) string }
 
 func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
@@ -159,19 +158,19 @@ func (a addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", errNoAddress
 }
 
-// targetMark stands between an address and the store that is meant: raft dials addresses, and
-// a new store at the address of a lost one must not vote for it.
+// targetMark separates an address from the intended store's id. raft dials by address only, and a new
+// store at a lost store's address must not vote on its behalf.
 const targetMark = "#"
 
 func splitTarget(addr raft.ServerAddress) (at string, target hashring.SID) {
 	at, id, ok := strings.Cut(string(addr), targetMark)
 	if ok {
-		target, _ = hashring.ParseSID(id) // our own text
+		target, _ = hashring.ParseSID(id) // ServerAddr formatted it
 	}
 	return at, target
 }
 
-// EncodePeer is what others are told of this store's address.
+// EncodePeer returns the address to advertise, without the store id.
 func (t *transport) EncodePeer(id raft.ServerID, addr raft.ServerAddress) []byte {
 	at, _ := splitTarget(raft.ServerAddress(t.NetworkTransport.EncodePeer(id, addr)))
 	return []byte(at)

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// stepsMax bounds one reconciliation: five voters replaced one by one take 15.
+	// stepsMax limits the steps of one reconciliation. Replacing five voters takes 15.
 	stepsMax = 32
-	// catchUpPoll is how often a newcomer's progress is looked at.
+	// catchUpPoll is the interval for checking a new member's progress.
 	catchUpPoll = 20 * time.Millisecond
 )
 
@@ -24,11 +24,11 @@ type stepKind uint8
 
 const (
 	stepNone    stepKind = iota
-	stepRemove           // a server that is not wanted
-	stepAdd              // a newcomer that gets the log and has no vote
-	stepAddress          // a voter that moved
-	stepWait             // newcomers are still behind
-	stepPromote          // a newcomer becomes a voter
+	stepRemove           // remove an unwanted server
+	stepAdd              // add a non-voter
+	stepAddress          // update a voter's address
+	stepWait             // wait for non-voters to catch up
+	stepPromote          // promote a non-voter
 )
 
 type step struct {
@@ -37,7 +37,7 @@ type step struct {
 	addr raft.ServerAddress
 }
 
-// Voters are the stores that vote, in the newest configuration, sorted.
+// Voters returns the sorted voters of the latest configuration.
 func (r *Raft) Voters() []hashring.SID {
 	f := r.raft.GetConfiguration()
 	if f.Error() != nil {
@@ -53,13 +53,13 @@ func (r *Raft) Voters() []hashring.SID {
 	return out
 }
 
-// ReconcileVoters makes want the voters: one change at a time, newcomers first as
-// non-voters until they have the whole log, then vote by vote, an added one before
-// the removed one that it replaces, unless both have one address. The number is even
-// only between two such steps.
-// Only on the leader; it returns when done, when ctx ends or on the first error,
-// and goes on from wherever the group is when called again. Removing this store
-// itself comes last and ends its leadership.
+// ReconcileVoters changes the voters to want, one step at a time. New members join as non-voters until
+// they have caught up. Each is promoted before the voter it replaces is removed, unless they share an
+// address, so the number of voters is even only between those two steps. This store removes itself last,
+// which ends its leadership.
+//
+// It works only on the leader. It returns when it is done, when ctx ends, or at the first error; another
+// call resumes the work.
 func (r *Raft) ReconcileVoters(ctx context.Context, want []hashring.SID, addr func(hashring.SID) string) error {
 	if len(want)%2 == 0 {
 		return fmt.Errorf("raft: %d voters wanted, the number must be odd", len(want))
@@ -88,8 +88,7 @@ func (r *Raft) ReconcileVoters(ctx context.Context, want []hashring.SID, addr fu
 	return errors.New("raft: voters are not settled yet")
 }
 
-// take carries out one step that was planned on c. Raft refuses it when another
-// configuration has followed c.
+// take executes a step planned from c. Raft refuses it if the configuration has changed since.
 func (r *Raft) take(ctx context.Context, s step, c configuration) error {
 	var f raft.Future
 	switch s.kind {
@@ -113,8 +112,7 @@ func (k stepKind) String() string {
 	return [...]string{"none", "remove", "add", "address", "wait", "promote"}[k]
 }
 
-// awaitNewcomers waits until every server without a vote has the log up to what is
-// committed now.
+// awaitNewcomers waits until every non-voter has reached the current commit index.
 func (r *Raft) awaitNewcomers(ctx context.Context, servers []raft.Server) error {
 	goal := r.raft.CommitIndex()
 	t := time.NewTicker(catchUpPoll)
@@ -137,7 +135,7 @@ func (r *Raft) awaitNewcomers(ctx context.Context, servers []raft.Server) error 
 	}
 }
 
-// nextStep compares the configuration with what is wanted.
+// nextStep returns the next step from the current configuration toward want.
 func (r *Raft) nextStep(servers []raft.Server, want []hashring.SID, addr func(hashring.SID) string) (step, error) {
 	wanted := make(map[raft.ServerID]raft.ServerAddress, len(want))
 	for _, sid := range want {
@@ -171,10 +169,9 @@ func (r *Raft) nextStep(servers []raft.Server, want []hashring.SID, addr func(ha
 	return r.nextVote(servers, wanted), nil
 }
 
-// unwantedAt finds the server that has a newcomer's address and is to go: a node whose
-// disk was wiped comes back at its address under a new store id, and raft takes no
-// address twice. Its old vote goes first then; the store is dead, so the others need
-// each other before and after.
+// unwantedAt finds an unwanted server at addr. A wiped node returns at its old address with a new store
+// id, and raft rejects duplicate addresses, so the old server must be removed first. That server is dead,
+// so removing it costs no availability.
 func unwantedAt(servers []raft.Server, wanted map[raft.ServerID]raft.ServerAddress, addr raft.ServerAddress) (raft.ServerID, bool) {
 	for _, s := range servers {
 		if _, keep := wanted[s.ID]; !keep && s.Address == addr {
@@ -184,7 +181,7 @@ func unwantedAt(servers []raft.Server, wanted map[raft.ServerID]raft.ServerAddre
 	return "", false
 }
 
-// nextVote promotes or removes one voter; newcomers are all in the configuration.
+// nextVote promotes or removes one voter. All wanted servers must already be in the configuration.
 func (r *Raft) nextVote(servers []raft.Server, wanted map[raft.ServerID]raft.ServerAddress) step {
 	var voters int
 	var in, out []raft.Server
@@ -203,16 +200,16 @@ func (r *Raft) nextVote(servers []raft.Server, wanted map[raft.ServerID]raft.Ser
 		}
 	}
 	self := serverID(r.cfg.SID)
-	// The store that is furthest behind goes first: if a live voter went before a dead one, those
-	// left could be without a majority for ever. This store goes last.
+	// Remove the store that is furthest behind first: removing a live voter before a dead one could lose
+	// the majority permanently. Remove this store last.
 	slices.SortFunc(out, func(a, b raft.Server) int {
 		return cmp.Or(boolCompare(a.ID == self, b.ID == self), cmp.Compare(r.transport.match(a.ID), r.transport.match(b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 	promote := len(in) > 0 && (voters <= len(wanted) || len(out) == 0)
 	switch {
-	case behind && voters%2 == 1: // all of them first: the number stays odd meanwhile
+	case behind && voters%2 == 1: // wait for all non-voters while the number of voters is odd
 		return step{kind: stepWait}
-	case behind && promote: // without the log it would refuse its vote to members that it does not know
+	case behind && promote: // without the log it would not vote for members it does not know
 		return step{kind: stepWait}
 	case promote:
 		return step{stepPromote, in[0].ID, in[0].Address}
