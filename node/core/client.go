@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// onClient takes a request of this node's own front end.
+// onClient handles a request from one of this node's front ends.
 func (c *Core) onClient(r *Request) {
 	to := origin{waiter: r.Waiter}
 	if r.Op == OpGet || r.Op == OpPut || r.Op == OpDelete {
@@ -26,12 +26,12 @@ func (c *Core) onClient(r *Request) {
 	}
 }
 
-// onForward takes a request that another node could not coordinate as an owner.
+// onForward handles a request that another node could not coordinate itself.
 func (c *Core) onForward(m *Message) {
-	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // whoever asks, a client waits
+	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // a client is waiting, so its latency counts
 	r := m.Request
 	bucket, ok := c.ring.Bucket(r.Bucket)
-	if ok && former(m, bucket.ID) { // maybe of another mode
+	if ok && former(m, bucket.ID) { // the earlier bucket may have had another mode
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
 		return
 	}
@@ -40,7 +40,7 @@ func (c *Core) onForward(m *Message) {
 		return
 	}
 	switch {
-	case r.Op == OpDelete && !r.HasContext: // who forwards one has read what it deletes
+	case r.Op == OpDelete && !r.HasContext: // the forwarder must first read what it deletes
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	case !ok || c.stale(m):
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
@@ -59,7 +59,7 @@ func (c *Core) onForward(m *Message) {
 	}
 }
 
-// notLeading is why this store coordinates no write of a key.
+// notLeading returns the reason why this store cannot coordinate writes of a key.
 func (c *Core) notLeading(pl *plan) quorum.Reason {
 	switch {
 	case c.out:
@@ -70,7 +70,7 @@ func (c *Core) notLeading(pl *plan) quorum.Reason {
 	return quorum.ReasonNotOwner
 }
 
-// begin plans a client's request and takes the road of its kind.
+// begin plans a client's request and dispatches it by kind.
 func (c *Core) begin(to origin, r *Request) {
 	bucket, ok := c.ring.Bucket(r.Bucket)
 	if !ok {
@@ -109,7 +109,7 @@ func (c *Core) begin(to origin, r *Request) {
 	}
 }
 
-// beginWrite mints a write here, at a full owner, or takes it to one.
+// beginWrite coordinates a write if this store is a full owner, and forwards it otherwise.
 func (c *Core) beginWrite(to origin, r *Request, pl plan) {
 	if pl.leads(c.cfg.Self) {
 		c.coordinateWrite(to, r, pl, true)
@@ -122,12 +122,12 @@ func fits(bucket, hash uint64, pl *plan) bool {
 	return hashring.BucketID(bucket) == pl.bucket.ID && hash == pl.hash
 }
 
-// stale tells that m was planned under an older epoch of its partition.
+// stale reports whether m was planned under an older epoch of its partition.
 func (c *Core) stale(m *Message) bool {
 	return m.Epoch < c.ring.Partitions[m.Partition].PlanEpoch() && !plant.Is(plant.OldEpoch)
 }
 
-// ahead tells that m was planned with ring state this shard does not have yet.
+// ahead reports whether m was planned with ring state that this shard does not have yet.
 func (c *Core) ahead(m *Message) bool {
 	if m.RingVersion <= c.ring.Version {
 		return false

@@ -1,8 +1,8 @@
 package core
 
-// CompareNow asks for a complete, thorough exchange of a partition, or of all of this
-// shard's (-1), with each other full owner, begun from now on, and returns how many. It
-// is for an operator: exchanges go on without being asked.
+// CompareNow requests a new, thorough exchange with every other full owner of a partition (-1: of all the
+// shard's partitions) and returns the number requested. It is for operators; routine exchanges run without
+// it.
 func (c *Core) CompareNow(partition int) (pairs int) {
 	if c.ring == nil || !c.ring.HasRing() || !c.confirmed {
 		return 0

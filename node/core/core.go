@@ -26,24 +26,24 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Bounds of a shard. Each is reached by a test.
+// Limits of a shard. A test reaches each of them.
 const (
 	MaxOps        = 16 << 10 // requests in flight; more are Overloaded
 	MaxOverlay    = 64 << 20 // bytes staged and not yet durable; more writes are Overloaded
 	MaxParked     = 1024     // peer messages waiting for a newer ring
 	MaxLoads      = 16 << 10 // slices being read for listings and hand-offs; more are refused
 	parkedFor     = 2 * time.Second
-	suspectFor    = time.Second            // fast suspicion expires by itself
-	lateAfter     = 500 * time.Millisecond // an owner that has not acked by then gets a stand-in
-	finishFor     = 5 * time.Second        // a write that has been answered waits so long for the other owners
+	suspectFor    = time.Second            // how long a suspicion lasts
+	lateAfter     = 500 * time.Millisecond // an owner that has not acked by then gets a fallback
+	finishFor     = 5 * time.Second        // how long an answered write waits for the other owners
 	maxRequestAge = MaxDeadline
 
-	// defaultHintAge is as long as a machine is usually away. What has been away longer
-	// is made up by exchanges, which read less than all its hints.
+	// defaultHintAge covers a typical outage. After a longer one, exchanges read less than delivering all
+	// the hints would.
 	defaultHintAge = 3 * time.Hour
 )
 
-// Config of a shard. The zero Limits are the defaults.
+// Config configures a shard. Zero limits select the defaults.
 type Config struct {
 	Self   hashring.SID
 	Shard  int // this shard handles partitions p with p % Shards == Shard
@@ -51,34 +51,32 @@ type Config struct {
 	Rand   *rand.Rand // actors and request ids; seeded by the caller
 	// HLCBound is the greatest durable clock bound of the store (E9).
 	HLCBound version.HLC
-	// Boot names this process; all its shards share it, and the clock they are
-	// stepped with. 0: drawn from Rand.
+	// Boot identifies this process. All its shards share it and the monotonic clock. 0: drawn from Rand.
 	Boot uint64
-	// HintBytes bounds the hints of this shard: above it the oldest go, an eighth above
-	// it new ones are refused (E3). 0: 256 MiB.
+	// HintBytes limits this shard's hints. Above it the oldest are evicted; an eighth above it new ones
+	// are refused (E3). 0: 256 MiB.
 	HintBytes int64
-	// HintAge bounds how old a hint becomes, likewise. 0: defaultHintAge; below 0: not.
+	// HintAge is the age at which hints are evicted. 0: defaultHintAge; negative: no limit.
 	HintAge time.Duration
-	// Starts is the store's durable boot count: its incarnation in purge rounds (D6).
-	// 0: it takes part in none.
+	// Starts is the store's durable boot count, which purge rounds use to detect restarts (D6). 0: the
+	// store takes no part in them.
 	Starts uint64
-	// PurgeEvery is the least time between two purge rounds of a partition. 0: a minute.
+	// PurgeEvery is the minimum time between two purge rounds of a partition. 0: a minute.
 	PurgeEvery time.Duration
 
-	// RepairOff keeps no trees and compares nothing: a measurement's other side.
+	// RepairOff disables hash trees and exchanges, to measure what they cost.
 	RepairOff bool
-	// RepairTarget is the p99 of client requests that background work must not push it
-	// over; RepairFloor and RepairCeiling bound its bytes a second, of all shards of the
-	// store together. 0: 25 ms, 4 MiB, 128 MiB.
+	// RepairTarget is the client p99 latency above which background work slows down. RepairFloor and
+	// RepairCeiling bound its bytes per second for the whole store. 0: 25 ms, 4 MiB, 128 MiB.
 	RepairTarget               time.Duration
 	RepairFloor, RepairCeiling int64
-	// ScrubEvery is how long one scrub of everything takes. 0: a day.
+	// ScrubEvery is the duration of one full scrub. 0: a day.
 	ScrubEvery time.Duration
 
-	// Strong are the options of strong partitions' replicas.
+	// Strong configures the replicas of strong partitions.
 	Strong strong.Options
-	// WaitCount and WaitBytes are how many requests of clients to strong buckets may wait for
-	// long, and the bytes of their values. 0: 1,024 and 64 MiB.
+	// WaitCount and WaitBytes limit the long-waiting client requests to strong buckets and the total size
+	// of their values. 0: 1,024 and 64 MiB.
 	WaitCount, WaitBytes int
 }
 
@@ -141,12 +139,12 @@ type Core struct {
 	stats       Stats
 }
 
-// op is a request this shard coordinates and has not finished.
+// op is an operation in progress: a request that this shard coordinates, or background work.
 type op interface {
-	onMessage(c *Core, m *Message)      // a reply to it
-	onTimer(c *Core, k timerKind)       // one of its timers
-	onDurable(c *Core)                  // what it waited for with awaitSync
-	onDown(c *Core, store hashring.SID) // its connection to this store is gone
+	onMessage(c *Core, m *Message)      // a reply arrived
+	onTimer(c *Core, k timerKind)       // one of its timers fired
+	onDurable(c *Core)                  // the batch passed to awaitSync is durable
+	onDown(c *Core, store hashring.SID) // the connection to store was lost
 }
 
 type wait struct {
@@ -154,7 +152,7 @@ type wait struct {
 	op  uint64
 }
 
-// New is a shard at start: it knows no ring and answers as no owner.
+// New returns a shard that has no ring yet and is not confirmed as an owner.
 func New(cfg Config, eng Engine) *Core {
 	if plant.Is(plant.ClockForgetsBound) {
 		cfg.HLCBound = 0
@@ -200,8 +198,8 @@ func New(cfg Config, eng Engine) *Core {
 	}
 }
 
-// Step takes what has happened and returns what is to be done. The Ready is valid
-// until the next Step; its Batch stays valid.
+// Step processes events and returns the work for the driver. The Ready is valid until the next Step; its
+// Batch stays valid.
 func (c *Core) Step(now Now, events []Event) *Ready {
 	if now.ClusterMS == 0 || plant.Is(plant.ExpiryByOneClock) {
 		now.ClusterMS = now.WallMS
@@ -225,7 +223,7 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	return &c.ready
 }
 
-// soonest of two times, of which 0 is never.
+// soonest returns the earlier of two times, where 0 means never.
 func soonest(a, b time.Duration) time.Duration {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -270,8 +268,7 @@ func (c *Core) event(e *Event) {
 	}
 }
 
-// onMessage looks at the envelope, which is the same for all kinds, and hands the
-// rest to the kind's own file.
+// onMessage checks the header that all messages share, then routes the message.
 func (c *Core) onMessage(m *Message) {
 	delete(c.suspects, m.From)
 	delete(c.strong.downs, m.From)
@@ -334,7 +331,7 @@ func (c *Core) dispatch(m *Message) {
 	}
 }
 
-// onSynced: batches up to seq are durable. What waited for them goes on.
+// onSynced records that batches up to seq are durable and resumes the work that waited for them.
 func (c *Core) onSynced(seq uint64) {
 	if plant.Is(plant.SyncCountsAhead) {
 		seq = min(seq+1, c.lastSeq)
@@ -350,7 +347,7 @@ func (c *Core) onSynced(seq uint64) {
 	}
 }
 
-// awaitSync calls the op's onDurable once batch seq is durable, at once if it is.
+// awaitSync calls the op's onDurable when batch seq is durable, which may be immediately.
 func (c *Core) awaitSync(seq, id uint64) {
 	if seq > c.durable {
 		// seq is the newest batch or an older one: keep the list in order.
@@ -364,8 +361,7 @@ func (c *Core) awaitSync(seq, id uint64) {
 	c.ops[id].onDurable(c)
 }
 
-// addOp registers an op and returns its id: the shard in the top byte, so that a
-// reply finds its way back.
+// addOp registers an op and returns its id.
 func (c *Core) addOp(o op) uint64 {
 	c.lastOp++
 	id := uint64(c.cfg.Shard)<<56 | c.lastOp
@@ -373,7 +369,7 @@ func (c *Core) addOp(o op) uint64 {
 	return id
 }
 
-// ShardOf is the shard that a reply with this id belongs to.
+// ShardOf returns the shard that a reply with this id belongs to.
 func ShardOf(id uint64) int { return int(id >> 56) }
 
 func (c *Core) onDown(store hashring.SID) {

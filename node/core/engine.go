@@ -10,25 +10,24 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// ErrCorrupt is a record that is there and cannot be trusted (D4): quarantine,
-// never "absent".
+// ErrCorrupt means that a record exists but is damaged. It is quarantined, never treated as absent (D4).
 var ErrCorrupt = errors.New("record fails its checksum")
 
-// Engine is what a shard reads synchronously: point records of settled data. Its
-// objects are shared and immutable. An absent row is nil without error.
+// Engine serves a shard's synchronous point reads of durable data. The objects it returns are shared and
+// immutable. An absent row is nil without an error.
 type Engine interface {
 	Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error)
 	// Summary returns the record, or its version.Object.Summary if that is cheaper to read.
 	Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error)
 	Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error)
-	// Counters of a partition; the zero value when there are none.
+	// Counters returns a partition's counters, or the zero value if it has none.
 	Counters(p uint32) (Counters, error)
 	StrongEngine
 }
 
-// StrongEngine is the same for strong partitions (PROTOCOLS.md, 3): what the store has
-// of one at its start, the zero value when it has nothing, and point records as
-// strong.Storage wants them. What cannot be trusted is an error, never absent (D4).
+// StrongEngine serves the reads of strong partitions (PROTOCOLS.md, 3): the state saved before this start
+// (the zero value if there is none) and the point reads of strong.Storage. Damaged data is an error, never
+// absent (D4).
 type StrongEngine interface {
 	StrongSaved(p uint32) (strong.Saved, error)
 	StrongEntry(p uint32, index uint64) (*strong.Entry, error)
@@ -40,19 +39,19 @@ type StrongEngine interface {
 // low bits of its hash (placement uses the high ones).
 const Leaves = 4096
 
-// LeafOf is the leaf of a key by its hash.
+// LeafOf returns the leaf for a key's hash.
 func LeafOf(hash uint64) uint16 { return uint16(hash % Leaves) }
 
-// Batch is all durable effects of one step. The driver commits it as one synced
-// write, batches in order of Seq, several together when they have gathered.
+// Batch holds all durable effects of one step. The driver commits batches in Seq order, one or more per
+// synced write.
 type Batch struct {
-	Seq      uint64 // of the shard, from 1
+	Seq      uint64 // per shard, starting at 1
 	Records  []RecordWrite
 	Hints    []HintWrite
 	Counters []CountersWrite
 	// HLCBound, when not zero, is the new durable bound of this shard's clock (E9).
 	HLCBound version.HLC
-	// Strong are the effects on strong partitions, in their order (D1).
+	// Strong holds the effects on strong partitions, in order (D1).
 	Strong []StrongWrite
 }
 
@@ -62,7 +61,7 @@ type StrongWrite struct {
 	strong.Write
 }
 
-// Empty tells that there is nothing to commit.
+// Empty reports whether there is nothing to commit.
 func (b *Batch) Empty() bool {
 	return len(b.Records) == 0 && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0
 }
@@ -80,7 +79,7 @@ type RecordWrite struct {
 // Count adds a record to the counters.
 func (c *Counters) Count(o *version.Object) { c.count(o, +1) }
 
-// LeafVersion is the value of the leaf row.
+// LeafVersion returns the value of the leaf row.
 func (w *RecordWrite) LeafVersion() uint64 {
 	if w.Version != 0 {
 		return w.Version
@@ -104,13 +103,13 @@ type CountersWrite struct {
 	Counters  Counters
 }
 
-// Counters is kept per partition in the batch of the write that changes it.
+// Counters are a partition's totals. They are saved in the batch of the write that changes them.
 type Counters struct {
 	Keys       uint64 // records with a live value
 	Tombstones uint64 // records that are only tombstones
-	Bytes      uint64 // about, of the records
-	Expiring   uint64 // records with a live value that expires some time (E8)
-	// Hints are the lines of the shard's hint book (E3), by target.
+	Bytes      uint64 // approximate size of the records
+	Expiring   uint64 // records with a live value that has an expiry (E8)
+	// Hints holds the partition's lines of the hint index, one per target (E3).
 	Hints []antientropy.HintLine
 }
 
@@ -118,42 +117,40 @@ func (c *Counters) equal(o *Counters) bool {
 	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring && slices.Equal(c.Hints, o.Hints)
 }
 
-// LoadKind says what a load walks.
+// LoadKind selects what a Load reads.
 type LoadKind uint8
 
 const (
 	LoadRecords LoadKind = iota + 1 // of one bucket in one partition, in key order
 	LoadHints                       // of one partition for one target, in (bucket, key) order
-	// LoadLeafRows: leaf rows of one partition in the order of antientropy.Pos, behind
-	// LeafAfter, up to LeafUpto; of Leaves, which rise, or of all if there are none.
-	// Rows have Leaf, Bucket, Key and Version.
+	// LoadLeafRows reads a partition's leaf rows in antientropy.Pos order, after LeafAfter and up to
+	// LeafUpto. Leaves, if set, must be ascending and restricts the read. Rows have Leaf, Bucket, Key and
+	// Version.
 	LoadLeafRows
-	// LoadObjects: the records of Keys, in their order; Object is nil where there is
-	// none. One that cannot be trusted is a Damaged row and does not end the slice.
+	// LoadObjects reads the records of Keys, in order. An absent record has a nil Object. A damaged one is
+	// a Damaged row and does not end the slice.
 	LoadObjects
-	// LoadPurgeable: the records of one partition that a purge round concerns, by bucket
-	// and key behind those of LeafAfter (its Leaf is 0): only tombstones, or a sibling
-	// that expires at or before AtMS. A slice ends also after a bounded walk that found
-	// nothing, so there may be More without a row; damaged records are left out.
+	// LoadPurgeable reads a partition's records that hold only tombstones, or a sibling that expires at or
+	// before AtMS, in (bucket, key) order after LeafAfter (whose Leaf is 0). It skips damaged records. The
+	// search is bounded, so a slice may have More set but no rows.
 	LoadPurgeable
-	// LoadScrubRecords walks all records of one partition, by bucket and key behind those
-	// of LeafAfter, each against its checksum and its leaf row as of the same moment. Only
-	// those that are wrong come back, as Damaged rows; Walked and Bytes say what was read.
-	// Keys are the buckets there are, with their names as keys: those decide the leaf of
-	// a record. Records of other buckets are passed over.
+	// LoadScrubRecords checks a partition's records against their checksums and leaf rows in one snapshot,
+	// in (bucket, key) order after LeafAfter. It returns only bad records, as Damaged rows. Keys lists the
+	// existing buckets with their names, which determine a record's leaf. Records of other buckets are
+	// skipped.
 	LoadScrubRecords
-	// LoadScrubLeaves walks all leaf rows behind LeafAfter, each against its record.
+	// LoadScrubLeaves checks the leaf rows after LeafAfter against their records.
 	LoadScrubLeaves
-	// LoadStrong: a slice of the values or the completion records (Part) of a generation of
-	// a strong partition, behind After: Loaded.Strong, Next, More.
+	// LoadStrong reads the values or completion records (Part) of one generation of a strong partition,
+	// starting after After. It fills Loaded.Strong, Next and More.
 	LoadStrong
-	// LoadStrongLive: live values of one bucket of a generation in key order, as for
-	// LoadRecords (Prefix, Start, After, Brief): rows have Key and Strong.
+	// LoadStrongLive reads the live values of one bucket and generation in key order, with the options of
+	// LoadRecords (Prefix, Start, After, Brief). Rows have Key and Strong.
 	LoadStrongLive
 )
 
-// Load is a read that may be long. It comes back as one Loaded event with at most
-// MaxRows rows and about MaxBytes bytes, of durable state only.
+// Load is a possibly slow read of durable state. Its result, a slice of at most MaxRows rows and about
+// MaxBytes bytes, arrives as one Loaded event.
 type Load struct {
 	Token     uint64
 	Kind      LoadKind
@@ -185,16 +182,15 @@ const LoadSliceBytes = 256 << 10
 type Loaded struct {
 	Token uint64
 	Rows  []Row
-	// Last is the place of the last row that was looked at: leaf rows, purgeable. The
-	// next slice goes on behind it.
+	// Last is the position of the last row examined (leaf rows, purgeable). The next slice starts after
+	// it.
 	Last antientropy.Pos
 	More bool
 	Err  error
-	// Walked and Bytes are the rows and bytes read, Counted what the records among them
-	// count in the partition's counters, damaged ones left out: scrub.
+	// For a scrub, Walked and Bytes are the rows and bytes read, and Counted totals the intact records.
 	Walked, Bytes uint64
 	Counted       Counters
 
 	Strong []strong.Row // strong
-	Next   []byte       // strong: where the next slice goes on
+	Next   []byte       // strong: where the next slice starts
 }

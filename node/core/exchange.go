@@ -23,12 +23,12 @@ type lead struct {
 	x       *antientropy.Exchange
 	tree    *antientropy.Tree
 	class   antientropy.Class
-	wake    time.Duration // of the timer that is set
+	wake    time.Duration // when the pending timer fires
 	sending bool          // a request waits for the pacer
 	over    bool
 }
 
-// leadNext begins the exchanges that the schedule names.
+// leadNext starts the exchanges that are due.
 func (c *Core) leadNext() {
 	r := &c.repair
 	for {
@@ -64,7 +64,7 @@ func (c *Core) lead(due antientropy.Due) {
 	c.carry(l, do)
 }
 
-// carry does what an exchange wants done.
+// carry performs the action that an exchange asks for.
 func (c *Core) carry(l *lead, do antientropy.Do) {
 	if l.over {
 		return
@@ -91,7 +91,7 @@ func (c *Core) carry(l *lead, do antientropy.Do) {
 	}
 }
 
-// shipCost is what a message still costs: rows were paid for when they were read.
+// shipCost returns the pacer cost of sending m. Rows were paid for when they were read.
 func shipCost(m *antientropy.Message) int64 {
 	if len(m.Rows) > 0 {
 		return 0
@@ -99,8 +99,8 @@ func shipCost(m *antientropy.Message) int64 {
 	return int64(m.Size())
 }
 
-// endLead: the result counts once all it speaks of is durable here; at the other end
-// it is.
+// endLead ends an exchange. Its result counts once everything it covers is durable here, as it already is
+// at the peer.
 func (c *Core) endLead(l *lead, do antientropy.Do) {
 	r := &c.repair
 	l.over = true
@@ -122,8 +122,7 @@ func (c *Core) ended(pair antientropy.Pair, result antientropy.Result) {
 	c.exchangesEnded(pair.Partition)
 }
 
-// leadChanged ends an exchange that began under another epoch or purge generation, or
-// with a tree that is not used any more.
+// leadChanged stops an exchange whose epoch, purge generation or tree is out of date.
 func (c *Core) leadChanged(l *lead) {
 	switch {
 	case int(l.pair.Partition) >= len(c.ring.Partitions):
@@ -134,8 +133,8 @@ func (c *Core) leadChanged(l *lead) {
 	}
 }
 
-// sendExchange: what is said of this replica, digests too, is durable here before it
-// leaves. Else two replicas might agree on what one of them then loses.
+// sendExchange sends m once everything it reveals, including digests, is durable. Otherwise two replicas
+// could agree on data that one of them then loses.
 func (c *Core) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	c.repair.stats.OutBytes += m.Size()
 	seq := c.lastSeq
@@ -145,7 +144,7 @@ func (c *Core) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	c.sendAfter(seq, &Message{Kind: MsgExchange, To: pair.Peer, Partition: pair.Partition, N: uint8(pair.N), ID: m.Exchange, Exchange: m})
 }
 
-// onExchange takes a message of the other end of an exchange, led here or there.
+// onExchange handles an exchange message, whichever side leads.
 func (c *Core) onExchange(m *Message) {
 	x := m.Exchange
 	pair := antientropy.Pair{Partition: m.Partition, N: int(m.N), Peer: m.From}
@@ -172,8 +171,8 @@ func (c *Core) onExchange(m *Message) {
 	}
 }
 
-// nameRows gives the rows of a message their placement hashes. known: all their buckets
-// are; sound: they belong to the pair's tree.
+// nameRows fills in the rows' placement hashes. It reports whether all their buckets are known, and
+// whether the rows belong to the pair's tree.
 func (c *Core) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known, sound bool) {
 	known, sound = true, true
 	for i := range rows {

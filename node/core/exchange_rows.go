@@ -9,12 +9,11 @@ import (
 
 var errTooManyLoads = errors.New("too many slices are being read")
 
-// exchangeLoad reads rows for either end.
+// exchangeLoad reads rows for either side of an exchange.
 //
-// The tree is ahead of the disk: leaf rows are read when what it knows is durable, so
-// that what is missing from them has changed it since, and is found so. An object that
-// was staged when the read began, or is now, may be missing from what was read: the
-// newest is taken from where it is.
+// The tree is ahead of the disk, so leaf rows are read only once its current contents are durable. Any
+// write they miss has changed the tree since and is detected that way. An object that was staged when the
+// read began, or is staged now, may be stale in the result and is looked up again.
 func (c *Core) exchangeLoad(pair antientropy.Pair, class antientropy.Class, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
 	cost := c.loadCost(pair, l)
 	c.pay(class, cost, func() {
@@ -44,7 +43,7 @@ func (c *Core) exchangeLoad(pair antientropy.Pair, class antientropy.Class, l *a
 	})
 }
 
-// loadCost is about the bytes that a load will read.
+// loadCost estimates the bytes that a load will read.
 func (c *Core) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.part(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
@@ -82,7 +81,7 @@ func (c *Core) loadObjects(pair antientropy.Pair, class antientropy.Class, cost 
 	})
 }
 
-// newest is a key's object now, given what was read of it.
+// newest returns a key's current object, given the row that was loaded for it.
 func (c *Core) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool) antientropy.Row {
 	out := antientropy.Row{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Object: read.Object, Damaged: read.Damaged}
 	if s := c.overlay.record(p, key.Bucket, key.Key); s != nil || wasStaged || c.quarantined(p, key.Bucket, key.Key) {
@@ -95,7 +94,7 @@ func (c *Core) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool)
 	return out
 }
 
-// exchangeApply merges rows that came by an exchange, and tells when they are durable.
+// exchangeApply merges rows received in an exchange and calls then when they are durable.
 func (c *Core) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
 	cost, keys := int64(0), make([]Row, len(rows))
 	for i := range rows {
@@ -126,16 +125,16 @@ func (c *Core) exchangeApply(pair antientropy.Pair, class antientropy.Class, row
 	})
 }
 
-// applyRows merges them all, or as far as there is room. A store that is being built,
-// or was away, takes them raw: they come from a full owner in its present session (E6b). So
-// does who takes over from the only owner of a key: nobody else has ever held it.
+// applyRows merges as many rows as the store accepts. A building or absent store skips the purge guard,
+// because the rows come from a full owner in the current session (E6b). So does a store that takes over
+// from a key's only owner, because no other store ever held the key.
 func (c *Core) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uint64, why antientropy.Reason) {
 	sole := pair.N == 1 && isIn(c.ring.Partitions[pair.Partition].Absent, pair.Peer)
 	for i := range rows {
 		r := &rows[i]
 		bucket, ok := c.ring.BucketByID(r.Bucket)
 		if !ok || r.Object == nil {
-			continue // dropped since
+			continue // deleted in the meantime
 		}
 		merge := c.mergeRecord
 		if sole || c.lacks(pair.Partition, bucket) {

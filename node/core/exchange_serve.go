@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// serving is a request of an exchange that another store leads.
+// serving is a request being served for an exchange that another store leads.
 type serving struct {
 	pair  antientropy.Pair
 	req   *antientropy.Message
@@ -17,8 +17,7 @@ type serving struct {
 	over  bool
 }
 
-// serveRequest answers a request, or ends what an end tells of. A request that comes
-// again while it is worked on is that request.
+// serveRequest handles a request or MsgEnd. It ignores duplicates of a request in progress.
 func (c *Core) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, sound bool) {
 	r := &c.repair
 	if !r.on {
@@ -61,7 +60,7 @@ func (c *Core) serveRequest(pair antientropy.Pair, m *antientropy.Message, known
 	c.carryServing(v, do)
 }
 
-// admitExchange lets a peer lead, and gives way to it when both have begun.
+// admitExchange decides whether a peer may lead. If both sides have started, this one may have to yield.
 func (c *Core) admitExchange(pair antientropy.Pair) antientropy.Reason {
 	why, yield := c.repair.sched.Admit(c.now.Mono, pair)
 	if yield {
@@ -74,7 +73,7 @@ func (c *Core) admitExchange(pair antientropy.Pair) antientropy.Reason {
 	return why
 }
 
-// exchangeView is what this store knows of the partition now.
+// exchangeView returns this store's current view of the partition.
 func (c *Core) exchangeView(pair antientropy.Pair) antientropy.View {
 	v := antientropy.View{Epoch: c.ring.Partitions[pair.Partition].PlanEpoch(), Generation: c.ring.Purge(pair.Partition).Generation,
 		Tree: c.part(pair.Partition).treeOf(pair.N)}
@@ -84,7 +83,7 @@ func (c *Core) exchangeView(pair antientropy.Pair) antientropy.View {
 	case !owns || role == hashring.Out || !c.confirmed:
 		v.Refuse = antientropy.ReasonNotFull
 	case !ok || peer != hashring.Full || !c.ring.Owns(pair.Partition, pair.N, pair.Peer):
-		v.Refuse = antientropy.ReasonNotFull // a store that is being built leads none (E13)
+		v.Refuse = antientropy.ReasonNotFull // a building store leads no exchange (E13)
 	}
 	return v
 }
@@ -114,8 +113,8 @@ func (c *Core) carryServing(v *serving, do antientropy.Do) {
 	}
 }
 
-// sendServed ends the request; and the exchange, as far as this end is concerned, when its
-// open was refused or found nothing to do.
+// sendServed sends the reply. If the open was refused or found no difference, this also ends the exchange
+// on this side.
 func (c *Core) sendServed(v *serving, m *antientropy.Message) {
 	if v.over {
 		return

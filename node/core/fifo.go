@@ -1,7 +1,7 @@
 package core
 
-// fifo is a queue whose array is used again: what is appended to a slice that is cut
-// at its front moves through memory for ever.
+// fifo is a queue that reuses its array. A slice that is appended to and cut at the front would keep
+// reallocating.
 type fifo[T any] struct {
 	items []T
 	head  int
@@ -21,7 +21,7 @@ func (q *fifo[T]) push(x T) {
 }
 
 func (q *fifo[T]) pop() (x T) {
-	x, q.items[q.head] = q.items[q.head], x // what has been taken must not be kept alive
+	x, q.items[q.head] = q.items[q.head], x // do not keep the item alive
 	if q.head++; q.head == len(q.items) {
 		q.items, q.head = q.items[:0], 0
 		if cap(q.items) > maxFifoKept {

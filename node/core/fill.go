@@ -8,71 +8,68 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Filling a store that is being built (E13). Its source is the first full owner that is
-// alive, of the fewest owners that have it among them. The source
+// A building store is filled by its source (E13): the first live full owner in the shortest owner list
+// that includes the building store. The source
 //
-//  1. comes to agree with the other full owners: a complete exchange with each that is
-//     alive, and with as many as make a read quorum with it at the least, so that it holds
-//     whatever was acked before this stage, wherever that was acked;
-//  2. then has a complete exchange with the new store, which takes it raw (E6b);
-//  3. then proposes that the store is full.
+//  1. completes an exchange with every other live full owner, and at least with a read quorum, so that it
+//     holds every write acked before this stage;
+//  2. completes an exchange with the new store, which skips the purge guard (E6b);
+//  3. proposes that the new store is full.
 //
-// All of it is under one epoch and session: whatever changes the stage begins it anew.
-// The exchanges themselves refuse a peer that is at another epoch, so an owner that has
-// taken part takes no write of the stage before any more. What is written meanwhile the
-// new store gets like every owner, or misses like one that is down: Ring.Quorum counts
-// on no more.
+// All three steps run in one epoch and session; a change of stage restarts them. Exchanges refuse peers at
+// another epoch, so an owner that took part no longer accepts writes of the previous stage. The new store
+// receives concurrent writes like any owner, or misses them like an owner that is down. Ring.Quorum
+// assumes no more than that.
 //
-// A place that moves between two live stores is filled in the same way, twice (2.2), by the
-// store that gives it away: it needs nobody's agreement, since the place is its own. And a
-// store that was away so long that another has its place is compared once with the source,
-// which then has what it held (V13).
+// A place that moves between two live stores is filled the same way, twice (2.2), by the store that gives
+// it up. That store skips step 1, because it hands over only its own copy. An absent store whose place was
+// reassigned is compared once with the source, which then has all its data (V13).
 const (
-	maxFills    = 16                     // partitions a shard fills at a time: as many exchanges as it leads
-	fillEvery   = 100 * time.Millisecond // while there is something to fill
-	fillAgain   = time.Second            // after a proposal that was not applied, with the same proof
-	fillLost    = 15 * time.Second       // a proposal, or the newer ring, that nothing is heard of
-	fillAccord  = 30 * time.Second       // then a read quorum's agreement is enough
-	fillTurn    = 5 * time.Minute        // then the next partition has its turn, if one waits
-	wishAgain   = 30 * time.Second       // an exchange not had by then is wished for again
+	maxFills    = 16                     // concurrent fills per shard; equals the exchanges it may lead
+	fillEvery   = 100 * time.Millisecond // polling interval while there is something to fill
+	fillAgain   = time.Second            // delay before repeating a proposal that was not applied
+	fillLost    = 15 * time.Second       // timeout for a proposal's result or the resulting ring
+	fillAccord  = 30 * time.Second       // after this, agreement with a read quorum suffices
+	fillTurn    = 5 * time.Minute        // after this, a fill yields to a waiting partition
+	wishAgain   = 30 * time.Second       // delay before requesting an unfinished exchange again
 	wishLongest = 16 * wishAgain
 )
 
-// fills are a shard's.
+// fills runs the fills whose source is this store.
 type fills struct {
-	todo    []uint32 // partitions of this shard of which this store is full and another is not yet, or was away
-	at      int      // in todo: whose turn is next
+	todo    []uint32 // partitions where this store is full and another needs a fill
+	at      int      // next index in todo
 	running map[uint32]*fill
 	ticking bool
 }
 
-// fill is one store's in one partition, at its source.
+// fill is the source's state for filling one store in one partition.
 type fill struct {
 	place  hashring.Place
-	kind   hashring.PlaceKind // what is proposed in the end; empty: that the store is full
+	kind   hashring.PlaceKind // the change to propose; empty: that the store is full
 	began  time.Duration
 	peers  []fillPeer // the other full owners
 	agreed bool
-	pass   wish          // of the new store, once they agree
-	token  uint64        // of the proposal under way; 0: none
-	rest   time.Duration // with a token: when it counts as lost; without: not before
+	pass   wish          // exchange with the new store, once the peers agree
+	token  uint64        // identifies the pending proposal; 0: none
+	rest   time.Duration // with a token, its timeout; otherwise the earliest retry
 }
 
 type fillPeer struct {
 	sid hashring.SID
 	wish
-	after wish // once it has been had from all, where a list gets shorter
+	after wish // second exchange, used when the number of owners changes
 }
 
-// wish is for one complete exchange; met for good when it has been had.
+// wish tracks a request for one complete exchange. Once met, it stays met.
 type wish struct {
 	tickets []ticket
 	met     bool
-	again   time.Duration // when to ask anew
+	again   time.Duration // when to request it again
 	gap     time.Duration
 }
 
-// fillRing looks what a newer ring has to be filled.
+// fillRing finds the partitions that need a fill under the new ring.
 func (c *Core) fillRing() {
 	f := &c.fill
 	f.todo = f.todo[:0]
@@ -95,7 +92,7 @@ func (c *Core) fillRing() {
 	}
 }
 
-// fillTick goes on with what is under way and begins what there is room for.
+// fillTick advances the running fills and starts new ones, up to maxFills.
 func (c *Core) fillTick() {
 	f := &c.fill
 	if f.ticking = len(f.todo) > 0; !f.ticking {
@@ -126,7 +123,7 @@ func (c *Core) fillTick() {
 	}
 }
 
-// fillBegin takes up the first store that this one can fill now.
+// fillBegin starts the first fill in p that this store can run now.
 func (c *Core) fillBegin(p uint32) {
 	part := &c.ring.Partitions[p]
 	place := hashring.Place{Partition: p, Epoch: part.PlanEpoch(), Session: part.Session}
@@ -173,16 +170,16 @@ func (c *Core) fillOne(place hashring.Place, kind hashring.PlaceKind) bool {
 	return true
 }
 
-// mayFill tells whether place is what the ring says now, and this store its source.
+// mayFill reports whether place matches the current ring and this store is its source.
 func (c *Core) mayFill(place hashring.Place) bool {
 	part := &c.ring.Partitions[place.Partition]
 	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.lost(place)) && c.sourceOf(place.Partition, place.SID) == c.cfg.Self
 }
 
-// sourceOf is the store that fills another one, zero: nobody can now, or it needs nothing.
-// The place of a moving list is filled by who gives it away. Buckets with one owner, where
-// the list is longer, have no other copy to fill a building one from; a store that was away
-// may have that copy, so who takes over from it owns the keys of every bucket.
+// sourceOf returns the store that fills builder, or zero if none can or no fill is needed. A moving place
+// is filled by the store that gives it up. Single-owner buckets are ignored for a building store, since
+// they have no other copy. An absent store may hold that only copy, so its source must be an owner for
+// every bucket.
 func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 	part := &c.ring.Partitions[p]
 	if m := part.Moving; m != nil && m.To == builder {
@@ -212,13 +209,13 @@ func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 	return hashring.SID{}
 }
 
-// lost tells that a place is given up by a store that is retired: nobody waits for it.
+// lost reports whether the store giving up the place is retired, so that nothing waits for it.
 func (c *Core) lost(place hashring.Place) bool {
 	st, ok := c.ring.Store(place.SID)
 	return ok && st.State == hashring.StoreRetired && c.ring.Partitions[place.Partition].Leaving
 }
 
-// alive is gossip's word alone: a moment's suspicion must not change who fills whom.
+// alive reports gossip's view of s. It ignores suspicions, which must not change a fill's source.
 func (c *Core) alive(s hashring.SID) bool {
 	if s == c.cfg.Self || c.view == nil {
 		return true
@@ -227,7 +224,7 @@ func (c *Core) alive(s hashring.SID) bool {
 	return up || !known
 }
 
-// fillOn does what is next for a store.
+// fillOn advances a fill.
 func (c *Core) fillOn(r *fill) {
 	p := r.place.Partition
 	if r.token != 0 {
@@ -244,7 +241,7 @@ func (c *Core) fillOn(r *fill) {
 	if r.amongAll() && !c.spread(r) {
 		return
 	}
-	if r.amongAll() && c.leavesOneCopy(p) && !c.verified(c.part(p)) { // comparisons go by hashes and see no damage
+	if r.amongAll() && c.leavesOneCopy(p) && !c.verified(c.part(p)) { // exchanges compare hashes and cannot see damage
 		return
 	}
 	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
@@ -255,14 +252,14 @@ func (c *Core) fillOn(r *fill) {
 	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
 }
 
-// leavesOneCopy tells whether keys of p have a single owner after the present stage.
+// leavesOneCopy reports whether keys of p have a single owner after the current stage.
 func (c *Core) leavesOneCopy(p uint32) bool {
 	part := &c.ring.Partitions[p]
 	return part.Leaving && len(part.Replicas) == 2 || part.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
 }
 
-// amongAll tells whether the step changes how many owners keys have. Then every owner must get
-// what any of them holds (V12, V15).
+// amongAll reports whether the step changes the number of owners. If so, every owner must receive what any
+// of them holds (V12, V15).
 func (r *fill) amongAll() bool {
 	return r.kind == hashring.PlaceShorter || r.kind == hashring.PlaceResized
 }
@@ -271,7 +268,7 @@ func (r *fill) unproven() bool {
 	return plant.Is(plant.FilledUnproven) && r.kind == "" || plant.Is(plant.MoveUnproven) && r.kind == hashring.PlaceGone
 }
 
-// proposal is what the source has to say of the store now.
+// proposal returns the ring change that completes the fill.
 func (r *fill) proposal(self hashring.SID) Proposal {
 	place := r.place
 	change := &hashring.PlaceChange{Partition: place.Partition, Epoch: place.Epoch, Kind: r.kind, From: self, To: place.SID, Session: place.Session}
@@ -286,7 +283,7 @@ func (r *fill) proposal(self hashring.SID) Proposal {
 	return Proposal{Token: r.token, Place: change}
 }
 
-// agreed tells whether this store holds what the full owners have acked among them.
+// agreed reports whether this store holds every write that the full owners have acked.
 func (c *Core) agreed(r *fill) bool {
 	p := r.place.Partition
 	all, everybody, had := true, true, []hashring.SID{c.cfg.Self}
@@ -310,13 +307,13 @@ func (c *Core) agreed(r *fill) bool {
 		return true
 	}
 	if r.amongAll() {
-		return everybody // V12: nobody may be missing
+		return everybody // V12: every owner must take part
 	}
 	return (all || c.now.Mono >= r.began+fillAccord) && c.readQuorums(r, had)
 }
 
-// spread tells whether all others have, after this store has what all of them held, had a
-// complete exchange with it: what a store that leaves has acked is with those that stay.
+// spread reports whether every peer has completed a second exchange, after this store collected all their
+// data. The remaining owners then hold every write that a leaving store acked.
 func (c *Core) spread(r *fill) bool {
 	if plant.Is(plant.LeavingUnproven) {
 		return true
@@ -329,11 +326,11 @@ func (c *Core) spread(r *fill) bool {
 	return all
 }
 
-// shares tells whether this store has a tree in common with a store.
+// shares reports whether this store and s have a tree of p in common.
 func (c *Core) shares(p uint32, s hashring.SID) bool { return len(c.sharedWith(p, s)) > 0 }
 
-// readQuorums tells whether some stores are a read quorum of the full owners, for every
-// number of owners of which the building store is one.
+// readQuorums reports whether the given stores form a read quorum of full owners for every n at which the
+// building store is an owner.
 func (c *Core) readQuorums(r *fill, some []hashring.SID) bool {
 	p := r.place.Partition
 	for _, n := range c.sharedWith(p, r.place.SID) {
@@ -350,7 +347,7 @@ func (c *Core) readQuorums(r *fill, some []hashring.SID) bool {
 	return true
 }
 
-// had tells whether the wish is met; it makes it first, and anew now and then.
+// had reports whether the exchange is complete. It requests it on the first call, and again with backoff.
 func (c *Core) had(w *wish, p uint32, peer hashring.SID) bool {
 	if w.met {
 		return true
@@ -363,15 +360,15 @@ func (c *Core) had(w *wish, p uint32, peer hashring.SID) bool {
 		w.again = c.now.Mono + w.gap
 		w.tickets = c.wantExchange(p, peer)
 		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.wish == never }) {
-			w.again, w.gap = c.now.Mono+fillAgain, 0 // the pair is not there yet
+			w.again, w.gap = c.now.Mono+fillAgain, 0 // the pair is not scheduled yet
 		}
 	}
 	w.met = c.exchangesMet(w.tickets)
 	return w.met
 }
 
-// filled tells what became of a proposal; false: it was none of these. What was applied
-// comes as a newer ring; what was not is proposed again, for the proof stands.
+// filled handles a proposal's result and reports whether it belonged to a fill. An applied proposal
+// arrives as a new ring. Any other is repeated, because its exchanges remain valid.
 func (c *Core) filled(d *Decided) bool {
 	for _, r := range c.fill.running { // order-free: tokens are unique
 		if r.token != d.Token {

@@ -2,17 +2,16 @@ package core
 
 import "github.com/quoratedb/quorate/hashring"
 
-// A bucket can be deleted and made again under its name, and nodes hear of that at
-// different times. Forwarded requests name their bucket, so two nodes may mean two buckets
-// by it. An id says which, and it is the ring version that the bucket came with: who speaks
-// with an older ring does not know the bucket.
+// A bucket can be deleted and recreated under the same name, and nodes learn of this at different times.
+// Forwarded requests carry only the name, so two nodes may mean different buckets. A bucket's id is the
+// ring version that created it, so a sender with an older ring cannot know the bucket.
 
-// former tells that who sent m did not know that bucket yet: a request of theirs is meant
-// for a former one of the name, and what they answer was done in one.
+// former reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
+// the same name.
 func former(m *Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
 
-// outlived tells that a request that was forwarded here is older than the end of its bucket:
-// who has sent it may mean another one of the name, and would take the answer to be about it.
+// outlived reports whether the bucket of a forwarded request has since been deleted. The forwarder could
+// mistake the answer for one about a new bucket of the same name.
 func (c *Core) outlived(to origin, id hashring.BucketID) bool {
 	if to.from.IsZero() {
 		return false

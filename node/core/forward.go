@@ -10,29 +10,26 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// forwardAfter is when an owner that has taken a forwarded write and not answered
-// is given up for the next one: above lateAfter, so that an owner which waits for
-// another store has its turn. Re-sending is safe by the request id (E16) and by
-// what stands in late.go.
+// forwardAfter is how long to wait for an owner before trying the next. It exceeds lateAfter, so that an
+// owner has time to use a fallback. The request id (E16) and the rules in late.go make resending safe.
 const forwardAfter = 800 * time.Millisecond
 
-// forwardOp hands a write to an owner, then to the next one, and when none can be
-// had and the quorum is sloppy, coordinates it here as a fallback.
+// forwardOp offers a write to each owner in turn. If none accepts it and the quorum is sloppy, this store
+// coordinates it as a fallback.
 type forwardOp struct {
 	id       uint64
 	origin   origin
 	req      *Request
 	plan     plan
 	left     []hashring.SID // owners not tried
-	to       hashring.SID   // the owner whose turn it is; zero: the next one's comes when no copy is left
+	to       hashring.SID   // the current owner; zero: waiting for outstanding copies to expire
 	copies   []forwardCopy  // at most one for each owner
-	reply    *Reply         // of an owner; the client gets it when no copy is left
+	reply    *Reply         // an owner's reply, held until no copy is outstanding
 	deadline time.Duration
-	// maybe: an earlier owner may have applied the write, so nobody may say
-	// not_applied any more.
+	// maybe is set if an earlier owner may have applied the write, which rules out not_applied.
 	maybe   bool
 	why     []quorum.Failure
-	stalled bool // waits for a newer ring; no copy is left
+	stalled bool // waiting for a newer ring; no copy is outstanding
 }
 
 func (c *Core) startForward(to origin, r *Request, pl plan) {
@@ -77,7 +74,7 @@ func (o *forwardOp) send(c *Core, f *forwardCopy) {
 	c.timers.add(c.now.Mono+forwardAfter, o.id, timerLate)
 }
 
-// over tells that no copy can be minted any more.
+// over reports whether no copy can still be minted.
 func (o *forwardOp) over(c *Core) bool {
 	for i := range o.copies {
 		if !o.copies[i].over(c.now.Mono) {
@@ -89,7 +86,7 @@ func (o *forwardOp) over(c *Core) bool {
 
 const noOwner = "no owner of the key can be reached"
 
-// exhausted: no owner took it.
+// exhausted handles a write that no owner accepted.
 func (o *forwardOp) exhausted(c *Core) {
 	if o.stalled {
 		return
@@ -117,8 +114,7 @@ func (o *forwardOp) exhausted(c *Core) {
 	c.coordinateWrite(o.origin, &r, o.plan, false)
 }
 
-// insist goes on where nobody can stand in for the owners: as long as one of them is only
-// slow, it may still answer by the deadline.
+// insist keeps trying when no fallback is allowed: a slow owner may still answer by the deadline.
 func (o *forwardOp) insist(c *Core) {
 	waits := false
 	for i := range o.copies {
@@ -150,7 +146,7 @@ func (o *forwardOp) onMessage(c *Core, m *Message) {
 	case m.Reply != nil && former(m, o.plan.bucket.ID):
 		f.done = true
 		o.giveUp(c, f.to, quorum.ReasonStaleEpoch)
-	case m.Reply != nil: // it counts from whichever owner it comes, the one given up included
+	case m.Reply != nil: // any owner's reply counts, even after giving up on it
 		f.done = true
 		if o.reply == nil || m.Reply.Outcome == Applied {
 			o.reply = m.Reply
@@ -176,7 +172,7 @@ func (o *forwardOp) copyTo(s hashring.SID) *forwardCopy {
 	return nil
 }
 
-// giveUp ends an owner's turn.
+// giveUp stops waiting for owner s.
 func (o *forwardOp) giveUp(c *Core, s hashring.SID, why quorum.Reason) {
 	if s == o.to && o.reply == nil {
 		o.why = append(o.why, quorum.Failure{Store: s, Reason: why})
@@ -185,7 +181,7 @@ func (o *forwardOp) giveUp(c *Core, s hashring.SID, why quorum.Reason) {
 	o.finish(c)
 }
 
-// finish answers or goes on to the next owner, once no copy can be minted any more.
+// finish answers the client or tries the next owner, once no copy can still be minted.
 func (o *forwardOp) finish(c *Core) {
 	switch {
 	case !o.over(c):
@@ -212,7 +208,7 @@ func (o *forwardOp) onDown(c *Core, store hashring.SID) {
 
 func (o *forwardOp) onTimer(c *Core, k timerKind) {
 	switch {
-	case k == timerDeadline && o.reply != nil: // forwards end before their request does
+	case k == timerDeadline && o.reply != nil: // copies expire before the request does
 		o.copies = nil
 		o.finish(c)
 	case k == timerDeadline && o.stalled:

@@ -10,8 +10,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// getOp is one read under way: R replies gathered and joined; replicas that were
-// behind are repaired, in a strict read before the answer (E11).
+// getOp is a read in progress. It joins R replies and repairs stale replicas; a strict read repairs them
+// before it answers (E11).
 type getOp struct {
 	id       uint64
 	origin   origin
@@ -20,18 +20,18 @@ type getOp struct {
 	key      []byte
 	policy   quorum.Policy
 	tally    *quorum.Get
-	patient  bool // there is no quorum without the stores that are late, so they are asked
+	patient  bool // late stores are asked too, because the quorum needs them
 	stalled  bool // waits for a newer ring
 	strict   bool
-	round    uint64          // of purges, when it was planned
-	heard    uint64          // the newest ring version that a reply was given by
-	own      *version.Object // read here; it counts once its batch is durable
+	round    uint64          // purge generation when the read was planned
+	heard    uint64          // highest ring version among the replies
+	own      *version.Object // the local copy; it counts once its batch is durable
 	started  time.Duration
 	deadline time.Duration
 	hedged   bool
-	spare    hashring.SID // that was asked because another was late
+	spare    hashring.SID // the store asked by the hedge
 	repair   *quorum.Put  // E11: the write-back that the answer waits for
-	repairAt uint64       // the batch that makes this store's copy of it durable
+	repairAt uint64       // the batch that holds the local write-back
 	object   *version.Object
 	done     func(c *Core, g *getOp, code Code)
 }
@@ -49,7 +49,7 @@ func (c *Core) startGet(to origin, r *Request, pl plan) {
 	c.read(to, r, pl, policy, nil)
 }
 
-// readHere is the whole of a read with R=1 at an owner whose copy is settled.
+// readHere is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
 func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
 	if !c.confirmed || len(pl.missing) > 0 || !pl.leads(c.cfg.Self) || pl.joint.From == c.cfg.Self && !plant.Is(plant.JointHalfAnswers) {
 		return false
@@ -65,8 +65,8 @@ func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) b
 	return true
 }
 
-// read starts gathering; done is called once, with OK and the joined object in g,
-// or with why there is none. nil: it is answered.
+// read starts a quorum read. It calls done once, with an error code or with OK and the joined object in
+// the op. If done is nil, it answers the client instead.
 func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done func(*Core, *getOp, Code)) {
 	g := &getOp{origin: to, plan: pl, req: r, key: r.Key, policy: policy, deadline: c.deadlineOf(r), done: done}
 	w := pl.bucket.W
@@ -78,7 +78,7 @@ func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done f
 	g.gather(c)
 }
 
-// gather asks for the replies.
+// gather sends the read to the replicas.
 func (g *getOp) gather(c *Core) {
 	pl, r := &g.plan, g.req
 	g.own = nil
@@ -103,10 +103,9 @@ func (g *getOp) gather(c *Core) {
 	g.pump(c)
 }
 
-// readOrder puts this store first, then the other full owners, beginning behind it, so
-// that the reads of different coordinators fall on different replicas; a store that
-// answers much later than the next one comes after it, and last a place that two stores
-// share, which costs two questions. It is valid until the next call.
+// readOrder returns the full owners in the order to ask them. The list is rotated to start at this store,
+// which spreads different coordinators' reads over the replicas. A slow store moves back, and a joint
+// place, which costs two messages, goes last. The result is valid until the next call.
 func (c *Core) readOrder(pl *plan) []hashring.SID {
 	n := len(pl.full)
 	at := int(c.lastOp) % n
@@ -117,7 +116,7 @@ func (c *Core) readOrder(pl *plan) []hashring.SID {
 	}
 	c.order = append(append(c.order[:0], pl.full[at:]...), pl.full[:at]...)
 	c.pace.shun(c.order)
-	if from := pl.joint.From; !from.IsZero() { // seldom: the common read looks no further
+	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
 			c.order = append(slices.Delete(c.order, i, i+1), from)
 		}
@@ -153,7 +152,7 @@ func (g *getOp) ask(c *Core, a quorum.Ask) {
 	}
 }
 
-// unless is the hash of the version that other owners need not send, or 0 (E17).
+// unless returns the hash of the version that other owners need not send, or 0 (E17).
 func (g *getOp) unless(c *Core, fallback bool) uint64 {
 	if fallback || c.ring.Feature < hashring.FeatureLog {
 		return 0
@@ -161,11 +160,11 @@ func (g *getOp) unless(c *Core, fallback bool) uint64 {
 	return g.own.Hash()
 }
 
-// readOwn reads this store's copy. One that is not durable yet counts when it is.
+// readOwn reads this store's copy, which counts only once it is durable.
 func (g *getOp) readOwn(c *Core, fallback bool) {
 	o, seq, why := c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
 	g.own = o
-	c.turns.saw(o.Size()) // before others, which would hold as much, are begun
+	c.turns.saw(o.Size()) // record the size before more reads are admitted
 	switch {
 	case why != quorum.ReasonNone:
 		g.tally.Fail(c.cfg.Self, why)
@@ -180,7 +179,7 @@ func (g *getOp) onDurable(c *Core) {
 	switch {
 	case g.repair == nil:
 		g.tally.Reply(c.cfg.Self, g.own)
-	case g.repairAt != 0 && g.repairAt <= c.durable: // not the older copy that the read has waited for
+	case g.repairAt != 0 && g.repairAt <= c.durable: // the write-back is durable, not just the copy read earlier
 		g.repair.Ack(c.cfg.Self, hashring.SID{})
 	}
 	g.pump(c)
@@ -200,7 +199,7 @@ func (g *getOp) onMessage(c *Core, m *Message) {
 		g.tally.Fail(m.From, m.Reason)
 	default:
 		g.heard = max(g.heard, m.RingVersion)
-		if m.From != g.spare { // it was not asked at the start
+		if m.From != g.spare { // the spare was asked later, so its latency is unknown
 			c.pace.took(m.From, c.now.Mono-g.started)
 		}
 		if m.Same {
@@ -259,12 +258,12 @@ func (g *getOp) onTimer(c *Core, k timerKind) {
 	}
 }
 
-// hedge asks a spare store beside those that are late.
+// hedge asks one more store because a reply is slow.
 func (g *getOp) hedge(c *Core) {
 	waiting := g.waiting(c)
 	for _, s := range waiting {
 		if s != c.cfg.Self {
-			c.pace.took(s, c.now.Mono-g.started+1) // at least: it may not be waited for any more
+			c.pace.took(s, c.now.Mono-g.started+1) // a lower bound: the read may end before s replies
 		}
 	}
 	if len(waiting) == 0 || !c.pace.spend() {
@@ -285,7 +284,7 @@ func (g *getOp) waiting(c *Core) []hashring.SID {
 
 func (g *getOp) settle(c *Core) {
 	if c.ops[g.id] == nil {
-		return // answered while it was being pumped
+		return // already answered during pump
 	}
 	if g.repair != nil {
 		switch g.repair.Verdict() {
@@ -308,8 +307,8 @@ func (g *getOp) settle(c *Core) {
 	}
 }
 
-// lost: too few stores answer a read planned like this. If it was refused because its plan
-// was stale, it is planned anew; if other stores are only late, all are asked again.
+// lost handles a read that cannot reach its quorum. If its plan was refused as stale, it is planned again.
+// If late stores could complete the quorum, all stores are asked again.
 func (g *getOp) lost(c *Core, code Code, failed []quorum.Failure) {
 	switch {
 	case g.stalled:
@@ -325,17 +324,17 @@ func (g *getOp) lost(c *Core, code Code, failed []quorum.Failure) {
 	}
 }
 
-// won: the replies are joined. Replicas that were behind get the join; a strict
-// read waits until a write quorum has it.
+// won joins the replies and sends the result to stale replicas. A strict read waits until a write quorum
+// has it.
 func (g *getOp) won(c *Core) {
 	if c.ring.Purge(g.plan.partition).Generation != g.round {
-		// A reply from before the purge may show what was deleted, and one from behind it
-		// has no tombstone to say so (E6).
+		// A reply from before the purge may hold a deleted value, and a reply from after it no longer has
+		// the tombstone (E6).
 		c.stats.Replans++
 		g.replan(c)
 		return
 	}
-	if g.strict && g.heard > c.ring.Version { // it tells whether that was so
+	if g.strict && g.heard > c.ring.Version { // the newer ring may contain such a purge
 		if !g.stalled {
 			g.stalled = true
 			c.wait(stalled{g.id, &g.plan, g.heard})
@@ -356,7 +355,7 @@ func (g *getOp) won(c *Core) {
 		for _, s := range behind {
 			g.repairOne(c, s, 0)
 		}
-		for i, role := range g.plan.roles { // those being filled get every repair too
+		for i, role := range g.plan.roles { // stores being filled get every repair too
 			if (role == hashring.Building || role == hashring.Joining) && c.reachable(g.plan.owners[i]) {
 				g.repairOne(c, g.plan.owners[i], 0)
 			}
@@ -376,7 +375,7 @@ func (g *getOp) won(c *Core) {
 	g.settle(c)
 }
 
-// repairOne sends the joined object to one owner; id 0: nobody waits for the ack.
+// repairOne sends the joined object to one owner. An id of 0 requests no ack.
 func (g *getOp) repairOne(c *Core, s hashring.SID, id uint64) {
 	if s != c.cfg.Self {
 		c.send(&Message{Kind: MsgWrite, To: s, ID: id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Object: g.object})
@@ -397,7 +396,7 @@ func (g *getOp) repairOne(c *Core, s hashring.SID, id uint64) {
 
 func (g *getOp) finish(c *Core, code Code) {
 	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(c.now.ClusterMS) {
-		code = QuorumUnavailable // a stand-in's silence says nothing
+		code = QuorumUnavailable // the absent store may still hold the key
 	}
 	delete(c.ops, g.id)
 	if g.done == nil {
@@ -407,7 +406,7 @@ func (g *getOp) finish(c *Core, code Code) {
 	g.done(c, g, code)
 }
 
-// reply is the answer to a client's read.
+// reply builds the answer to a client's read.
 func (g *getOp) reply(c *Core, code Code) *Reply {
 	if code == OK {
 		r := c.readReply(&g.plan, g.object)
@@ -428,7 +427,7 @@ func (g *getOp) reply(c *Core, code Code) *Reply {
 	return r
 }
 
-// readReply shows an object to a reader at this moment.
+// readReply builds the reply for object o at the current time.
 func (c *Core) readReply(pl *plan, o *version.Object) *Reply {
 	r := &Reply{Code: OK, Object: o, Partition: pl.partition}
 	if !o.IsLive(c.now.ClusterMS) {
@@ -438,8 +437,7 @@ func (c *Core) readReply(pl *plan, o *version.Object) *Reply {
 	return r
 }
 
-// seenOf is the context of a client that has seen o, which may be nil: a write with it then
-// replaces nobody.
+// seenOf returns the context of a client that has seen o. If o is nil, the context covers nothing.
 func seenOf(pl *plan, o *version.Object) version.Context {
 	if o == nil {
 		return contextOf(pl, 0, nil)
@@ -447,9 +445,9 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 	return contextOf(pl, o.MaxHLC(), o.Context)
 }
 
-// readThenDelete is a delete without a context: it covers what R owners hold, and
-// writes nothing when all of them hold nothing. The node that the client asked does
-// the reading, so that a forwarded write is always minted at once (late.go).
+// readThenDelete handles a delete without a context. It deletes what R owners hold, and writes nothing if
+// they hold nothing. The client's node does the read, so that a forwarded write can always be minted
+// immediately (late.go).
 func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err == nil {
@@ -478,7 +476,7 @@ func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
 			// E9: the tombstone is newer than what it deletes.
 			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)
-			if c.outdated(&pl) { // this store may have no place there any more
+			if c.outdated(&pl) { // this store may no longer be an owner
 				c.begin(to, &rest)
 				return
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// purgeClock is what deletion rounds have settled in a partition, nil before the first
-// one. It is converted once for each commit: states share what is unchanged.
+// purgeClock returns a partition's purge clock, or nil before its first purge round. The conversion is
+// cached by pointer, since ring states share their unchanged parts.
 func (c *Core) purgeClock(p uint32) version.Vector {
 	is := c.ring.Partitions[p].Purge
 	if is == nil || len(is.Clock) == 0 {
@@ -22,7 +22,7 @@ func (c *Core) purgeClock(p uint32) version.Vector {
 	return part.clock
 }
 
-// vectorOf is a clock of the ring state as quorum/version has it. Both are sorted.
+// vectorOf converts a ring state clock to a version vector. Both are sorted.
 func vectorOf(clock hashring.Clock) version.Vector {
 	out := make(version.Vector, len(clock))
 	for i, d := range clock {
@@ -31,15 +31,13 @@ func vectorOf(clock hashring.Clock) version.Vector {
 	return out
 }
 
-// guard is E6: what an incoming object may still bring here; nil: nothing, and that is
-// as good as done.
+// guard strips purged siblings from an incoming object (E6). A nil result without a reason means that
+// nothing is left to merge, which counts as success.
 //
-// A full owner strips what was purged. A store that is being built, or was away, cannot:
-// that it does not hold a sibling says nothing, and the object without it would bring a context
-// that covers it, so that its source's copy of a value that lives would be dropped as
-// replaced, here first and by the next exchange everywhere. So it refuses the whole
-// object: the coordinator keeps a hint, which waits until this store is full and can
-// tell. Nothing is missed by that, since its acks count for nothing (E6b).
+// A building or absent store cannot strip: it may lack a sibling that is still live. The stripped object's
+// context would cover that sibling, so the source's copy would be dropped as overwritten, first here and
+// after the next exchange everywhere. Such a store refuses the whole object, and the coordinator keeps a
+// hint until the store is full. This loses nothing, because its acks do not count (E6b).
 func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*version.Object, quorum.Reason) {
 	clock := c.purgeClock(p)
 	if len(clock) == 0 || plant.Is(plant.NoGuard) {
@@ -56,8 +54,8 @@ func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*
 	return out, quorum.ReasonNone
 }
 
-// lacks tells that it says nothing of a value that this store does not hold it: it is being
-// built, for all buckets or for b, or was away while others went on.
+// lacks reports whether this store may be missing live values of b: it is building, is being filled with
+// b, or is absent.
 func (c *Core) lacks(p uint32, b *hashring.Bucket) bool {
 	_, building := c.ring.Building(p, c.cfg.Self)
 	return building || c.ring.Filling(b, p, c.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(c.ring.Partitions[p].Absent, c.cfg.Self)

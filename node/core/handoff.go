@@ -10,20 +10,18 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// Hinted hand-off (E3). The holder tells a target that is back that there is
-// something; the target pulls slices at its own pace, merges and syncs them, and
-// only then tells the holder which generations to drop.
+// Hinted hand-off (E3). The holder notifies a reachable target that it has hints. The target pulls slices
+// at its own pace, merges and syncs them, and only then tells the holder which generations to drop.
 const (
 	tickEvery   = time.Second
-	maxPulls    = 4    // slices on their way to a shard at a time
-	maxNoticed  = 1024 // pulls that wait for one of them to end; more are asked for again
-	pullRows    = 128  // hints a slice
+	maxPulls    = 4    // concurrent pulls per shard
+	maxNoticed  = 1024 // queued pulls; the holder repeats notices that do not fit
+	pullRows    = 128  // hints per slice
 	pullTimeout = 5 * time.Second
-	pullCost    = 16 << 10 // bytes asked of the pacer before a slice is there; then what it is
+	pullCost    = 16 << 10 // estimated bytes per slice, corrected when it arrives
 )
 
-// tick is the shard's own timer: notices to targets that are back, parked messages
-// that have waited long enough, what the hint book asks for.
+// tick runs the shard's periodic work, once per tickEvery.
 func (c *Core) tick() {
 	c.timers.add((c.now.Mono/tickEvery+1)*tickEvery, 0, 0)
 	c.expireParked()
@@ -40,8 +38,7 @@ func (c *Core) tick() {
 	c.makeUp()
 }
 
-// offer tells the target of a line, or who stands in its place now, of the hints and
-// of the mark.
+// offer notifies a line's target, or its successor, of the hints and the mark.
 func (c *Core) offer(p uint32, l *antientropy.HintLine) {
 	heir, ok := c.heir(p, l.Target)
 	switch {
@@ -58,9 +55,9 @@ func (c *Core) offer(p uint32, l *antientropy.HintLine) {
 	}
 }
 
-// mayDrop tells whether a store is getting a place of p or giving one up, so that the next
-// stage may have it drop what it takes now (V8). It is given no hints meanwhile: a hint goes
-// once it is delivered, and may be the only copy of a write.
+// mayDrop reports whether s is gaining or giving up a place of p, so that the next stage may make it drop
+// its data (V8). Such a store gets no hints: a delivered hint is deleted, and it may be the only copy of a
+// write.
 func (c *Core) mayDrop(p uint32, s hashring.SID) bool {
 	part := &c.ring.Partitions[p]
 	m := part.Moving
@@ -69,8 +66,8 @@ func (c *Core) mayDrop(p uint32, s hashring.SID) bool {
 	return (moves || resizes || s == c.ring.Leaving(p, hashring.MaxReplicas)) && !plant.Is(plant.JointPullsHints)
 }
 
-// heir is the owner of now that a target's hints are for: the target itself, or the
-// store that stands in its place. False: nobody owns the partition in its place.
+// heir returns the owner that should receive target's hints: target itself or its successor. It returns
+// false if neither owns the partition.
 func (c *Core) heir(p uint32, target hashring.SID) (hashring.SID, bool) {
 	heir, ok := c.targetNow(target)
 	if !ok {
@@ -80,13 +77,13 @@ func (c *Core) heir(p uint32, target hashring.SID) (hashring.SID, bool) {
 	return heir, owns
 }
 
-// pullKey names a partition's hints, or mark, at one holder.
+// pullKey identifies a partition's hints or mark at one holder.
 type pullKey struct {
 	partition uint32
 	holder    hashring.SID
 }
 
-// pullOp is one partition's hints on their way from one holder to this store.
+// pullOp fetches one partition's hints from one holder.
 type pullOp struct {
 	pullKey
 	id    uint64
@@ -113,7 +110,7 @@ func (c *Core) onHintNotice(m *Message) {
 	c.nextPull()
 }
 
-// nextPull begins the pulls that have waited longest.
+// nextPull starts queued pulls, oldest first.
 func (c *Core) nextPull() {
 	for c.pulls < maxPulls && len(c.noticed) > 0 {
 		key := c.noticed[0]
@@ -128,7 +125,7 @@ func (c *Core) nextPull() {
 	}
 }
 
-// pull asks for the next slice, when the pacer lets it.
+// pull requests the next slice when the pacer allows it.
 func (p *pullOp) pull(c *Core, cursor []byte) {
 	p.waits = true
 	c.pay(antientropy.ClassHandOff, pullCost, func() {
@@ -147,9 +144,9 @@ func (p *pullOp) end(c *Core) {
 	c.nextPull()
 }
 
-// onHintPull (holder): read a slice of what is durable and send it. Its cursor names
-// the target of the line, and where in it to go on. The holder pays for it as well: the
-// target, which is just back, may have no clients of its own that it could hurt.
+// onHintPull sends a slice of durable hints to their target. The cursor holds the line's target and a
+// position in the line. The holder paces this too, because a target that has just returned may have no
+// client load to slow its own pacer.
 func (c *Core) onHintPull(m *Message) {
 	var target hashring.SID
 	var after []byte
@@ -198,9 +195,8 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 	})
 }
 
-// ownHints are those that a store may pull. It may have come to a place of the list that
-// some buckets do not use: their hints go to the owners of now, like those of a line whose
-// target nobody follows.
+// ownHints returns the hints whose keys the pulling store owns. It may now hold a place that some buckets
+// do not use. Hints of those buckets are pushed to the current owners, like orphaned hints.
 func (c *Core) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
 	var strays []Row
 	own := rows[:0]
@@ -220,8 +216,8 @@ func (c *Core) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
 	return own
 }
 
-// lineFor is the first line with hints for a store to pull, from a target on, and
-// whether there is another one behind it.
+// lineFor returns the first target, at or after from, whose hints store may pull, and whether another
+// follows.
 func (c *Core) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, more bool) {
 	for _, l := range c.book.Lines(p) {
 		if heir, ok := c.heir(p, l.Target); l.Hints == 0 || !ok || heir != store || slices.Compare(l.Target[:], from[:]) < 0 {
@@ -235,7 +231,7 @@ func (c *Core) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, m
 	return line, false
 }
 
-// following is the next sid in order.
+// following returns the next SID in byte order.
 func following(s hashring.SID) hashring.SID {
 	for i := len(s) - 1; i >= 0; i-- {
 		if s[i]++; s[i] != 0 {
@@ -245,7 +241,7 @@ func following(s hashring.SID) hashring.SID {
 	return s
 }
 
-// onMessage (target): merge the slice; once it is synced the holder may drop it.
+// onMessage merges a slice of hints. The holder may drop them once they are synced.
 func (p *pullOp) onMessage(c *Core, m *Message) {
 	if m.Kind != MsgHintPage || m.From != p.holder || p.waits {
 		return
@@ -270,7 +266,7 @@ func (p *pullOp) merge(c *Core, m *Message) {
 		r := &m.Rows[i]
 		bucket, gone := c.bucketOf(r)
 		if bucket == nil && !gone {
-			continue // made since
+			continue // the bucket is newer than this store's ring
 		}
 		if bucket != nil { // hints of a deleted bucket are dropped
 			hash := hashring.Hash(bucket.Name, r.Key)
@@ -300,7 +296,7 @@ func (p *pullOp) merge(c *Core, m *Message) {
 	p.end(c)
 }
 
-// sizeOf is about the bytes of rows.
+// sizeOf returns the approximate size of rows in bytes.
 func sizeOf(rows []Row) (n int64) {
 	for i := range rows {
 		n += int64(len(rows[i].Key) + rows[i].Object.Size())
@@ -308,8 +304,8 @@ func sizeOf(rows []Row) (n int64) {
 	return n
 }
 
-// bucketOf a hint, nil if this store's ring has none: gone tells that it was deleted,
-// else it was made since, since an id is the ring version of the bucket's creation.
+// bucketOf returns a hint's bucket, or nil if the ring lacks it. In that case gone distinguishes a deleted
+// bucket from one that is newer than the ring.
 func (c *Core) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
 	if b, ok := c.ring.BucketByID(r.Bucket); ok {
 		return b, false
@@ -317,8 +313,7 @@ func (c *Core) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
 	return nil, uint64(r.Bucket) <= c.ring.Version
 }
 
-// onHintDone (holder): drop what the target, or its heir, has synced, unless it was
-// rewritten.
+// onHintDone drops the hints that the target or its successor has synced, unless they were rewritten.
 func (c *Core) onHintDone(m *Message) {
 	p := c.part(m.Partition)
 	for i := range m.Rows {
@@ -343,7 +338,7 @@ func (p *pullOp) onDown(c *Core, store hashring.SID) {
 
 func (p *pullOp) onDurable(*Core) {}
 
-// load runs a long read beside the shard; then is called with its slice.
+// load asks the driver to run a read in the background, and calls then with the result.
 func (c *Core) load(l Load, then func(*Loaded)) {
 	c.lastOp++
 	l.Token = uint64(c.cfg.Shard)<<56 | c.lastOp

@@ -6,26 +6,24 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Hedging: a read asks R owners; when one of them is later than 95 in 100 of its
-// answers were, a spare owner is asked too, and the first answer wins. At most one
-// read in twenty, over a while: when all owners are late, asking more of them makes
-// all of them later.
+// A read asks R owners. If one takes longer than its p95 latency, the read is hedged: it also asks a spare
+// owner and uses the first answer. On average at most one read in twenty is hedged, because extra reads
+// only make things worse when all owners are slow.
 const (
-	hedgeMin   = 2 * time.Millisecond // never sooner: a spare read costs as much as a read
-	hedgeShare = 20                   // one spare read in so many
-	hedgeBurst = 10                   // spare reads at once, when none was needed for long
-	// shunFrom is how much later than another owner one must be to be asked after it.
+	hedgeMin   = 2 * time.Millisecond // minimum delay; a hedge costs as much as a read
+	hedgeShare = 20                   // reads per hedge
+	hedgeBurst = 10                   // hedges that can be saved up
+	// An owner is demoted if its p95 exceeds shunFactor times the next owner's, plus shunFrom.
 	shunFactor = 2
 	shunFrom   = time.Millisecond
-	// lookAgain is how often an owner that is asked after others is asked in its turn:
-	// else nobody would learn that it is well again.
+	// One read in lookAgain ignores demotions, to notice when an owner has recovered.
 	lookAgain = 16
 )
 
-// pace is how fast the other stores answer reads, and what may be spent on the late.
+// pace tracks the other stores' read latencies and the budget for hedges.
 type pace struct {
-	p95    map[hashring.SID]*quantile // of the ring's stores
-	credit int                        // in shares of a spare read
+	p95    map[hashring.SID]*quantile // only stores in the ring
+	credit int                        // a hedge costs hedgeShare
 	reads  uint64
 }
 
@@ -42,7 +40,7 @@ func (p *pace) forget(r *hashring.Ring) {
 	}
 }
 
-// took: store s answered after d, or has not answered for d.
+// took records that s answered after d, or has not answered for d.
 func (p *pace) took(s hashring.SID, d time.Duration) {
 	q := p.p95[s]
 	if q == nil {
@@ -65,7 +63,7 @@ func (p *pace) began() {
 	p.credit = min(p.credit+1, hedgeShare*hedgeBurst)
 }
 
-// spend takes a spare read from the budget.
+// spend takes one hedge from the budget and reports whether one was available.
 func (p *pace) spend() bool {
 	if p.credit < hedgeShare {
 		return false
@@ -74,7 +72,7 @@ func (p *pace) spend() bool {
 	return true
 }
 
-// hedgeAfter is when one of the stores that a read waits for is late.
+// hedgeAfter returns how long to wait for these stores before hedging.
 func (p *pace) hedgeAfter(waiting []hashring.SID) time.Duration {
 	d := hedgeMin
 	for _, s := range waiting {
@@ -83,8 +81,7 @@ func (p *pace) hedgeAfter(waiting []hashring.SID) time.Duration {
 	return d
 }
 
-// shun moves a store that answers much later than the one behind it by one place.
-// The first is this store itself or the one whose turn it is; it stays.
+// shun swaps each store with the next if it is much slower. The first store keeps its position.
 func (p *pace) shun(order []hashring.SID) {
 	if p.reads%lookAgain == 0 {
 		return

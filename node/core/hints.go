@@ -54,14 +54,14 @@ func (c *Core) mergeHint(p uint32, b *hashring.Bucket, key []byte, target hashri
 	return c.stageHint(c.part(p), HintWrite{p, b.ID, key, target, c.generation(), merged}, old), quorum.ReasonNone
 }
 
-// generation is a number that this store never used for a hint before: a clock
-// stamp, since the clock's bound is durable.
+// generation returns a number that this store has never used for a hint. A clock stamp serves, because the
+// clock's bound is durable.
 func (c *Core) generation() uint64 {
 	return uint64(c.stamp(0))
 }
 
-// dropHint removes a hint, unless it was rewritten: gen is the state of it that others
-// have synced. lost: its target is not among them, so its partition is marked (E3).
+// dropHint removes a hint unless it was rewritten after generation r.Gen, which other stores have synced.
+// If lost is set, the target is not one of them and gets a mark (E3).
 func (c *Core) dropHint(p *part, r *Row, lost bool) bool {
 	old, gen, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target)
 	if err != nil || old == nil || gen != r.Gen && !plant.Is(plant.HintGeneration) {
@@ -79,8 +79,8 @@ func (c *Core) dropHint(p *part, r *Row, lost bool) bool {
 	return true
 }
 
-// soundHints drops the damaged ones of a slice, under a mark each: nobody can be given
-// them, and they would keep their line from ever being empty (D4, E3).
+// soundHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
+// they can never be delivered and their line would never empty (D4, E3).
 func (c *Core) soundHints(p *part, rows []Row) (sound []Row) {
 	sound = rows[:0]
 	for i := range rows {
@@ -90,19 +90,19 @@ func (c *Core) soundHints(p *part, rows []Row) (sound []Row) {
 			continue
 		}
 		if _, _, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target); err == nil {
-			continue // it is gone meanwhile
+			continue // already dropped
 		}
 		c.stats.Corrupt++
 		c.stageDamaged(p, HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
-		p.forgetActors() // E1: what they minted for the key is forgotten
+		p.forgetActors() // E1: their dots for the key are lost
 	}
 	return sound
 }
 
-// hintsOf is all that this store keeps of a key for its owners, joined.
+// hintsOf returns the join of all hints that this store holds for a key.
 func (c *Core) hintsOf(pl *plan, key []byte) (o *version.Object, seq uint64, err error) {
 	c.part(pl.partition)
-	for _, l := range c.book.Lines(pl.partition) { // those of stores that have been replaced too
+	for _, l := range c.book.Lines(pl.partition) { // including hints for replaced stores
 		if l.Hints == 0 {
 			continue
 		}

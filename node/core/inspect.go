@@ -8,11 +8,10 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// inspectAfter is how long a silent store is waited for.
+// inspectAfter is how long an inspection waits for a store.
 const inspectAfter = time.Second
 
-// inspectOp asks every owner and every possible stand-in what it has of a key. It
-// repairs nothing.
+// inspectOp asks every owner and possible fallback for its copy of a key. It repairs nothing.
 type inspectOp struct {
 	id      uint64
 	origin  origin
@@ -120,8 +119,8 @@ func (o *inspectOp) settle(c *Core) {
 	o.finish(c)
 }
 
-// finish compares every owner with the join of the full owners that answered. Stand-ins
-// that hold nothing are left out.
+// finish compares every owner with the join of the full owners that answered. It omits fallbacks that hold
+// nothing.
 func (o *inspectOp) finish(c *Core) {
 	if c.ops[o.id] == nil {
 		return
@@ -138,7 +137,7 @@ func (o *inspectOp) finish(c *Core) {
 	}
 	rows := make([]InspectRow, 0, len(o.rows))
 	for _, row := range o.rows {
-		if row.Fallback && isIn(o.plan.missing, row.Store) { // it may have the only copy, and shows it to nobody yet
+		if row.Fallback && isIn(o.plan.missing, row.Store) { // it may have the only copy, but does not serve it yet
 			row.Fallback, row.State = false, Unreachable
 		}
 		answered := row.State == Present || row.State == TombstoneState || row.State == Absent

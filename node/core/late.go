@@ -9,30 +9,28 @@ import (
 
 // Why a forwarded write is never minted late.
 //
-// A forward can lie in a stalled connection while its write is sent to another owner
-// (E16), acked, read and overwritten. Minted then it would undo the newer write: a
-// PUT without a context replaces what its coordinator holds. So:
+// A forward can sit in a stalled connection while the write is resent to another owner (E16), acked, read
+// and overwritten. Minting it then would undo the newer write, because a PUT without a context replaces
+// what its coordinator holds. Two rules prevent this:
 //
-//  1. an owner mints a forwarded write only while it can tell that the forward is
-//     young: it echoes a moment of the owner's own monotonic clock, and forwardFor has
-//     not passed since, nor two thirds of what the request had left;
-//  2. a forwarder sends a write elsewhere, stands in itself, or answers its client
-//     only when every copy is answered, declined, or older than forwardOver.
+//  1. An owner mints only forwards that are provably recent. A forward echoes a reading of the owner's
+//     monotonic clock, which must be no older than forwardFor or two thirds of the remaining timeout.
+//  2. A forwarder resends, acts as a fallback or answers its client only when every copy is answered,
+//     declined, or older than forwardOver.
 //
-// An echo is older than the forward that carries it, so what (1) lets through is
-// minted before (2) gives it up, as long as the two clocks run at the same speed
-// within 20 %: no offset matters. An owner that has not been heard lately declines,
-// which costs a round trip, and the next try carries the echo of that answer.
-// Clocks of all nodes were the other way (a stamp in the forward, siblings newer
-// than it stay): every skew between two machines would have made siblings of plain
-// sequential writes.
+// An echo is older than the forward that carries it, so a copy that passes rule 1 is minted before rule 2
+// gives up on it. The two clock rates must agree within 20%; offsets do not matter. Without a recent echo
+// the owner declines, and the retry carries the echo from that answer.
+//
+// The alternative was to timestamp the forward and keep newer siblings. Any clock skew would then turn
+// sequential writes into siblings.
 const (
 	forwardFor  = 200 * time.Millisecond
 	forwardOver = 300 * time.Millisecond
 )
 
-// Echo is a moment of a process's monotonic clock, given back to it. Boot tells the
-// process from the one before, whose clock began elsewhere.
+// Echo is a reading of a process's monotonic clock that a peer sends back to it. Boot identifies the
+// process, since the clock's origin changes with each start.
 type Echo struct {
 	Boot uint64
 	At   time.Duration
@@ -40,7 +38,7 @@ type Echo struct {
 
 func (c *Core) echo() Echo { return Echo{Boot: c.cfg.Boot, At: c.now.Mono} }
 
-// late tells that the forward m may have been given up by the node that sent it.
+// late reports whether the sender of forward m may have given up on it.
 func (c *Core) late(m *Message) bool {
 	age := c.now.Mono - m.Echo.At
 	return (m.Echo.Boot != c.cfg.Boot || age < 0 || age > forwardFor || age > m.Timeout*2/3) && !plant.Is(plant.LateForward)
@@ -50,16 +48,15 @@ func (c *Core) late(m *Message) bool {
 type forwardCopy struct {
 	to    hashring.SID
 	sent  time.Duration
-	echo  Echo // that it carried
+	echo  Echo // the echo it carried
 	done  bool // answered or declined
-	lost  bool // the connection that it was sent by
+	lost  bool // its connection was lost
 	again bool // declined as late once before
-	tardy bool // declined as late twice running
+	tardy bool // declined as late twice in a row
 }
 
-// before tells that an answer with echo e was given before the copy was sent: it
-// answers the try before, and has come twice.
+// before reports whether an answer with echo e predates this copy, and so duplicates an earlier answer.
 func (f *forwardCopy) before(e Echo) bool { return e.Boot == f.echo.Boot && e.At <= f.echo.At }
 
-// over tells that the copy cannot be minted any more.
+// over reports whether the copy can no longer be minted.
 func (f *forwardCopy) over(now time.Duration) bool { return f.done || now >= f.sent+forwardOver }

@@ -9,20 +9,18 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A store that has left a partition drops what it held of it, slice by slice, and then has
-// the ring say so (V10). Until then it gets no place there again: a value that was purged
-// while it had no part would come back with it (V9).
+// A store that has left a partition drops its records slice by slice, then records that in the ring (V10).
+// Until then it cannot own the partition again, because it could bring back values purged in the meantime
+// (V9). A store that has no place for one bucket does the same for that bucket (V15).
 //
-// A store that has no place of one bucket does the same with that bucket's records (V15).
-//
-// The hints that it keeps for owners stay: they are not its own data.
+// Hints stay, because they belong to other stores.
 const (
-	leaveRows  = 256              // records a slice
-	leaveAgain = 5 * time.Second  // after a slice that could not be read
-	leaveLost  = 15 * time.Second // a proposal that nothing is heard of
+	leaveRows  = 256              // records per slice
+	leaveAgain = 5 * time.Second  // retry delay after a failed read
+	leaveLost  = 15 * time.Second // timeout for a proposal
 )
 
-// leaving is what a shard has to drop.
+// leaving drops the records that this store no longer owns.
 type leaving struct {
 	todo []uint32 // partitions that this store has left
 	walk *leaveWalk
@@ -32,16 +30,16 @@ type leaving struct {
 type leaveWalk struct {
 	id     uint64
 	part   *part
-	bucket hashring.BucketID // whose records go; 0: all
+	bucket hashring.BucketID // the bucket to drop; 0: all
 	after  antientropy.Pos
 	more   bool
-	token  uint64        // of the proposal, once all is gone; 0: none
+	token  uint64        // identifies the final proposal; 0: none yet
 	wake   time.Duration // when to try again
 
-	miscounted bool // a record went that could not be read, so the counters still have it
+	miscounted bool // an unreadable record was dropped, so the counters still include it
 }
 
-// leaveRing looks what a newer ring has this store leave.
+// leaveRing finds the partitions to drop under the new ring.
 func (c *Core) leaveRing() {
 	l := &c.leave
 	l.todo = l.todo[:0]
@@ -58,13 +56,13 @@ func (c *Core) leaveRing() {
 	c.leaveNext()
 }
 
-// clears tells whether this store is to drop its records of the bucket whose n is being changed.
+// clears reports whether this store must drop its records of the bucket being resized.
 func (c *Core) clears(p uint32) bool {
 	part := &c.ring.Partitions[p]
 	return part.Resize.Stage == hashring.ResizeClear && part.ResizeStore() == c.cfg.Self
 }
 
-// toDrop tells whether this store is to drop records of p: those of one bucket, or all (0).
+// toDrop reports whether this store must drop records of p, and of which bucket (0: all).
 func (c *Core) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
 	if c.clears(p) {
 		return c.ring.Resizing, true
@@ -73,7 +71,7 @@ func (c *Core) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
 	return 0, isIn(part.Left, c.cfg.Self) || plant.Is(plant.LeaverDropsEarly) && part.Moving != nil && part.Moving.Joint && part.Moving.From == c.cfg.Self
 }
 
-// leaveNext begins with the next partition.
+// leaveNext starts dropping the next partition.
 func (c *Core) leaveNext() {
 	l := &c.leave
 	if l.walk != nil || len(l.todo) == 0 || !c.confirmed {
@@ -83,7 +81,7 @@ func (c *Core) leaveNext() {
 	w.bucket, _ = c.toDrop(w.part.id)
 	l.todo = l.todo[1:]
 	l.walk, w.id = w, c.addOp(w)
-	c.whenDurable(c.lastSeq, func() { w.read(c) }) // what is staged is in the rows then
+	c.whenDurable(c.lastSeq, func() { w.read(c) }) // loads see only durable rows
 }
 
 func (w *leaveWalk) read(c *Core) {
@@ -121,9 +119,9 @@ func (w *leaveWalk) loaded(c *Core, l *Loaded) {
 	})
 }
 
-// dropBucket reads what it drops, since the partition's counters go on for the other buckets.
+// dropBucket reads each record it drops, to keep the counters correct for the other buckets.
 func (w *leaveWalk) dropBucket(c *Core, rows []Row) {
-	bucket, _ := c.ring.BucketByID(w.bucket) // the walk ends with it
+	bucket, _ := c.ring.BucketByID(w.bucket) // deleting the bucket ends the walk
 	for i := range rows {
 		key, hash := rows[i].Key, hashring.Hash(bucket.Name, rows[i].Key)
 		old, _, err := c.summary(w.part.id, w.bucket, key)
@@ -136,7 +134,7 @@ func (w *leaveWalk) dropBucket(c *Core, rows []Row) {
 	c.awaitSync(c.lastSeq, w.id)
 }
 
-// dropAll zeroes the counters at the end, which saves reading what goes.
+// dropAll zeroes the counters at the end, so it need not read the records.
 func (w *leaveWalk) dropAll(c *Core, rows []Row) {
 	seq := c.lastSeq
 	for i := range rows {
@@ -153,7 +151,7 @@ func (w *leaveWalk) dropAll(c *Core, rows []Row) {
 	c.awaitSync(seq, w.id)
 }
 
-// onDurable: the slice is gone; the next one, or the end.
+// onDurable continues with the next slice, or proposes completion.
 func (w *leaveWalk) onDurable(c *Core) {
 	if c.leave.walk != w || w.token != 0 {
 		return
@@ -177,13 +175,13 @@ func (w *leaveWalk) propose(c *Core) {
 		Epoch: c.ring.Partitions[w.part.id].PlanEpoch(), Kind: kind, From: c.cfg.Self}})
 }
 
-// left tells what became of a proposal; false: it was none of these.
+// left handles a proposal's result and reports whether it belonged to the walk.
 func (c *Core) left(d *Decided) bool {
 	w := c.leave.walk
 	if w == nil || w.token != d.Token {
 		return false
 	}
-	if !d.Applied { // mostly because the ring has gone on; else it will say so, which ends the walk
+	if !d.Applied { // usually the ring has changed; if applied, the new ring ends the walk
 		w.again(c, fillEvery)
 	}
 	return true
@@ -203,7 +201,7 @@ func (w *leaveWalk) again(c *Core, in time.Duration) {
 
 func (w *leaveWalk) onTimer(c *Core, _ timerKind) {
 	switch {
-	case c.leave.walk != w, c.now.Mono < w.wake: // a later one is set
+	case c.leave.walk != w, c.now.Mono < w.wake: // a later timer is pending
 	case w.token == 0:
 		w.read(c)
 	default:

@@ -9,15 +9,13 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// A listing merges the partitions of a bucket into one ordered page. Keys are
-// spread by hash, so every partition may hold the next key: one full owner of each is
-// asked for a slice (R=1), slices are merged, and a partition whose slice runs out
-// before the page is full is asked again. The partition is the unit of everything
-// else here, so it is the unit of listing too; frames are coalesced, so asking by
-// partition costs little more than asking by node.
+// A listing merges a bucket's partitions into one ordered page. Keys are spread by hash, so any partition
+// may hold the next key. The listing asks one full owner per partition for a slice (R=1), merges the
+// slices, and asks again when one runs out. Frames are coalesced, so asking per partition costs little
+// more than asking per node.
 
-// scanAfter is when a silent owner is given up for the next one. The last one is waited for
-// as long as the deadline allows; a page without its partition is better than none.
+// scanAfter is how long to wait for an owner before trying the next. The last owner has until just before
+// the deadline; then the page is returned without its partition.
 const scanAfter = 700 * time.Millisecond
 
 // A page with values ends early once it has both ListPageRows and ListPageBytes. With values
@@ -33,18 +31,18 @@ type listOp struct {
 	req      *Request
 	bucket   *hashring.Bucket
 	parts    []listPart
-	open     int // slices asked for and not here
+	open     int // outstanding slice requests
 	rows     []ListRow
-	bytes    int // of rows
+	bytes    int // total size of rows
 	complete bool
 	slice    int
-	held     bool // some partitions are asked when others have answered
+	held     bool // some partitions wait until others have answered
 	deadline time.Duration
 }
 
 type listPart struct {
 	owners []hashring.SID // not tried
-	from   hashring.SID   // asked now; zero: not waiting
+	from   hashring.SID   // the owner being asked; zero: none
 	since  time.Duration
 	rows   []Row
 	cursor []byte
@@ -72,7 +70,7 @@ func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
 	o.settle(c)
 }
 
-// listOrder is this store first if it owns the partition, else the list's order.
+// listOrder returns owners with this store, if present, moved to the front.
 func (c *Core) listOrder(owners []hashring.SID) []hashring.SID {
 	out := make([]hashring.SID, 0, len(owners))
 	for _, s := range owners {
@@ -88,8 +86,7 @@ func (c *Core) listOrder(owners []hashring.SID) []hashring.SID {
 	return out
 }
 
-// ask sends for the partition's next slice; with no owner left the page says that
-// it is incomplete.
+// ask requests the partition's next slice. If no owner is left, it marks the page incomplete.
 func (o *listOp) ask(c *Core, i int) {
 	p := &o.parts[i]
 	if p.from.IsZero() {
@@ -108,7 +105,7 @@ func (o *listOp) ask(c *Core, i int) {
 		Cursor: p.cursor, Limit: uint32(o.slice), Values: l.Values})
 }
 
-// onScan (owner): one slice of the partition's live keys.
+// onScan replies with one slice of the partition's live keys.
 func (c *Core) onScan(m *Message) {
 	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
 	if b, ok := c.ring.BucketByID(m.Bucket); ok && b.Mode == hashring.Strong {
@@ -177,20 +174,20 @@ func (o *listOp) onMessage(c *Core, m *Message) {
 	o.settle(c)
 }
 
-// retry goes on with the partition's next owner, from the same cursor.
+// retry asks the partition's next owner, from the same cursor.
 func (o *listOp) retry(c *Core, i int) {
 	o.parts[i].owners = o.parts[i].owners[1:]
 	o.ask(c, i)
 }
 
-// settle merges while every partition that may have more has something to offer.
+// settle merges as long as every unfinished partition has rows buffered.
 func (o *listOp) settle(c *Core) {
 	for o.open == 0 || o.held {
 		short := o.askShort(c)
 		switch {
 		case o.open > 0:
 			return
-		case short: // found that nobody can answer
+		case short: // no owner was left to ask
 		case o.merge():
 			o.finish(c)
 			return
@@ -198,8 +195,8 @@ func (o *listOp) settle(c *Core) {
 	}
 }
 
-// askShort asks the partitions that may have more and have nothing to offer, with values only
-// so many at a time; false: there were none.
+// askShort asks the unfinished partitions that have no rows buffered, and reports whether there were any.
+// A listing with values asks a limited number at a time.
 func (o *listOp) askShort(c *Core) (short bool) {
 	width := len(o.parts)
 	if o.req.List.Values {
@@ -221,8 +218,8 @@ func (o *listOp) askShort(c *Core) (short bool) {
 	return short
 }
 
-// merge takes the least keys until the page is full (true), until a partition that
-// may have more runs dry (false), or until there is nothing left (true).
+// merge moves the smallest keys to the page. It returns true when the page is finished, and false when a
+// partition needs another slice.
 func (o *listOp) merge() bool {
 	for !o.full() {
 		least := -1

@@ -11,37 +11,33 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Dirty marks (E3): what stands where a hint does not. The holder of a mark tells the
-// target; the target has a complete, thorough exchange with each other full owner,
-// begun after it was told, and says so; the holder clears the mark.
+// A mark records that a target missed writes for which no hint exists (E3). The holder notifies the
+// target. The target then completes a new, thorough exchange with every other full owner and reports back,
+// and the holder clears the mark.
 //
-//	holder                                target
+//	holder                                  target
 //	│ a miss: mark g, in the write's batch
 //	│ more misses: g covers them
 //	│ mark g ─────────────────────────────▶ │ exchanges begin
-//	│ a miss: mark g', since the exchange     │
-//	│         may be past its key             │
-//	│ ◀───────────────────────────── met g    │ all complete
-//	│ g is not the mark of now: it stays
-//	│ mark g' ────────────────────────────▶ │ once more
+//	│ a miss: mark g', since the exchange   │
+//	│ may be past its key                   │
+//	│ ◀───────────────────────────── met g  │ all complete
+//	│ g is out of date: the mark stays
+//	│ mark g' ────────────────────────────▶ │ exchanges begin again
 //
-// So a mark costs one batch for each time that its target is told of it, which is once
-// a second at most, and none while the target is away. After a restart the holder
-// cannot know whether the target was told, and takes it that it was.
+// A mark therefore costs one batch per notification: at most one a second, and none while the target is
+// down. After a restart the holder assumes that the target was notified.
 //
-// A target that is building gets no word of marks: what it lacks it lacks of everything.
-// Its fill clears none either. That would need the holder to know that the mark is older
-// than the fill's exchanges, those that the source had with the others beforehand
-// included (E13). Once it is full it is told like any other, and its exchanges find
-// equal trees, which costs a message each.
+// A building target is not notified, since it is incomplete anyway. Its fill clears no marks, because the
+// holder cannot tell whether a mark predates all of the fill's exchanges (E13). Once full, the target is
+// notified as usual, and its exchanges find equal trees at the cost of one message each.
 
 const (
-	maxOwing   = 4096            // marks that a target makes up for at a time; of more it is told again
-	owingAgain = 2 * time.Minute // exchanges that have not come about by then are asked for anew
+	maxOwing   = 4096            // marks that a target handles at a time; holders repeat the rest
+	owingAgain = 2 * time.Minute // delay before requesting unfinished exchanges again
 )
 
-// missed marks that target lacks something of the partition, unless a mark says so
-// already.
+// missed records that target missed a write in p, unless a mark already covers it.
 func (c *Core) missed(p *part, target hashring.SID) {
 	if c.book.Covered(p.id, target) || plant.Is(plant.MarkNotRenewed) && c.book.Dirty(p.id, target) != 0 {
 		return
@@ -51,7 +47,7 @@ func (c *Core) missed(p *part, target hashring.SID) {
 	c.rehint(p)
 }
 
-// markGen is the generation of the mark that covers what is dropped now.
+// markGen returns the generation of the mark that covers a hint dropped now.
 func (c *Core) markGen(p uint32, target hashring.SID) uint64 {
 	if c.book.Covered(p, target) {
 		return c.book.Dirty(p, target)
@@ -60,13 +56,13 @@ func (c *Core) markGen(p uint32, target hashring.SID) uint64 {
 	return c.generation()
 }
 
-// inherit hands a mark over to those that own the partition in its target's place.
+// inherit transfers a mark to the owners that replaced its target.
 func (c *Core) inherit(p uint32, l *antientropy.HintLine, heirs []hashring.SID) {
 	c.book.Inherit(p, l.Target, heirs, c.generation())
 	c.rehint(c.part(p))
 }
 
-// tellMark (holder) tells the target.
+// tellMark notifies a mark's target.
 func (c *Core) tellMark(p uint32, l *antientropy.HintLine) {
 	if role, ok := c.ring.Role(p, l.Target); !c.repair.on || !ok || role != hashring.Full || !c.reachable(l.Target) {
 		return
@@ -75,36 +71,36 @@ func (c *Core) tellMark(p uint32, l *antientropy.HintLine) {
 	c.send(&Message{Kind: MsgMark, To: l.Target, Partition: p, Gen: l.Dirty})
 }
 
-// owing is a mark that this store, its target, makes up for.
+// owing tracks the exchanges that this store, as a mark's target, must complete.
 type owing struct {
 	gen     uint64
 	began   time.Duration
-	epoch   uint64 // of the partition then
+	epoch   uint64 // the partition's epoch when they were requested
 	asked   bool
 	tickets []ticket
 }
 
-// onMark (target): what is missing is at some other full owner, or in hints for one.
+// onMark starts catching up. The missed writes are at another full owner, or in hints for one.
 func (c *Core) onMark(m *Message) {
 	key := pullKey{m.Partition, m.From}
 	o := c.owing[key]
 	_, known := c.ring.Store(m.From)
 	switch {
 	case m.Gen == 0, !known, !c.confirmed, !c.repair.on, o != nil && o.gen == m.Gen, o == nil && len(c.owing) >= maxOwing:
-		return // or it is told again
+		return // the holder repeats the notification
 	}
 	o = &owing{gen: m.Gen}
 	c.owing[key] = o
 	c.beginOwing(key, o)
 }
 
-// beginOwing asks for the exchanges, if this store can have them now.
+// beginOwing requests the exchanges, if they are possible now.
 func (c *Core) beginOwing(key pullKey, o *owing) {
 	o.began, o.epoch, o.asked, o.tickets = c.now.Mono, c.ring.Partitions[key.partition].PlanEpoch(), false, nil
 	list := len(c.ring.Partitions[key.partition].Replicas)
 	full := c.ring.Full(key.partition, list)
 	if list > 1 && len(full) < 2 {
-		return // nobody to have it from
+		return // no other full owner to compare with
 	}
 	o.asked = true
 	for _, peer := range full {
@@ -114,7 +110,7 @@ func (c *Core) beginOwing(key pullKey, o *owing) {
 	}
 }
 
-// makeUp (target) follows the exchanges: all met, the holder may clear its mark.
+// makeUp tells the holders of marks whose exchanges are all complete.
 func (c *Core) makeUp() {
 	if len(c.owing) == 0 {
 		return
@@ -124,7 +120,7 @@ func (c *Core) makeUp() {
 		role, owns := c.ring.Role(key.partition, c.cfg.Self)
 		switch {
 		case !owns || role != hashring.Full:
-			delete(c.owing, key) // the holder tells whom it concerns then
+			delete(c.owing, key) // the holder will notify the new owner
 		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain || c.lapsed(o.tickets):
 			c.beginOwing(key, o)
 		case c.exchangesMet(o.tickets):
@@ -134,7 +130,7 @@ func (c *Core) makeUp() {
 	}
 }
 
-// onMarkMet (holder): the mark goes, unless it was renewed since.
+// onMarkMet clears the mark, unless it has been renewed.
 func (c *Core) onMarkMet(m *Message) {
 	p := c.part(m.Partition)
 	if c.book.Clear(m.Partition, m.From, m.Gen) {

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Kind of a peer message. The numbers are the wire's: never reuse one.
+// Kind is the type of a peer message. The numbers are part of the wire format: never reuse one.
 type Kind uint8
 
 const (
@@ -21,7 +21,7 @@ const (
 	MsgRead       Kind = 4  // send the record (or the hints, when Fallback)
 	MsgReadReply  Kind = 5  // Object, nil when absent; or Reason
 	MsgForward    Kind = 6  // Request for an owner to coordinate
-	MsgForwarded  Kind = 7  // Reply to it; or Reason: not taken, nothing happened
+	MsgForwarded  Kind = 7  // Reply to a forward; or Reason: declined without effect
 	MsgScan       Kind = 8  // one slice of a partition's live keys
 	MsgScanReply  Kind = 9  // Rows, More; or Reason
 	MsgHintNotice Kind = 10 // "I hold hints of this partition for you"
@@ -30,9 +30,9 @@ const (
 	MsgHintDone   Kind = 13 // rows synced at the target: drop these generations
 	MsgExchange   Kind = 14 // one message of an exchange between two replicas: Exchange, N
 	MsgRoundAsk   Kind = 15 // a purge round's lead asks for a report or a confirmation: Round
-	MsgRoundWord  Kind = 16 // and gets it: Round
-	MsgMark       Kind = 17 // "something of this partition was not kept for you", generation Gen (E3)
-	MsgMarkMet    Kind = 18 // the target has had its full exchanges since: clear the mark of generation Gen
+	MsgRoundWord  Kind = 16 // answers MsgRoundAsk: Round
+	MsgMark       Kind = 17 // "you missed writes in this partition", generation Gen (E3)
+	MsgMarkMet    Kind = 18 // the target has completed its exchanges: clear the mark of generation Gen
 	MsgStrong     Kind = 19 // between replicas of a strong partition: Strong
 	MsgBeats      Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
 	KindCount     Kind = 21
@@ -48,75 +48,72 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// IsReply tells that the message answers ID of the receiver, so it is routed to
-// the shard that asked; every other message is routed by its partition.
+// IsReply reports whether messages of this kind are routed by ID, to the shard that asked. All others are
+// routed by partition.
 func (k Kind) IsReply() bool {
 	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage
 }
 
-// Message is what shards of different nodes say to each other. One flat struct
-// for all kinds: a message is built, encoded and dropped without a heap object of
-// its own. Which fields a kind carries stands beside each field; the codec encodes
-// just those.
+// Message is a message between shards of different nodes. One flat struct serves all kinds, so the body
+// needs no allocation of its own. Each field's comment lists the kinds that use it, and the codec encodes
+// it only for those.
 type Message struct {
 	Kind Kind
-	From hashring.SID // not encoded: the connection's hello says it
-	To   hashring.SID // not encoded: the connection says it
+	From hashring.SID // not encoded: known from the connection's hello
+	To   hashring.SID // not encoded: implied by the connection
 
 	// In every message.
 	RingVersion uint64 // of the sender
 	Epoch       uint64 // of the partition, as the sender planned
 	Partition   uint32
-	ID          uint64 // the asker's: shard in the top byte; echoed in the reply
+	ID          uint64 // chosen by the requester, with its shard in the top byte; echoed in the reply
 
 	Bucket hashring.BucketID // write, hint, read, scan, pull rows
 	Key    []byte            // write, hint, read; scan: inclusive start
 	Hash   uint64            // murmur3 of bucket name and key: write, hint, read
 	Object *version.Object   // write, hint, read reply
-	Target hashring.SID      // hint: the owner it stands in for; read with Fallback: unused
+	Target hashring.SID      // hint: the owner it is meant for
 	Reason quorum.Reason     // replies; ReasonNone: done
-	// Fallback in a read asks for the hints a stand-in holds of the key; in a reply
-	// it says that Object came from them.
+	// Fallback in a read asks for the key's hints. In a reply it means that Object came from hints.
 	Fallback bool
 	// Unless in a read is the Object.Hash of the asker's copy, or 0. A replica with that
 	// version replies Same instead of an Object (E17).
 	Unless uint64
 	Same   bool
-	// Timeout is what is left of the client's deadline: forward, write, read, scan. In a
-	// write it marks a fresh one (E9): a last-write-wins bucket's coordinator sets it,
-	// and whoever repairs does not.
+	// Timeout is the time left until the client's deadline: forward, write, read, scan. In a write it
+	// marks a new value (E9): the coordinator of a last-write-wins bucket sets it, repairs do not.
 	Timeout time.Duration
 
 	Request *Request // forward
 	Reply   *Reply   // forwarded
-	// Echo is the owner's clock: in a forwarded as it is now, in a forward as the
-	// forwarder last heard it.
+	// Echo is the owner's clock: its current reading in MsgForwarded, and the last reading that the
+	// forwarder received in MsgForward.
 	Echo Echo
 
 	Prefix []byte // scan
 	Cursor []byte // scan, hint pull: exclusive start, empty: from the beginning; scan reply: last key looked at
-	Limit  uint32 // scan, hint pull: rows at most
+	Limit  uint32 // scan, hint pull: maximum rows
 	Values bool   // scan
 	Rows   []Row  // scan reply, hint page, hint done (without objects)
 	More   bool   // scan reply, hint page; hint notice: unused
 
 	Exchange *antientropy.Message // exchange
-	N        uint8                // exchange: of the tree, the n of the buckets it is for
-	Round    *RoundWords          // round ask, round word
+	N        uint8                // exchange: selects the tree by its buckets' n
+	Round    *RoundWords          // round ask and its answer
 	Gen      uint64               // mark, mark met
-	// Strong are messages of one partition's log, in order (PROTOCOLS.md, 3); beats: of
-	// several, each with its own. Epoch in the head is of no meaning with them.
+	// Strong holds messages for one partition's log, in order (PROTOCOLS.md, 3). In MsgBeats each names
+	// its own partition. The header's Epoch does not apply to them.
 	Strong []*strong.Message
 }
 
-// IsFor tells whether a shard of the receiving store has to hear of heartbeats. Stores may
-// have different numbers of shards.
+// IsFor reports whether a MsgBeats holds heartbeats for the given shard. Sender and receiver may have
+// different numbers of shards.
 func (m *Message) IsFor(shard, shards int) bool {
 	return slices.ContainsFunc(m.Strong, func(s *strong.Message) bool { return int(s.Partition)%shards == shard })
 }
 
-// RoundWords are a purge round's question or answer. Exactly one of Report and
-// Confirmation is set; in a question only its Ask is.
+// RoundWords is a request or answer in a purge round. Exactly one of Report and Confirmation is set. A
+// request fills in only its Ask field.
 type RoundWords struct {
 	Report       *antientropy.Report
 	Confirmation *antientropy.Confirmation
@@ -130,11 +127,11 @@ type Row struct {
 	Object *version.Object
 	Target hashring.SID // hints
 	Gen    uint64       // hints: changes with every rewrite of the hint
-	Cursor []byte       // hints: where the next pull goes on; opaque
+	Cursor []byte       // hints: where the next pull starts; opaque
 
-	Version uint64 // leaf rows: of the record, as its Object.Hash() was when it was written
+	Version uint64 // leaf rows: the record's Object.Hash() when it was written
 	Leaf    uint16 // leaf rows
-	Damaged bool   // objects, hints: there is a record and it cannot be trusted (D4)
+	Damaged bool   // objects, hints: the record exists but is damaged (D4)
 
 	Strong *strong.Value // rows of strong buckets: instead of Object
 }

@@ -11,41 +11,39 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Hints that go before their target has pulled them: the oldest of a book that is over
-// its budget, and those of a target that is no owner any more. Each is first given to
-// owners of now, as any write is, and goes once they have synced it: a hint may be the
-// only copy of an acked write, when no owner could be reached, so dropping it with a
-// mark alone would lose that write. What E3 asks for beside the mark costs a message
-// to an owner that mostly has it already.
+// Two kinds of hints are removed before their target pulls them: the oldest when the budget is exceeded,
+// and orphans, whose target is no longer an owner. A hint may be the only copy of an acked write, so a
+// mark alone could lose it. Each hint is therefore first pushed to current owners as an ordinary write,
+// and dropped once they have synced it (E3).
 //
-//	over the budget   to the other full owners; then dropped, and the target marked
-//	orphaned          to all owners of now; then it is delivered
+//	over budget   pushed to the other full owners; the target gets a mark
+//	orphaned      pushed to all current owners; counts as delivered
 //
-// Where one of them cannot be reached the hint stays. A book without room then refuses
-// new hints, which fails nobody who was answered.
+// If one of them is unreachable, the hint stays. A store over its budget then refuses new hints, which
+// endangers no acked write.
 const (
-	maxPushes   = 32 // hints on their way to owners at a time
+	maxPushes   = 32 // hints being pushed at a time
 	pushTimeout = 5 * time.Second
-	moveAgain   = 30 * time.Second       // after a walk that left hints it should have moved
-	sweepAgain  = 100 * time.Millisecond // after there was none to begin: not for every hint
+	moveAgain   = 30 * time.Second       // retry delay after a walk that could not move every hint
+	sweepAgain  = 100 * time.Millisecond // delay after finding nothing to sweep
 )
 
-// moveOp is a walk over one line.
+// moveOp walks one target's hints in one partition and pushes them to owners.
 type moveOp struct {
 	antientropy.Place
 	id      uint64
 	sweep   bool
 	picker  *antientropy.Picker
-	rows    []Row // to be given away
-	more    bool  // and there are others behind
+	rows    []Row // hints still to push
+	more    bool  // more slices follow
 	cursor  []byte
-	open    int // on their way
+	open    int // pushes in flight
 	pushing bool
-	failed  int   // of those that stay
-	oldest  int64 // of the hints that stay
+	failed  int   // hints that could not be moved
+	oldest  int64 // time of the oldest remaining hint, in unix ms
 }
 
-// sweep begins a walk where the book is over its budget, unless one is under way.
+// sweep starts evicting hints if they exceed the budget and no walk is running.
 func (c *Core) sweep() {
 	if c.moving != nil || c.now.Mono < max(c.moveAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
 		return
@@ -61,7 +59,7 @@ func (c *Core) sweep() {
 	c.move(&moveOp{Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})
 }
 
-// keepers are the full owners beside a target, who must have what is dropped.
+// keepers returns the full owners other than target. They must hold a hint before it is evicted.
 func (c *Core) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
 	heir, _ := c.heir(p, target)
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
@@ -72,8 +70,7 @@ func (c *Core) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
 	return out
 }
 
-// adopt takes care of a line whose target nobody follows: its mark is everybody's, its
-// hints go to the owners of now.
+// adopt passes the mark and hints of a target that has no successor to all current owners.
 func (c *Core) adopt(p uint32, l *antientropy.HintLine) {
 	owners := c.serving(p, len(c.ring.Partitions[p].Replicas))
 	if l.Dirty != 0 && len(owners) > 0 {
@@ -84,7 +81,7 @@ func (c *Core) adopt(p uint32, l *antientropy.HintLine) {
 	}
 }
 
-// serving are the first n owners that take writes.
+// serving returns those of the first n owners that accept writes.
 func (c *Core) serving(p uint32, n int) (out []hashring.SID) {
 	roles := c.ring.Roles(p, n)
 	for i, s := range c.ring.Owners(p, n) {
@@ -105,7 +102,7 @@ func (c *Core) move(o *moveOp) {
 	o.load(c)
 }
 
-// load reads the next slice. A sweep first sees the whole line, to find the oldest.
+// load reads the next slice. A sweep reads the whole line first, to find the oldest hints.
 func (o *moveOp) load(c *Core) {
 	if len(c.loads) >= MaxLoads {
 		o.failed++
@@ -155,10 +152,10 @@ func (o *moveOp) pick(c *Core, rows []Row) {
 	o.push(c)
 }
 
-// push gives away as many as may be on their way.
+// push starts pushes, up to maxPushes at a time.
 func (o *moveOp) push(c *Core) {
 	if o.pushing {
-		return // what ended at once
+		return // re-entered by a push that finished immediately
 	}
 	o.pushing = true
 	for o.open < maxPushes && len(o.rows) > 0 {
@@ -176,7 +173,7 @@ func (o *moveOp) push(c *Core) {
 	}
 }
 
-// give sends one hint, as it is now, to those who must have it.
+// give sends one hint to the owners that must hold it.
 func (o *moveOp) give(c *Core, r *Row) {
 	p := c.part(o.Partition)
 	bucket, gone := c.bucketOf(r)
@@ -190,7 +187,7 @@ func (o *moveOp) give(c *Core, r *Row) {
 		return
 	}
 	if object == nil || gen != r.Gen {
-		return // pulled since, or younger now
+		return // pulled or rewritten in the meantime
 	}
 	to := c.serving(p.id, c.ring.N(bucket, p.id))
 	if o.sweep {
@@ -222,7 +219,7 @@ func (o *moveOp) give(c *Core, r *Row) {
 	}
 }
 
-// stays: the hint could not be moved.
+// stays records that a hint could not be moved.
 func (o *moveOp) stays(r *Row) {
 	o.failed++
 	if at := version.HLC(r.Gen).MS(); o.oldest == 0 || at < o.oldest {
@@ -250,13 +247,13 @@ func (o *moveOp) onTimer(*Core, timerKind)   {}
 func (o *moveOp) onDown(*Core, hashring.SID) {}
 func (o *moveOp) onDurable(*Core)            {}
 
-// pushOp is one hint on its way to owners.
+// pushOp is one hint being pushed to owners.
 type pushOp struct {
 	id   uint64
 	by   *moveOp
 	row  Row
-	wait []hashring.SID // who have not synced it
-	seq  uint64         // of the own copy
+	wait []hashring.SID // owners that have not synced it yet
+	seq  uint64         // the batch that holds the local copy
 }
 
 func (h *pushOp) onMessage(c *Core, m *Message) {

@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// record reads a key's newest object here and the batch that makes it durable
-// (0: it is). ErrCorrupt: there is one that cannot be trusted.
+// record returns a key's newest local object and the batch that makes it durable (0 if it already is). It
+// returns ErrCorrupt for a damaged record.
 func (c *Core) record(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
 	return c.readRecord(p, b, key, Engine.Record)
 }
@@ -45,13 +45,13 @@ func (c *Core) readRecord(p uint32, b hashring.BucketID, key []byte, read func(E
 	}
 	if err != nil {
 		c.stats.Corrupt++
-		c.part(p).forgetActors() // E1: what it minted for the key may be forgotten
+		c.part(p).forgetActors() // E1: their dots for the key may be lost
 		c.foundDamaged(p, b, key)
 	}
 	return o, 0, err
 }
 
-// hint reads one hint likewise.
+// hint is like record, for a hint.
 func (c *Core) hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (o *version.Object, gen, seq uint64, err error) {
 	if s := c.overlay.hint(p, b, key, target); s != nil {
 		return s.object, s.gen, s.seq, nil
@@ -60,7 +60,7 @@ func (c *Core) hint(p uint32, b hashring.BucketID, key []byte, target hashring.S
 	return o, gen, 0, err
 }
 
-// open is the batch of this step.
+// open returns this step's batch, creating it if necessary.
 func (c *Core) open() *Batch {
 	if c.batch == nil {
 		c.lastSeq++
@@ -72,9 +72,9 @@ func (c *Core) open() *Batch {
 	return c.batch
 }
 
-// stamp is the clock's next stamp, above seen. A bound that it moves is in this batch,
-// whatever becomes of the write; no stamp leaves this store before that is durable (E9).
-// What is far ahead comes from a wrong clock or a made-up token, and does not move this one.
+// stamp returns the next timestamp above seen. If that raises the clock's bound, the bound goes into this
+// batch even if the write fails, and no stamp may leave before it is durable (E9). A seen far in the
+// future comes from a wrong clock or a forged context, and does not advance the clock.
 func (c *Core) stamp(seen version.HLC) version.HLC {
 	near := seen
 	if c.aheadMS(seen) > MaxSkew.Milliseconds() {
@@ -88,7 +88,7 @@ func (c *Core) stamp(seen version.HLC) version.HLC {
 	return max(h, seen+1)
 }
 
-// stampBound is the batch that the newest stamp must wait for.
+// stampBound returns the batch that the newest stamp must wait for.
 func (c *Core) stampBound() uint64 {
 	if plant.Is(plant.StampBeforeBound) {
 		return 0
@@ -96,9 +96,8 @@ func (c *Core) stampBound() uint64 {
 	return c.boundSeq
 }
 
-// stageRecord puts the key's new object into the batch, with its leaf row and the
-// partition's counters, and returns the batch's seq. A nil object drops the key: only
-// after a purge round (E5).
+// stageRecord adds a key's new object, its leaf row and the partition's counters to the batch, and returns
+// the batch's seq. A nil object drops the key, which an owner may do only after a purge round (E5).
 func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64, old, now *version.Object) uint64 {
 	assert.That(now == nil || now.Valid(), "2", "an object must be valid before it is stored: %v", now)
 	assert.That(!now.IsSummary(), "E17", "a summary must not be stored as a record: %v", now)
@@ -117,8 +116,8 @@ func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64
 	return batch.Seq
 }
 
-// stageGone drops a record that is in no tree: of a partition that this store has left, or
-// of a deleted bucket. The caller sees to the counters.
+// stageGone drops a record that is in no tree, because this store left its partition or its bucket was
+// deleted. The caller updates the counters.
 func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) uint64 {
 	batch := c.open()
 	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
@@ -127,7 +126,7 @@ func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) 
 	return batch.Seq
 }
 
-// stageHint writes one hint, likewise.
+// stageHint is like stageRecord, for a hint.
 func (c *Core) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
 	batch := c.open()
 	batch.Hints = append(batch.Hints, w)
@@ -138,7 +137,7 @@ func (c *Core) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
 	return batch.Seq
 }
 
-// stageDrop drops one hint: delivered, or lost under the mark of that generation.
+// stageDrop drops a hint. If it was not delivered, mark is the generation of the mark that covers it.
 func (c *Core) stageDrop(p *part, w HintWrite, old *version.Object, mark uint64) {
 	batch := c.open()
 	batch.Hints = append(batch.Hints, w)
@@ -151,7 +150,7 @@ func (c *Core) stageDrop(p *part, w HintWrite, old *version.Object, mark uint64)
 	c.rehint(p)
 }
 
-// stageDamaged drops one that cannot be read, under the mark of that generation.
+// stageDamaged drops an unreadable hint, covered by the mark of the given generation.
 func (c *Core) stageDamaged(p *part, w HintWrite, mark uint64) {
 	batch := c.open()
 	batch.Hints = append(batch.Hints, w)
@@ -160,14 +159,14 @@ func (c *Core) stageDamaged(p *part, w HintWrite, mark uint64) {
 	c.rehint(p)
 }
 
-// rehint takes the hint book's lines of the partition into this batch's counters.
+// rehint makes this batch save the partition's hint lines with its counters.
 func (c *Core) rehint(p *part) {
 	c.open()
 	p.rehinted = true
 	c.touch(p)
 }
 
-// touch remembers that the partition's counters go into this batch.
+// touch makes this batch save the partition's counters.
 func (c *Core) touch(p *part) {
 	if !p.dirty {
 		p.dirty = true
@@ -184,7 +183,7 @@ func (c *Core) closeBatch() {
 		if p.rehinted {
 			p.counters.Hints, p.rehinted = c.book.Lines(p.id), false
 		}
-		if !p.counters.equal(&p.written) { // overwriting a value by one of its size changes none
+		if !p.counters.equal(&p.written) { // an overwrite of the same size changes no counter
 			c.batch.Counters = append(c.batch.Counters, CountersWrite{p.id, p.counters})
 			p.written = p.counters
 		}
@@ -194,7 +193,7 @@ func (c *Core) closeBatch() {
 	c.ready.Batch, c.batch = c.batch, nil
 }
 
-// sortedKeys makes the walk over a map replayable.
+// sortedKeys returns m's keys in order, for deterministic iteration.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	return slices.Sorted(maps.Keys(m))
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// overlay is what has been staged and is not yet durable: newest object, value or
-// completion record per row, with the batch it is in. Reads look here before the engine.
+// overlay holds the rows that are staged but not yet durable: the newest contents of each, and its batch.
+// Reads check it before the engine.
 type overlay struct {
 	rows  map[string]*staged // by name
 	queue fifo[settling]     // in order of seq
 	bytes int
-	name  []byte    // of the row that is looked up
-	spare []*staged // to be used again, bounded by maxSpare
+	name  []byte    // scratch: the name of the row being looked up
+	spare []*staged // free list, at most maxSpare
 }
 
 type staged struct {
@@ -25,8 +25,8 @@ type staged struct {
 	gen    uint64
 	seq    uint64
 	name   string
-	times  int // in the queue, and one more while it is held
-	held   int // its place among what a strong partition holds, from 1; 0: it is not held
+	times  int // references: one per queue entry, plus one while deferred
+	held   int // 1-based index among its strong partition's deferred rows; 0: not deferred
 }
 
 type settling struct {
@@ -35,12 +35,12 @@ type settling struct {
 	size int
 }
 
-// maxSpare is what a step may stage: 256 events with a row each.
+// maxSpare is the number of rows in a full step: 256 events with one row each.
 const maxSpare = 256
 
 func newOverlay() overlay { return overlay{rows: map[string]*staged{}} }
 
-// record looks for a key's record, hint for one of its hints; nil: it is not staged.
+// record returns a key's staged record, or nil.
 func (o *overlay) record(p uint32, b hashring.BucketID, key []byte) *staged {
 	if len(o.rows) == 0 {
 		return nil
@@ -57,8 +57,7 @@ func (o *overlay) hint(p uint32, b hashring.BucketID, key []byte, target hashrin
 	return o.rows[string(o.name)]
 }
 
-// A name begins with a byte that tells records from hints, strong values and
-// completion records, then partition and bucket.
+// nameHead starts a row name with its kind (record, hint, strong value, completion), partition and bucket.
 func (o *overlay) nameHead(kind byte, p uint32, b hashring.BucketID) {
 	o.name = binary.BigEndian.AppendUint32(append(o.name[:0], kind), p)
 	o.name = binary.BigEndian.AppendUint64(o.name, uint64(b))
@@ -107,13 +106,13 @@ func (o *overlay) putStrong(v *strong.Value, done *strong.Completion, seq uint64
 	o.push(r, seq, size+strongRowSize)
 }
 
-// count adds bytes that wait for the disk and are kept elsewhere.
+// count accounts for staged bytes that are held outside the overlay.
 func (o *overlay) count(seq uint64, size int) {
 	o.queue.push(settling{seq, nil, size})
 	o.bytes += size
 }
 
-// row is the named row, a new one if need be.
+// row returns the named row, creating it if necessary.
 func (o *overlay) row() *staged {
 	r := o.rows[string(o.name)]
 	if r == nil {
@@ -135,7 +134,7 @@ func (o *overlay) push(r *staged, seq uint64, size int) {
 	o.bytes += size
 }
 
-// settle drops the rows whose newest object is durable: the engine has it.
+// settle drops the rows whose newest contents are durable and can be read from the engine.
 func (o *overlay) settle(durable uint64) {
 	for o.queue.len() > 0 && o.queue.first().seq <= durable {
 		q := o.queue.pop()
@@ -144,7 +143,7 @@ func (o *overlay) settle(durable uint64) {
 			continue
 		}
 		if q.row.times--; q.row.times > 0 {
-			continue // a newer one waits
+			continue // a newer version is still staged
 		}
 		delete(o.rows, q.row.name)
 		if *q.row = (staged{}); len(o.spare) < maxSpare {

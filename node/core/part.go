@@ -10,39 +10,37 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// part is what a shard keeps in memory of one partition.
+// part is a shard's in-memory state for one partition.
 type part struct {
 	id       uint32
-	counters Counters // as of the newest staged batch; its Hints as of the last one, the book has them
-	written  Counters // as the newest batch has them
+	counters Counters // includes staged writes; Hints is updated when the batch closes
+	written  Counters // as last put into a batch
 	dirty    bool
 	staged   uint64  // records staged since the process started
-	rehinted bool    // the hint book's lines have changed since
-	actors   []actor // mint the dots of this store for this partition
+	rehinted bool    // the hint lines changed in this step
+	actors   []actor // they mint this store's dots in the partition
 	stoodIn  bool    // minted as a fallback since the actors were drawn (E1b)
 	trees    []treeOf
 
 	scrubbedIn uint64 // epoch in which the last complete scrub began
 
-	purge  *hashring.Purge // of which clock is the clock
+	purge  *hashring.Purge // the purge state that clock was computed from
 	clock  version.Vector
 	rounds purgePart
 
 	leftovers leftovers
 }
 
-// actor is one of a partition's minting identities (E1). There are several because
-// a context is a version vector: the reply to a write hands the client the context
-// it came with joined with the new dot, and that must cover nothing the client has
-// not seen. So a dot is minted by an actor of which the client has seen every dot
-// that the object reflects. Most keys only ever meet the first one; exactActors
-// bounds the rest.
+// actor is an identity under which a store mints dots in a partition (E1). A write's reply carries the
+// client's context plus the new dot, and that version vector must not cover anything the client has not
+// seen. The write therefore needs an actor whose dots in the object the client has all seen. Most keys
+// only use the first actor; exactActors limits the rest.
 type actor struct {
 	name   version.Actor
 	minted uint64 // counter of the newest dot, over all keys of the partition
 }
 
-// part is the partition's state, read from its counters when first touched.
+// part returns a partition's state, loading its counters on first use.
 func (c *Core) part(id uint32) *part {
 	p := c.parts[id]
 	if p == nil {
@@ -51,7 +49,7 @@ func (c *Core) part(id uint32) *part {
 		assert.That(err == nil, "D4", "counters of partition %d: %v", id, err)
 		p.counters, p.written = counters, counters
 		for _, l := range counters.Hints {
-			if l.Hints > 0 && l.OldestMS == 0 { // a row of an older version
+			if l.Hints > 0 && l.OldestMS == 0 { // written by an older build
 				l.OldestMS = c.now.ClusterMS
 			}
 			c.book.Restore(id, l)
@@ -61,23 +59,21 @@ func (c *Core) part(id uint32) *part {
 	return p
 }
 
-// forgetActors makes the next mints use fresh actors. In memory they are fresh at
-// every process start, since a crash may have taken dots that others have seen
-// (E1); a fallback that hands off what it minted forgets them too (E1b).
+// forgetActors makes later writes use new actors. Every start does the same, since a crash may lose dots
+// that other stores have seen (E1). So does a fallback that hands off what it minted (E1b).
 func (p *part) forgetActors() { p.actors, p.stoodIn = p.actors[:0], false }
 
-// exactActors bounds the actors drawn for exact contexts alone. Only writes with old
-// contexts need more than one; each actor may add 16 bytes to the contexts of such keys.
+// exactActors limits the actors created only to keep contexts exact. Only writes with old contexts need
+// more than one, and each may add 16 bytes to the contexts of such keys.
 const exactActors = 8
 
-// maxActors bounds all of them; the oldest is forgotten for one more.
+// maxActors limits all actors of a partition. A new one replaces the oldest.
 const maxActors = 64
 
-// mint is the next dot for a key whose local object is local, where seen is what
-// the client has seen of it. Once exactActors are in use it makes do with an actor
-// of which no sibling survives: the client's next write then still takes nothing
-// away that it has not seen, but its token may cover a value that was replaced by
-// one it has not seen, and then vouches for less than a session asks.
+// mint returns the next dot for a key, given its local object and what the client has seen. Once
+// exactActors are in use, it settles for an actor that has no surviving sibling. The client's next write
+// then still removes nothing unseen. But its context may cover a value that was replaced by an unseen one,
+// which weakens the session guarantee.
 func (c *Core) mint(p *part, local *version.Object, seen version.Vector) version.Dot {
 	for i := range p.actors {
 		if a := &p.actors[i]; !a.free(local, seen) {
@@ -101,15 +97,14 @@ func (c *Core) mint(p *part, local *version.Object, seen version.Vector) version
 	return p.actors[len(p.actors)-1].mint(local)
 }
 
-// free tells that nobody claims to have seen the actor's next dot. Contexts come from clients:
-// one that was made up may cover dots that are still to be minted, and what got such a dot
-// would be taken for overwritten.
+// free reports whether no context covers the actor's next dot. A forged context may cover dots that are
+// not minted yet, and a value with such a dot would look overwritten.
 func (a *actor) free(local *version.Object, seen version.Vector) bool {
 	next := a.minted + 1
 	return seen.Get(a.name) < next && (local == nil || local.Context.Get(a.name) < next) || plant.Is(plant.ActorSurvivesCrash)
 }
 
-// survives tells whether a sibling by a would stay beside a write that has seen seen.
+// survives reports whether a sibling minted by a would survive a write with context seen.
 func survives(local *version.Object, seen version.Vector, a version.Actor) bool {
 	if local == nil {
 		return false
@@ -138,7 +133,7 @@ func (a *actor) mint(local *version.Object) version.Dot {
 
 func (p *part) countRecord(o *version.Object, sign int64) { p.counters.count(o, sign) }
 
-// count adds a record to the counters, or with sign -1 takes it away.
+// count adds a record to the counters, or subtracts it if sign is -1.
 func (c *Counters) count(o *version.Object, sign int64) {
 	if o == nil {
 		return

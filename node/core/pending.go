@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// Pending names what this shard has not finished, by kind: for a person, when a
-// cluster that should be at rest is not.
+// Pending describes the shard's unfinished work, for debugging a cluster that should be idle.
 func (c *Core) Pending() string {
 	kinds := map[string]int{}
 	for _, id := range sortedKeys(c.ops) {

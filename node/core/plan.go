@@ -12,21 +12,21 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// plan is where a key lives and what its bucket wants, at one ring version.
+// plan holds a key's placement and quorums at one ring version.
 type plan struct {
 	bucket    *hashring.Bucket
 	hash      uint64
 	partition uint32
-	owners    []hashring.SID  // of the bucket's n, who get every write; shared with the ring
-	full      []hashring.SID  // those of them that count; likewise
-	roles     []hashring.Role // of owners; nil when all are full
+	owners    []hashring.SID  // they receive every write; shared with the ring
+	full      []hashring.SID  // the owners that count for quorums; shared with the ring
+	roles     []hashring.Role // parallel to owners; nil when all are full
 	epoch     uint64
-	// The default R and W, of the ring that the plan was made by: with the owners of one
-	// ring and the quorum of another a write could need no copy at all.
+	// The default R and W. They must come from the same ring as the owners, or a write could end up
+	// needing no copy at all.
 	read, write int
-	// joint are the stores that share a place of the key; n is how many places it has.
+	// joint holds the two stores that share a moving place; n is the key's number of places.
 	joint   quorum.Joint
-	leaving hashring.SID // whose place is being given up
+	leaving hashring.SID // the store that is giving up its place
 	n       int
 	missing []hashring.SID // absent stores, one of which may have the only copy
 }
@@ -50,13 +50,12 @@ func (c *Core) plan(bucket *hashring.Bucket, key []byte) plan {
 
 func (pl *plan) owns(s hashring.SID) bool { return isIn(pl.owners, s) }
 
-// leads tells whether a store may coordinate writes of the key as an owner, and answer
-// for it: it is full.
+// leads reports whether s is a full owner, and so may coordinate writes and answer reads.
 func (pl *plan) leads(s hashring.SID) bool {
 	return isIn(pl.full, s) || plant.Is(plant.BuildingAnswers) && pl.owns(s)
 }
 
-// isIn is slices.Contains without its generic comparison: this is on every road.
+// isIn is slices.Contains without the generic comparison, for the hot path.
 func isIn(list []hashring.SID, s hashring.SID) bool {
 	for i := range list {
 		if list[i] == s {
@@ -66,9 +65,8 @@ func isIn(list []hashring.SID, s hashring.SID) bool {
 	return false
 }
 
-// place is what this store is to a partition for buckets with n owners; false: nothing. One
-// that was away so long that another has its place is out, and keeps what it holds until it
-// has handed it over.
+// place returns this store's role in p for buckets with n owners, or false if it has none. A store whose
+// place was reassigned while it was down is Absent, and keeps its data until it has handed it over.
 func (c *Core) place(p uint32, n int) (hashring.Role, bool) {
 	owners, roles := c.ring.Owners(p, n), c.ring.Roles(p, n)
 	for i := range owners {
@@ -79,9 +77,9 @@ func (c *Core) place(p uint32, n int) (hashring.Role, bool) {
 	return hashring.Absent, isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
 }
 
-// targetNow is the store that gets what was kept for sid: sid itself, or the store that
-// took its place. False: there is none any more, so its hints go to the owners of now.
-// A store that is out keeps its hints waiting: whoever takes its place gets them.
+// targetNow returns the store that receives the hints for sid: sid itself or its successor. If there is
+// none, it returns false and the hints go to the current owners. Hints for a suspect store wait for its
+// replacement.
 func (c *Core) targetNow(sid hashring.SID) (hashring.SID, bool) {
 	now, ok := c.ring.Successor(sid)
 	if !ok {
@@ -91,8 +89,8 @@ func (c *Core) targetNow(sid hashring.SID) (hashring.SID, bool) {
 	return now, ok && st.State != hashring.StoreRetired
 }
 
-// fallbacks are the stores that may stand in. Unreachable ones are only filtered
-// when one is likely to be needed: the common write allocates nothing here.
+// fallbacks returns the stores that may hold hints for the key. It filters out unreachable ones only when
+// a fallback is likely to be needed, so the common write does not allocate.
 func (c *Core) fallbacks(pl *plan, patient bool) []hashring.SID {
 	all := c.standIns.Of(pl.partition, pl.n)
 	if patient || slices.ContainsFunc(pl.owners, func(o hashring.SID) bool { return !c.reachable(o) }) {
@@ -111,12 +109,11 @@ func only(all []hashring.SID, keep func(hashring.SID) bool) []hashring.SID {
 	return out
 }
 
-// errNotFull is that there would be enough owners, and too few of them are full now:
-// others are being built, or suspect. It passes.
+// errNotFull means that the key has enough owners, but temporarily too few are full.
 var errNotFull = errors.New("being built or suspect")
 
-// missingError is that the key may be at a store that is absent, and nowhere else. Who has its
-// place now is no more than a stand-in for it: what it holds was written since (V14).
+// missingError means that an absent store may have the key's only copy. Its replacement holds only later
+// writes, so it counts as a fallback (V14).
 type missingError string
 
 func (e missingError) Error() string {
@@ -134,17 +131,17 @@ func (c *Core) missing(pl *plan) missingError {
 	return missingError(strings.Join(names, " or "))
 }
 
-// readPolicy resolves what a read and its bucket ask for, counted over full owners.
+// readPolicy resolves a read's quorum from the request and its bucket, counting full owners only.
 func (c *Core) readPolicy(pl *plan, r *Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.R, pl.bucket.R, pl.read)
 }
 
-// writePolicy is the same for a write.
+// writePolicy is like readPolicy, for a write.
 func (c *Core) writePolicy(pl *plan, r *Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.W, pl.bucket.W, pl.write)
 }
 
-// policy: asking for more than there is, is the client's mistake: quorum_impossible.
+// policy resolves a quorum. Asking for more replicas than the key has is a client error.
 func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int) (quorum.Policy, error) {
 	n := len(pl.full)
 	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy, Joint: pl.joint, Leaving: pl.leaving}
@@ -173,7 +170,7 @@ func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int
 	return p, nil
 }
 
-// impossible refuses a request whose policy cannot be had.
+// impossible refuses a request whose policy cannot be met.
 func (c *Core) impossible(to origin, r *Request, pl *plan, err error) {
 	code := QuorumImpossible
 	if errors.Is(err, errNotFull) || errors.As(err, new(missingError)) {
@@ -182,7 +179,7 @@ func (c *Core) impossible(to origin, r *Request, pl *plan, err error) {
 	c.refuse(to, r, pl.partition, code, err.Error())
 }
 
-// deadlineOf is when the client stops waiting.
+// deadlineOf returns the time at which the client stops waiting.
 func (c *Core) deadlineOf(r *Request) time.Duration {
 	t := r.Timeout
 	if t <= 0 {

@@ -9,56 +9,56 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Deletion that stays deleted (E5, E8, PROTOCOLS 2.1), as the shards drive it:
+// Purge rounds remove tombstones without letting deleted values return (E5, E8, PROTOCOLS 2.1):
 //
-//	purge.go         the lead: which partitions have a round, and when
-//	purge_round.go   the lead: one antientropy.Round, its questions, exchanges, commit
-//	purge_answer.go  every store: reports; every owner: surveys and confirmations
-//	purge_walk.go    every full owner: after the commit, key by key
-//	purge_status.go  what a person is shown
+//	purge.go          the lead schedules rounds
+//	purge_round.go    the lead drives one antientropy.Round
+//	purge_answer.go   all stores report; owners also survey and confirm
+//	purge_walk.go     full owners drop keys after the commit
+//	purge_status.go   status and statistics
 //
-// Nothing else drops a tombstone, and no timer does (E5).
+// Nothing else drops a tombstone, and in particular no timer (E5).
 const (
 	purgeEvery   = time.Minute
-	maxRounds    = 16              // that a shard leads at a time: what its schedule may lead, and some KiB of vectors each
-	waves        = 8               // in PurgeEvery: rounds that begin together end together and share one command of the ring
-	idleMost     = 4               // rounds that settled nothing double the wait so many times
-	abortsMost   = 4               // and rounds that failed
-	purgeRows    = 256             // of a slice that is read
-	passPatience = 2 * time.Minute // for one exchange, before it is asked for anew
+	maxRounds    = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
+	waves        = 8               // per PurgeEvery; rounds that start together can share one ring command
+	idleMost     = 4               // maximum doublings of the delay after rounds that purged nothing
+	abortsMost   = 4               // the same after failed rounds
+	purgeRows    = 256             // rows per slice
+	passPatience = 2 * time.Minute // delay before requesting an unfinished exchange again
 )
 
-// purge is a shard's part in all rounds.
+// purge leads purge rounds and takes part in those of other stores.
 type purge struct {
-	rounds  map[uint32]*roundRun // that this shard leads, by partition
-	named   uint32               // rounds named so far
-	wave    time.Duration        // no new round before
-	walks   int                  // under way
+	rounds  map[uint32]*roundRun // the rounds that this shard leads, by partition
+	named   uint32               // counter for round ids
+	wave    time.Duration        // earliest start of the next wave
+	walks   int                  // walks in progress
 	surveys int
 	stats   PurgeStats
 }
 
-// purgePart is what a shard remembers of one partition's rounds.
+// purgePart is the purge state of one partition.
 type purgePart struct {
-	due     time.Duration // no round before
-	idle    int           // rounds and looks in a row that settled nothing
-	aborts  int           // rounds in a row that failed
-	expired bool          // a look found something that expired
+	due     time.Duration // earliest start of the next round
+	idle    int           // consecutive rounds and expiry checks that found nothing
+	aborts  int           // consecutive failed rounds
+	expired bool          // an expiry check found an expired value
 	block   antientropy.Block
-	last    time.Duration // of the last commit led here, 0: none
+	last    time.Duration // time of the last commit led here; 0: none
 
 	survey *survey
 	walk   *purgeWalk
-	walked uint64        // generation up to which this store has dropped what it may
-	retry  time.Duration // a walk that failed is not begun again before
+	walked uint64        // the last generation whose walk is complete
+	retry  time.Duration // earliest retry of a failed walk
 }
 
-// purges tells whether the cluster has rounds and this store may take part.
+// purges reports whether the cluster runs purge rounds and this store may take part.
 func (c *Core) purges() bool {
 	return c.ring != nil && c.ring.Feature >= hashring.FeatureBuilding && c.cfg.Starts > 0
 }
 
-// purgeTick goes on with what runs, and begins what is due.
+// purgeTick advances the running rounds, and starts the walks and rounds that are due.
 func (c *Core) purgeTick() {
 	if !c.purges() {
 		return
@@ -76,14 +76,13 @@ func (c *Core) purgeTick() {
 	}
 }
 
-// leads tells whether this store leads the rounds of a partition: the first of its
-// owners, which is full while all are.
+// leads reports whether this store leads p's rounds, which the first full owner does.
 func (c *Core) leads(p uint32) bool {
 	full := c.ring.Full(p, len(c.ring.Partitions[p].Replicas))
 	return len(full) > 0 && full[0] == c.cfg.Self
 }
 
-// beginWave begins rounds where there is something to purge, longest due first.
+// beginWave starts rounds where there is something to purge, most overdue first.
 func (c *Core) beginWave() {
 	var due []*part
 	for _, id := range sortedKeys(c.parts) {
@@ -110,15 +109,15 @@ func (c *Core) beginWave() {
 	}
 }
 
-// unfit names what keeps a round from beginning: it must not while an owner is not in
-// service or any store cannot be reached.
+// unfit returns what prevents a round from starting: an owner that is not in service, or any suspect or
+// unreachable store.
 func (c *Core) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
 	if sid, how := c.ring.Unsettled(p); how != "" {
 		return antientropy.StoreUnfit, sid
 	}
 	for _, m := range stores {
 		if st, _ := c.ring.Store(m.Store); st.State == hashring.StoreSuspect {
-			return antientropy.StoreUnfit, m.Store // it may have forgotten hints: it is replaced first
+			return antientropy.StoreUnfit, m.Store // it may have lost hints and must be replaced first
 		}
 		if !c.reachable(m.Store) {
 			return antientropy.StoreDown, m.Store
@@ -127,7 +126,7 @@ func (c *Core) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, ha
 	return antientropy.NotBlocked, hashring.SID{}
 }
 
-// blocked notes why nothing goes on, since when.
+// blocked records why rounds are blocked, and since when.
 func (p *part) blocked(now time.Duration, b antientropy.Block) {
 	if b.Why == p.rounds.block.Why && b.Store == p.rounds.block.Store {
 		b.Since = p.rounds.block.Since
@@ -137,7 +136,7 @@ func (p *part) blocked(now time.Duration, b antientropy.Block) {
 	p.rounds.block = b
 }
 
-// inService are all stores that are not retired: each may hold a hint, or mint.
+// inService returns all stores that are not retired. Any of them may hold hints or mint dots.
 func (c *Core) inService() (out []antientropy.Member) {
 	for i := range c.ring.Stores {
 		if s := &c.ring.Stores[i]; s.State != hashring.StoreRetired {
@@ -155,8 +154,8 @@ func (c *Core) members(sids []hashring.SID) (out []antientropy.Member) {
 	return out
 }
 
-// settled sets when the partition's next round may be: later and later while rounds
-// settle nothing, as when a tombstone cannot be read.
+// settled schedules the partition's next round. It backs off while rounds purge nothing, for example
+// because a tombstone is unreadable.
 func (p *part) settled(c *Core, something bool) {
 	if p.rounds.idle = min(p.rounds.idle+1, idleMost); something {
 		p.rounds.idle = 0
@@ -164,7 +163,7 @@ func (p *part) settled(c *Core, something bool) {
 	p.rounds.due = c.now.Mono + c.cfg.PurgeEvery<<p.rounds.idle
 }
 
-// look finds out whether anything of a partition without tombstones has expired.
+// look checks whether a partition without tombstones has expired values.
 func (c *Core) look(p *part) {
 	if c.purge.surveys >= maxSurveys {
 		return
@@ -176,7 +175,7 @@ func (c *Core) look(p *part) {
 	}, most: 1})
 }
 
-// purgeRing follows the ring of now: the rounds it ends, the walks it asks for.
+// purgeRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
 func (c *Core) purgeRing(old *hashring.Ring) {
 	if !c.purges() || !c.ring.HasRing() {
 		return
@@ -189,7 +188,7 @@ func (c *Core) purgeRing(old *hashring.Ring) {
 	c.beginWalks(old)
 }
 
-// purgeView follows gossip.
+// purgeView tells the running rounds which stores are unreachable.
 func (c *Core) purgeView() {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		r := c.purge.rounds[id]
@@ -201,7 +200,7 @@ func (c *Core) purgeView() {
 	}
 }
 
-// purgeDown: the connection to a store is gone.
+// purgeDown tells the running rounds that the connection to a store was lost.
 func (c *Core) purgeDown(store hashring.SID) {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		r := c.purge.rounds[id]

@@ -10,16 +10,15 @@ import (
 )
 
 const (
-	maxSurveys    = 8                          // at a time in a shard; a lead asks again
-	maxSurveyRows = 64 << 10                   // of one; what is left is for the next round
-	purgeSlice    = 4 * LoadSliceBytes         // of records that a slice walks over, about: most are passed by
+	maxSurveys    = 8                          // concurrent surveys per shard; a lead asks again
+	maxSurveyRows = 64 << 10                   // per survey; the rest waits for the next round
+	purgeSlice    = 4 * LoadSliceBytes         // approximate bytes scanned per slice, mostly skipped records
 	maxSeen       = hashring.MaxClockBytes / 9 // actors: more would not fit a purge clock
 )
 
-// onRoundAsk answers a lead. A store that has not been confirmed may be one that was
-// rolled back: it says nothing (D6). Nor does one that has heard of a newer ring than
-// it knows. That makes the answer speak for all that this store knows: had it taken a
-// dot from a store that the lead does not count yet, the lead would hear of that ring.
+// onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
+// back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
+// the lead does not know yet, the answer reveals that ring to the lead.
 func (c *Core) onRoundAsk(m *Message) {
 	switch {
 	case !c.purges() || c.out || m.Round == nil || !c.confirmed && !plant.Is(plant.ReportUnconfirmed):
@@ -34,9 +33,8 @@ func (c *Core) onRoundAsk(m *Message) {
 	}
 }
 
-// report says in one step what this store owes the partition and what it has minted.
-// It leaves after all that it speaks of is synced: a hint that is gone stays gone, a
-// dot that was minted is in this store's record.
+// report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
+// waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
 func (c *Core) report(m *Message) {
 	p := c.part(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
@@ -51,8 +49,7 @@ func (c *Core) report(m *Message) {
 	c.sendAfter(seq, &Message{Kind: MsgRoundWord, To: m.From, Partition: p.id, Round: &RoundWords{Report: rep}})
 }
 
-// cut is the highest counter that each of the partition's actors has minted here, what
-// is only staged included.
+// cut returns the highest counter minted by each of the partition's actors, including staged writes.
 func (p *part) cut() (v version.Vector) {
 	for i := range p.actors {
 		if a := &p.actors[i]; a.minted > 0 {
@@ -68,7 +65,7 @@ func (c *Core) confirm(to hashring.SID, partition uint32, ask uint64, seen versi
 		Ask: ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[partition].PlanEpoch(), Generation: c.ring.Purge(partition).Generation, Seen: seen}}})
 }
 
-// survey reads what waits to be purged in one partition and joins its contexts.
+// survey reads a partition's purgeable records and joins their contexts.
 type survey struct {
 	part  *part
 	from  hashring.SID
@@ -80,8 +77,8 @@ type survey struct {
 	end   func(*Core, *survey)
 }
 
-// surveyFor answers a lead's survey. The same question again is being answered; a newer
-// one takes its place.
+// surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
+// running one.
 func (c *Core) surveyFor(m *Message) {
 	p := c.part(m.Partition)
 	ask := m.Round.Confirmation.Ask
@@ -105,7 +102,7 @@ func (c *Core) beginSurvey(p *part, s *survey) {
 func (s *survey) read(c *Core) {
 	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: c.now.ClusterMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
 	c.purgeLoad(l, func(l *Loaded) {
-		if s.part.rounds.survey == s { // else a newer one has taken its place
+		if s.part.rounds.survey == s { // otherwise a newer survey replaced it
 			s.loaded(c, l)
 		}
 	})
@@ -129,8 +126,8 @@ func (s *survey) loaded(c *Core, l *Loaded) {
 	}
 }
 
-// purgeLoad reads a slice when the pacer lets it. What a slice walks over is at most the
-// partition, and the engine ends it after a few times its bytes.
+// purgeLoad reads a slice when the pacer allows it. The engine scans at most the partition, and stops
+// after a few times the slice's size.
 func (c *Core) purgeLoad(l Load, then func(*Loaded)) {
 	cost := int64(min(c.part(l.Partition).counters.Bytes, purgeSlice))
 	c.pay(antientropy.ClassExchange, cost, func() {

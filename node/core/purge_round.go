@@ -17,13 +17,13 @@ type roundRun struct {
 	config antientropy.RoundConfig
 	stores []antientropy.Member
 	wake   time.Duration
-	ask    uint64 // of the passes
+	ask    uint64 // the request that passes belong to
 	passes []roundPass
-	token  uint64 // of the proposal
+	token  uint64 // identifies the proposal
 	over   bool
 }
 
-// roundPass is one owner that the lead exchanges with in a phase.
+// roundPass tracks the lead's exchanges with one owner in one phase.
 type roundPass struct {
 	with    hashring.SID
 	tickets []ticket
@@ -44,7 +44,7 @@ func (c *Core) beginRound(p *part, stores []antientropy.Member) {
 	c.roundDo(r, do)
 }
 
-// roundDo carries out what the round wants done.
+// roundDo performs the actions that the round asks for.
 func (c *Core) roundDo(r *roundRun, do antientropy.RoundDo) {
 	if r.over {
 		return
@@ -70,12 +70,12 @@ func (c *Core) roundDo(r *roundRun, do antientropy.RoundDo) {
 	}
 }
 
-// askRound asks a store, this one like any other.
+// askRound sends a request to a store, which may be this one.
 func (c *Core) askRound(r *roundRun, store hashring.SID, words *RoundWords) {
 	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: words})
 }
 
-// exchange wants thorough exchanges with an owner, begun from now on.
+// exchange requests new, thorough exchanges with an owner.
 func (r *roundRun) exchange(c *Core, with hashring.SID) {
 	pass := roundPass{with: with, tickets: c.wantExchange(r.part.id, with), until: c.now.Mono + passPatience}
 	for i := range r.passes {
@@ -87,7 +87,7 @@ func (r *roundRun) exchange(c *Core, with hashring.SID) {
 	r.passes = append(r.passes, pass)
 }
 
-// roundTick goes on with what time or an exchange has brought.
+// roundTick handles a round's timer and finished exchanges.
 func (c *Core) roundTick(r *roundRun) {
 	if r.wake != 0 && r.wake <= c.now.Mono {
 		c.roundDo(r, r.Wake(c.now.Mono))
@@ -95,7 +95,7 @@ func (c *Core) roundTick(r *roundRun) {
 	c.roundPasses(r)
 }
 
-// roundPasses tells the round of exchanges that have ended since.
+// roundPasses reports finished exchanges to the round.
 func (c *Core) roundPasses(r *roundRun) {
 	for i := 0; i < len(r.passes) && !r.over; i++ {
 		pass := &r.passes[i]
@@ -103,7 +103,7 @@ func (c *Core) roundPasses(r *roundRun) {
 			continue
 		}
 		if c.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
-			pass.tickets = c.wantExchange(r.part.id, pass.with) // it may be compared with by now
+			pass.tickets = c.wantExchange(r.part.id, pass.with) // the pair may be scheduled by now
 		}
 		met := c.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)
 		if !met && c.now.Mono < pass.until {
@@ -117,15 +117,15 @@ func (c *Core) roundPasses(r *roundRun) {
 	}
 }
 
-// exchangesEnded looks after the rounds of a partition one of whose exchanges has ended.
+// exchangesEnded advances p's round after one of its exchanges has ended.
 func (c *Core) exchangesEnded(p uint32) {
 	if r := c.purge.rounds[p]; r != nil {
 		c.roundPasses(r)
 	}
 }
 
-// onRoundWord takes an answer. One that speaks of a newer ring waits for that: the
-// stores of the round may be others in it.
+// onRoundWord handles an answer. If a newer ring exists, it waits for that, since the set of stores may
+// have changed.
 func (c *Core) onRoundWord(m *Message) {
 	if c.heard > c.ring.Version {
 		c.park(m)
@@ -143,18 +143,18 @@ func (c *Core) onRoundWord(m *Message) {
 	}
 }
 
-// roundRing ends the round unless all is as it was, or its commit has come.
+// roundRing completes the round if the ring contains its commit, and aborts it if its conditions changed.
 func (c *Core) roundRing(r *roundRun, stores []antientropy.Member) {
 	at := &c.ring.Partitions[r.part.id]
 	gen := c.ring.Purge(r.part.id).Generation
 	if r.Phase() == antientropy.Committing && gen == r.config.Generation+1 {
-		c.roundDo(r, r.Committed(c.now.Mono, true)) // the state came before the word of it
+		c.roundDo(r, r.Committed(c.now.Mono, true)) // the ring arrived before the proposal's result
 		return
 	}
 	c.roundDo(r, r.Changed(c.now.Mono, at.PlanEpoch(), gen, c.members(c.ring.Full(r.part.id, len(at.Replicas))), stores))
 }
 
-// proposePurge asks for the commit; the ring state refuses it unless all is as it was.
+// proposePurge proposes the commit. The ring state refuses it if the round's conditions have changed.
 func (c *Core) proposePurge(r *roundRun, k *antientropy.Commit) {
 	clock := clockOf(k.Clock)
 	if c.ring.PurgeClock(k.Partition).Join(clock).Bytes() > c.ring.ClockRoom() {
@@ -167,7 +167,7 @@ func (c *Core) proposePurge(r *roundRun, k *antientropy.Commit) {
 		Partition: k.Partition, Epoch: k.Epoch, Generation: k.Generation, Stores: len(c.ring.Stores), Clock: clock, TimeMS: k.ExpireMS}})
 }
 
-// onDecided tells what became of a proposal.
+// onDecided passes a proposal's result to its round.
 func (c *Core) onDecided(d *Decided) {
 	for _, id := range sortedKeys(c.purge.rounds) {
 		if r := c.purge.rounds[id]; r.token == d.Token {
@@ -184,7 +184,7 @@ func (c *Core) endRound(r *roundRun) {
 	if r.Phase() == antientropy.Purged {
 		c.purge.stats.Committed++
 		p.rounds.last, p.rounds.aborts, p.rounds.expired, p.rounds.block = c.now.Mono, 0, false, antientropy.Block{}
-		p.rounds.due = c.now.Mono + c.cfg.PurgeEvery<<p.rounds.idle // the walk sets it anew
+		p.rounds.due = c.now.Mono + c.cfg.PurgeEvery<<p.rounds.idle // the walk reschedules it
 		return
 	}
 	c.purge.stats.Aborted[r.Blocked().Why]++
@@ -193,7 +193,7 @@ func (c *Core) endRound(r *roundRun) {
 	p.rounds.aborts = min(p.rounds.aborts+1, abortsMost)
 }
 
-// clockOf is a vector as the ring state has it. Both are sorted.
+// clockOf converts a version vector to a ring state clock. Both are sorted.
 func clockOf(v version.Vector) hashring.Clock {
 	out := make(hashring.Clock, len(v))
 	for i, d := range v {

@@ -6,13 +6,12 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 )
 
-// PurgeStatus is what a shard's purge rounds are at, for people.
+// PurgeStatus describes a shard's purge rounds for operators.
 type PurgeStatus struct {
-	Tombstones uint64 // records here that are only tombstones, and wait for a round
-	Expiring   uint64 // records here with a value that expires some time
-	Walks      int    // partitions that are gone over after a commit
-	// Rows are the partitions whose rounds this shard leads, where something waits or
-	// runs; in order.
+	Tombstones uint64 // local records that hold only tombstones
+	Expiring   uint64 // local records with a value that has an expiry
+	Walks      int    // partitions being walked after a commit
+	// Rows lists, in order, the partitions led by this shard that have pending or running work.
 	Rows []PurgeRow
 }
 
@@ -20,20 +19,19 @@ type PurgeStatus struct {
 type PurgeRow struct {
 	Partition  uint32
 	Generation uint64 // rounds committed so far
-	Tombstones uint64 // of the lead
+	Tombstones uint64 // at the lead
 	Expiring   uint64
-	Phase      string // of the round that runs; "": none does
-	// Block is why it does not go on, or why the last one ended or none begins; For is
-	// since when.
+	Phase      string // of the running round; "": none
+	// Block says why the round is stalled, was aborted or cannot start, and For says for how long.
 	Block antientropy.Block
 	For   time.Duration
-	// Last is how long ago a round of it was last committed by this lead; Never: not
-	// since its start.
+	// Last is the time since this lead last committed a round. Never means that it has not since it
+	// started.
 	Last  time.Duration
 	Never bool
 }
 
-// PurgeStatus shows it. Not for the hot path.
+// PurgeStatus returns the state of the shard's purge rounds. It is too slow for the hot path.
 func (c *Core) PurgeStatus() PurgeStatus {
 	s := PurgeStatus{Walks: c.purge.walks}
 	for _, id := range sortedKeys(c.parts) {
@@ -60,18 +58,17 @@ func (c *Core) PurgeStatus() PurgeStatus {
 	return s
 }
 
-// PurgeStats count the rounds that this shard led and what its walks did since the
-// process started.
+// PurgeStats counts this shard's rounds and walks since the process started.
 type PurgeStats struct {
 	Begun, Committed   uint64
 	Aborted            [antientropy.WhyCount]uint64
-	Dropped, Converted uint64 // keys that are gone; that had expired and became tombstones
-	// Now: rounds, and by why: partitions led here where something waits and no round runs.
+	Dropped, Converted uint64 // keys removed; expired keys turned into tombstones
+	// Gauges: running rounds, and partitions led here whose round cannot start, by reason.
 	Running int
 	Blocked [antientropy.WhyCount]int
 }
 
-// Add is for the sum over shards.
+// Add adds another shard's statistics.
 func (s *PurgeStats) Add(o *PurgeStats) {
 	s.Begun += o.Begun
 	s.Committed += o.Committed
@@ -84,7 +81,7 @@ func (s *PurgeStats) Add(o *PurgeStats) {
 	}
 }
 
-// Waits tells how many partitions wait for what keeps their rounds from beginning.
+// Waits returns the number of partitions whose round cannot start.
 func (s *PurgeStats) Waits() (n int) {
 	for _, count := range s.Blocked {
 		n += count

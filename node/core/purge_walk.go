@@ -10,31 +10,29 @@ import (
 )
 
 const (
-	maxWalks   = 2                // at a time in a shard
-	settleRows = 32               // in one batch
-	walkAgain  = 30 * time.Second // after one that could not read
+	maxWalks   = 2                // concurrent walks per shard
+	settleRows = 32               // rows per batch
+	walkAgain  = 30 * time.Second // retry delay after a failed read
 )
 
-// purgeWalk goes once over what a purge concerns at a full owner, after its clock has
-// risen: what had expired at T becomes a tombstone of the same dot, alike everywhere
-// (E8); what is only tombstones within the clock goes (E5). A copy that comes later is
-// the guard's (E6).
+// purgeWalk applies a committed round at a full owner. Values that had expired at the round's time T
+// become tombstones with the same dot, identically on all owners (E8). Records with only tombstones
+// covered by the purge clock are dropped (E5). The guard handles copies that arrive later (E6).
 //
-// It reads what is durable once all is that was staged when the clock rose, and acts on
-// the newest object of each key. What comes after that has been guarded with the new
-// clock, and what had expired was converted by the new T as it came.
+// The walk starts once everything staged before the commit is durable, and acts on each key's newest
+// object. Later merges already use the new clock and the new T.
 type purgeWalk struct {
 	id         uint64
 	part       *part
 	generation uint64
 	after      antientropy.Pos
 	more       bool
-	rows       []Row  // of the slice, not yet settled
-	settled    uint64 // dropped and converted
+	rows       []Row  // the unprocessed rest of the slice
+	settled    uint64 // keys dropped or converted
 }
 
-// walkWaits tells whether the clock has risen since this full owner's last walk, also
-// before a restart. Where nothing waits there is nothing to walk over.
+// walkWaits reports whether this store is a full owner with purgeable records, and a round has been
+// committed since its last walk. After a restart, any committed round counts.
 func (c *Core) walkWaits(p *part) bool {
 	at := c.ring.Purge(p.id).Generation
 	if at <= p.rounds.walked {
@@ -50,8 +48,8 @@ func (c *Core) walkWaits(p *part) bool {
 	return true
 }
 
-// rewalk has partitions walked once more in which this store was being filled with a bucket:
-// its stream may have brought tombstones that the others have dropped since.
+// rewalk schedules another walk of partitions where this store was being filled with a bucket. The fill
+// may have brought tombstones that the other owners have since dropped.
 func (c *Core) rewalk(old *hashring.Ring) {
 	if old == nil || old.Resizing == 0 {
 		return
@@ -63,13 +61,12 @@ func (c *Core) rewalk(old *hashring.Ring) {
 		}
 		rounds := &c.part(id).rounds
 		if rounds.walked = 0; rounds.walk != nil {
-			rounds.walk.generation = 0 // it may be past them
+			rounds.walk.generation = 0 // the running walk may have passed them
 		}
 	}
 }
 
-// beginWalks looks at the partitions that the ring has not kept of old; nil: at all of them,
-// as every tick does.
+// beginWalks starts the walks that are due in partitions changed since old, or in all if old is nil.
 func (c *Core) beginWalks(old *hashring.Ring) {
 	for at := c.cfg.Shard; at < len(c.ring.Partitions) && c.purge.walks < maxWalks; at += c.cfg.Shards {
 		id := uint32(at)
@@ -101,7 +98,7 @@ func (w *purgeWalk) loaded(c *Core, l *Loaded) {
 	w.next(c)
 }
 
-// next settles a few rows of the slice. Each is looked up again, and all owners do so at once.
+// next processes only a few rows, because each needs a lookup and all owners walk at the same time.
 func (w *purgeWalk) next(c *Core) {
 	rows := w.rows[:min(len(w.rows), settleRows)]
 	w.rows = w.rows[len(rows):]
@@ -112,7 +109,7 @@ func (w *purgeWalk) next(c *Core) {
 
 func (w *purgeWalk) settle(c *Core, rows []Row) {
 	if role, ok := c.ring.Role(w.part.id, c.cfg.Self); !ok || role != hashring.Full {
-		w.end(c) // it has become another's
+		w.end(c) // no longer a full owner
 		return
 	}
 	var seq uint64
@@ -122,7 +119,7 @@ func (w *purgeWalk) settle(c *Core, rows []Row) {
 	c.awaitSync(seq, w.id)
 }
 
-// expiredBy is T, the same at all owners (E8).
+// expiredBy returns T, which is the same at all owners (E8).
 func (w *purgeWalk) expiredBy(c *Core) int64 {
 	if plant.Is(plant.ExpiredByOwnClock) {
 		return c.now.WallMS
@@ -130,7 +127,7 @@ func (w *purgeWalk) expiredBy(c *Core) int64 {
 	return c.ring.Purge(w.part.id).TimeMS
 }
 
-// key settles one key, and returns the batch that does.
+// key drops or converts one key and returns the batch, or 0 if nothing changed.
 func (w *purgeWalk) key(c *Core, r *Row) uint64 {
 	bucket, ok := c.ring.BucketByID(r.Bucket)
 	if !ok || !c.ring.Owns(w.part.id, c.ring.N(bucket, w.part.id), c.cfg.Self) {
@@ -157,7 +154,7 @@ func (w *purgeWalk) key(c *Core, r *Row) uint64 {
 	return c.stageRecord(w.part, r.Bucket, r.Key, hashring.Hash(bucket.Name, r.Key), old, now)
 }
 
-// onDurable goes on with the next rows or the next slice, or ends the walk.
+// onDurable continues with the next rows or slice, or ends the walk.
 func (w *purgeWalk) onDurable(c *Core) {
 	if len(w.rows) > 0 {
 		w.next(c)

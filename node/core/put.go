@@ -11,24 +11,24 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// putOp is one write under way at its coordinator: minted, staged here, sent to
-// the other owners, counted until W full ones have synced it. It lives on after the answer
-// until every owner has it or a stand-in keeps it for them.
+// putOp is a write at its coordinator. The write is minted, staged locally, sent to the other owners and
+// acknowledged once W stores have synced it. The op continues after that, until every owner has the write
+// or a fallback holds a hint for it.
 type putOp struct {
 	id       uint64
 	origin   origin
 	plan     plan
-	req      *Request // of use until it is answered
+	req      *Request // valid until the client is answered
 	key      []byte
-	object   *version.Object // what every owner is to hold
+	object   *version.Object // the object to replicate
 	context  version.Context // for the client
 	tally    *quorum.Put
 	local    []localCopy
-	room     [1]localCopy // most writes have one
+	room     [1]localCopy // backs local; most writes have one copy
 	started  time.Duration
 	deadline time.Duration
-	owner    bool // of the key; else it stands in for all of them
-	patient  bool // there is no quorum without the stores that are late, so they are asked
+	owner    bool // this store owns the key; otherwise it is a fallback
+	patient  bool // late stores are asked too, because the quorum needs them
 	stalled  bool // waits for a newer ring
 	answered bool
 }
@@ -89,9 +89,8 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	o.pump(c)
 }
 
-// maxSeenActors is how long a key's context may become by what clients claim to have seen.
-// Above version.MaxContextActors they could not pass it back any more; the rest is for the
-// actors of process starts to come.
+// maxSeenActors limits how far client contexts can grow a key's context. Clients cannot send back more
+// than version.MaxContextActors; the other half is reserved for the actors of future starts.
 const maxSeenActors = version.MaxContextActors / 2
 
 func tooMany(code Code) string {
@@ -104,8 +103,8 @@ func tooMany(code Code) string {
 	return fmt.Sprintf("the key's concurrent values together would exceed %d bytes", MaxObject)
 }
 
-// newTally plans the slots. A fallback coordinates only when no owner can be had;
-// it is the first stand-in itself, since it must hold what it mints (E1).
+// newTally creates the write's quorum tracker. A fallback coordinates only when no owner is available. It
+// lists itself first, because it must hold what it mints (E1).
 func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
 	if owner {
 		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
@@ -119,8 +118,7 @@ func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *qu
 	return quorum.NewPut(policy, pl.owners, pl.roles, stand, func(hashring.SID) bool { return false })
 }
 
-// localObject is what this store has of the key: its record, or as a fallback all
-// hints it keeps for it.
+// localObject returns an owner's record of the key, or the join of a fallback's hints.
 func (c *Core) localObject(pl *plan, r *Request, owner bool) (*version.Object, error) {
 	if owner {
 		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.replaces)
@@ -136,11 +134,11 @@ func (r *Request) replaces(local *version.Object) bool {
 	return findRequest(local, r.ID) == nil && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
 }
 
-// mintWrite is the object after the request, and the context its client gets.
+// mintWrite returns the object that results from the request, and the context for the client.
 func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
 	seen := r.Context.Seen
-	if again := findRequest(local, r.ID); again != nil { // E16: a re-sent write that has been minted here
-		switch { // what was read for this try of a delete is not what it deleted at first
+	if again := findRequest(local, r.ID); again != nil { // E16: a resent write that was already minted
+		switch { // a retried delete may have read more than its first attempt deleted
 		case r.HasContext && !r.ReadFirst:
 		case len(local.Siblings) == 1 || plant.Is(plant.ResentContext):
 			seen = local.Context
@@ -149,7 +147,7 @@ func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.
 		}
 		return local, contextOf(pl, again.HLC, seen.With(again.Dot)), OK
 	}
-	whole := local == nil && len(seen) == 0 // the writer has seen all there is
+	whole := local == nil && len(seen) == 0 // the writer has seen the whole object
 	if (!r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0) && r.Op == OpPut && local != nil {
 		seen, whole = local.Context, true
 	}
@@ -208,7 +206,7 @@ func findRequest(o *version.Object, id version.RequestID) *version.Sibling {
 	return nil
 }
 
-// reduce is the merge order of a last-write-wins bucket; what it drops is counted.
+// reduce applies last-write-wins and counts the dropped siblings.
 func (c *Core) reduce(o *version.Object) *version.Object {
 	out, dropped := version.ReduceLWW(o)
 	c.stats.LWWDropped += uint64(dropped)
@@ -226,8 +224,7 @@ func (o *putOp) stageOwn(c *Core, local *version.Object) {
 	o.local = append(o.local, localCopy{seq: seq})
 }
 
-// pump carries out what the tally asks for, until it asks for nothing, and answers
-// when it has a verdict.
+// pump sends everything the tally asks for, then answers the client if there is a verdict.
 func (o *putOp) pump(c *Core) {
 	for {
 		asks := o.tally.Take()
@@ -242,11 +239,10 @@ func (o *putOp) pump(c *Core) {
 	o.settle(c)
 }
 
-// owe marks the owners that will not get the write though they should have, in this
-// very batch: it is all there is where no store can stand in for them (E3).
+// owe marks, in this batch, the owners that will get neither the write nor a hint (E3).
 func (o *putOp) owe(c *Core, over bool) {
 	for _, owner := range o.tally.Forsaken(over) {
-		if owner != c.cfg.Self { // it has it, only nobody has confirmed its start yet
+		if owner != c.cfg.Self { // this store has the write; it is merely unconfirmed
 			c.missed(c.part(o.plan.partition), owner)
 		}
 	}
@@ -257,7 +253,7 @@ func (o *putOp) ask(c *Core, a quorum.Ask) {
 	case a.To == c.cfg.Self && !a.Target.IsZero():
 		o.keepHint(c, a.Target)
 	case a.To == c.cfg.Self && !c.confirmed && !plant.Is(plant.UnconfirmedSelf):
-		o.tally.Fail(a.To, a.Target, quorum.ReasonStarting) // durable here, and not yet an owner's word (D6)
+		o.tally.Fail(a.To, a.Target, quorum.ReasonStarting) // an unconfirmed store's ack does not count (D6)
 	case a.To == c.cfg.Self && plant.Is(plant.OwnAckBeforeSync):
 		o.tally.Ack(a.To, a.Target)
 	case a.To == c.cfg.Self:
@@ -265,7 +261,7 @@ func (o *putOp) ask(c *Core, a quorum.Ask) {
 	case !c.mayAsk(a.To, o.patient):
 		o.tally.Fail(a.To, a.Target, quorum.ReasonUnreachable)
 	default:
-		c.sendAfter(c.stampBound(), o.message(a, c.now.Mono)) // E1 lets it leave before its own sync, E9 not before its stamp's bound
+		c.sendAfter(c.stampBound(), o.message(a, c.now.Mono)) // need not wait for the local sync (E1), only for the clock bound (E9)
 	}
 }
 
@@ -274,13 +270,13 @@ func (o *putOp) message(a quorum.Ask, now time.Duration) *Message {
 	switch {
 	case !a.Target.IsZero():
 		m.Kind, m.Target = MsgHint, a.Target
-	case o.plan.bucket.Conflict == hashring.LWW: // says that it is fresh (E9)
+	case o.plan.bucket.Conflict == hashring.LWW: // flags a new write (E9)
 		m.Timeout = max(o.deadline-now, time.Millisecond)
 	}
 	return m
 }
 
-// keepHint stands in for target in this very store.
+// keepHint stores a hint for target locally.
 func (o *putOp) keepHint(c *Core, target hashring.SID) {
 	seq, why := c.mergeHint(o.plan.partition, o.plan.bucket, o.key, target, o.object)
 	if why != quorum.ReasonNone {
@@ -348,7 +344,8 @@ func (o *putOp) onTimer(c *Core, k timerKind) {
 	}
 }
 
-// settle answers once there is a verdict, and ends the op once nothing is open.
+// settle answers the client once there is a verdict: this is where a PUT or DELETE is acknowledged. It
+// ends the op when no ack is outstanding.
 func (o *putOp) settle(c *Core) {
 	if !o.answered {
 		switch o.tally.Verdict() {
@@ -371,8 +368,8 @@ func (o *putOp) settle(c *Core) {
 
 const tooFewTook = "too few replicas took the write; it may still spread"
 
-// lost: too few stores take a write planned like this. If it was refused because its plan
-// was stale, or if other stores are only late, it is planned anew.
+// lost handles a write that cannot reach its quorum. It is planned again if its plan was refused as stale,
+// or if late stores could complete the quorum.
 func (o *putOp) lost(c *Core) {
 	switch {
 	case o.stalled:
@@ -387,10 +384,10 @@ func (o *putOp) lost(c *Core) {
 	}
 }
 
-// fail answers a write that was minted here and did not get its quorum: it is in
-// this store's batch and may be on others, so its fate is unknown. The reply carries
-// no context: a write without one took the local object's, and where it was kept
-// nowhere that would let the client overwrite what neither it nor its write has seen.
+// fail answers a write that was minted but missed its quorum. It is staged here and may be on other
+// stores, so its fate is unknown. The reply has no context. A write without a context adopts the local
+// object's, and if the write is then lost, that context would let the client overwrite values it never
+// saw.
 func (o *putOp) fail(c *Core, code Code, detail string) {
 	o.answered = true
 	c.answer(o.origin, &Reply{Code: code, Outcome: Unknown, Detail: detail, Receipt: o.tally.Receipt(), Failed: o.tally.Failures(), Partition: o.plan.partition})
@@ -405,13 +402,12 @@ func (c *Core) noQuorum(to origin, r *Request, pl *plan, tally *quorum.Put) {
 		Failed: failed, Partition: pl.partition, RetryAfter: retryAfter})
 }
 
-// cannotMint: this store's copy of the key is quarantined, so it must not mint for
-// it (E1). Another owner can.
+// cannotMint passes a write to another owner, because the local copy is quarantined (E1).
 func (c *Core) cannotMint(to origin, r *Request, pl *plan) {
 	switch {
 	case !to.from.IsZero():
 		c.decline(to, pl.partition, quorum.ReasonCorrupt)
-	case !pl.owns(c.cfg.Self): // a fallback's turn comes when no owner can be reached
+	case !pl.owns(c.cfg.Self): // a fallback has already tried every owner
 		c.refuse(to, r, pl.partition, QuorumUnavailable, "no owner of the key can be reached, and this node's hint of it is quarantined")
 	default:
 		c.startForward(to, r, *pl)

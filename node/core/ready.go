@@ -7,18 +7,18 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Now is the time as an argument. Mono never goes back while the process lives
-// and is for deadlines. WallMS is this machine's clock, in unix milliseconds; ClusterMS is
-// the median of the members' clocks, by which values are stamped and expire (E8, E9): one
-// wrong clock must not decide. 0: the same as WallMS, fewer than three clocks being known.
+// Now is the time of a step. Mono is monotonic within a process and drives deadlines. WallMS is this
+// machine's clock in unix milliseconds. ClusterMS is the median of the members' clocks; timestamps and
+// expiry use it so that one wrong clock has no effect (E8, E9). It is 0, meaning WallMS, while fewer than
+// three clocks are known.
 type Now struct {
 	Mono      time.Duration
 	WallMS    int64
 	ClusterMS int64
-	Boot      time.Duration // runs while the machine is suspended too: for leases, 0 without them
+	Boot      time.Duration // for leases: keeps running during suspend; 0 without leases
 }
 
-// Event is one thing that happened. Exactly one field is set.
+// Event is one input to a step. Exactly one field is set.
 type Event struct {
 	Request *Request
 	Message *Message
@@ -28,61 +28,59 @@ type Event struct {
 	Up      hashring.SID // the transport has a connection to this store again
 	Loaded  *Loaded
 	Synced  uint64 // the batches up to this Seq are durable
-	// Confirmed: this store's boot is registered through Raft, or its peers know
-	// no later boot of it; from now on it answers as an owner (D6).
+	// Confirmed means that this start is registered through Raft, or that the peers know of no later one.
+	// From then on the store answers as an owner (D6).
 	Confirmed bool
 	// Space is set when free space crossed the reserve (D3).
 	Space Tri // No: below the reserve; Yes: above it again
-	// Drain asks the shard to take no new client requests.
+	// Drain makes the shard refuse new client requests.
 	Drain bool
-	// Decided is what has become of a Proposal.
+	// Decided is the result of a Proposal.
 	Decided *Decided
 }
 
-// Proposal asks the driver to have something committed to the ring state through Raft.
-// Exactly one of Filled, Purge and Place is set. The driver gathers those of all shards into
-// one command where it can; each gets one Decided, or none if the process ends.
+// Proposal asks the driver to commit a ring change through Raft. Exactly one of Filled, Purge and Place is
+// set. The driver may combine proposals of all shards into one command. Each gets one Decided, unless the
+// process exits.
 type Proposal struct {
-	Token  uint64 // echoed; the shard in its top byte, as in ids
+	Token  uint64 // echoed in Decided; its top byte is the shard
 	Filled *hashring.Place
 	Purge  *hashring.PurgeRound
-	Place  *hashring.PlaceChange // a step of a move of which this store is a part
+	Place  *hashring.PlaceChange // a step of a move that involves this store
 }
 
-// Decided tells that a proposal was applied, or was not and may be made again: it was
-// refused, or nobody knows. The newer ring state comes as an Event of its own.
+// Decided is the result of a Proposal. If Applied is false, the proposal was refused or its outcome is
+// unknown, and it may be repeated. The new ring state arrives as a separate Event.
 type Decided struct {
 	Token   uint64
 	Applied bool
 }
 
-// View is gossip's opinion: true for the alive, false for the dead; a store it has
-// not met is not in it. Immutable.
+// View is gossip's liveness view. It omits stores that gossip has not seen, and is immutable.
 type View struct {
 	Alive map[hashring.SID]bool
 }
 
-// Ready is what one step wants done. Its slices are valid until the next Step.
+// Ready is the output of a step. Its slices are valid until the next Step.
 type Ready struct {
-	// Batch goes to disk as one synced write; Empty: nothing to write.
+	// Batch, if there is one, goes to disk as one synced write.
 	Batch *Batch
-	// Now may leave at once: nothing in it depends on what is not yet durable.
+	// Now can be sent immediately: it depends only on durable state.
 	Now []Out
-	// AfterSync may leave once the batch with its Seq is durable.
+	// AfterSync entries can be sent once the batch with their Seq is durable.
 	AfterSync []Gated
-	// Loads are long reads to run beside the shard.
+	// Loads are reads to run in the background.
 	Loads []Load
 	// Proposals are for the Raft group.
 	Proposals []Proposal
 	// Words about strong partitions are for whoever leads the Raft group. None is
 	// answered: they are said again until the ring state changes.
 	Words []strong.Word
-	// Damage, when not nil: what the store has of some strong partition cannot be trusted
-	// (D4). It counts for nothing there from now on; the driver has the whole store
-	// replaced once it can be spared. Told once for each partition.
+	// Damage reports, once per partition, that the local copy of a strong partition is damaged (D4). The
+	// copy no longer counts, and the driver replaces the whole store when that is safe.
 	Damage error
-	// WantRing, when above the known version, asks the driver to fetch a newer ring
-	// state; From is the store that knows it (zero: anybody).
+	// WantRing, if above the known version, asks the driver to fetch a newer ring state from WantRingFrom
+	// (zero: from any store).
 	WantRing     uint64
 	WantRingFrom hashring.SID
 	// Deadline is when to step again if nothing happens, in Now.Mono; 0: never.
@@ -96,7 +94,7 @@ type Out struct {
 	Waiter  any // with Reply
 }
 
-// Gated is an Out that reveals what batch Seq makes durable.
+// Gated is an Out that must wait until batch Seq is durable.
 type Gated struct {
 	Seq uint64
 	Out Out

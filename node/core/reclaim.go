@@ -17,27 +17,27 @@ import (
 // No progress is saved, and the ring keeps no list of deleted buckets: the rows say what
 // is left to do.
 const (
-	reclaimRows  = 128              // of a slice
-	reclaimFirst = time.Minute      // after a start, when the cluster has other work
-	reclaimAgain = 10 * time.Second // after a walk that failed
+	reclaimRows  = 128              // rows per slice
+	reclaimFirst = time.Minute      // delay after a start, when the cluster is busy
+	reclaimAgain = 10 * time.Second // retry delay after a failed walk
 )
 
-// reclaim is a shard's search for such rows, one partition at a time.
+// reclaim searches for rows of deleted buckets, one partition at a time.
 type reclaim struct {
-	first  time.Duration // when to search where no tree scan has; 0: that has begun
+	first  time.Duration // when to search what the tree scans do not cover; 0: already started
 	strong bool          // strong partitions are searched
 	busy   bool
 }
 
-// leftovers is what a shard knows of such rows in one partition and mode.
+// leftovers tracks whether a partition may hold such rows, for one bucket mode.
 type leftovers struct {
-	maybe bool // cleared when a walk begins, so that what comes behind it gets another
+	maybe bool // cleared when a walk starts, so that later rows trigger another
 	retry time.Duration
 }
 
 func (l *leftovers) due(now time.Duration) bool { return l.maybe && now >= l.retry }
 
-// reclaimRing has all partitions searched when a bucket of the older ring is gone.
+// reclaimRing schedules a search of all partitions if the new ring deletes a bucket.
 func (c *Core) reclaimRing(old *hashring.Ring) {
 	if old == nil {
 		c.reclaim.first = c.now.Mono + reclaimFirst
@@ -62,8 +62,8 @@ func (c *Core) reclaimRing(old *hashring.Ring) {
 	}
 }
 
-// noteRow sees rows that a tree scan reads, and rows that are staged: a request may outlive
-// its bucket.
+// noteRow flags p if b is deleted. It is called for scanned rows, and for staged rows because a request
+// may outlive its bucket.
 func (c *Core) noteRow(p *part, b hashring.BucketID) {
 	if c.ring.Deleted(b) {
 		p.leftovers.maybe = true
@@ -85,7 +85,7 @@ func (c *Core) reclaimTick() {
 	}
 }
 
-// reclaimFrom begins the next walk that is due, in this partition or a later one.
+// reclaimFrom starts the next walk that is due, in partition id or a later one.
 func (c *Core) reclaimFrom(id int) {
 	for ; id < len(c.ring.Partitions); id += c.cfg.Shards {
 		if p := c.part(uint32(id)); p.leftovers.due(c.now.Mono) && p.treesKnown() {
@@ -102,7 +102,7 @@ func (c *Core) reclaimFrom(id int) {
 	}
 }
 
-// reclaimWalk is what the walks of both modes share.
+// reclaimWalk is the common part of eventualReclaim and strongReclaim.
 type reclaimWalk struct {
 	c         *Core
 	partition uint32
@@ -131,8 +131,8 @@ func (w *reclaimWalk) read(l Load, then func(*Loaded)) {
 
 func (w *reclaimWalk) charge(bytes int64) { w.c.repair.pace.charge(antientropy.ClassScrub, bytes) }
 
-// onward is where a walk in bucket order goes on after a row of bucket b, and how many rows
-// it reads. It skips the rest of a bucket that stays, so each of those costs one row.
+// onward returns the cursor and row limit of the slice after a row of bucket b. It skips the rest of a
+// live bucket, so each live bucket costs one row.
 func (w *reclaimWalk) onward(b hashring.BucketID, cursor []byte) (after []byte, rows int) {
 	if w.c.ring.Deleted(b) {
 		return cursor, reclaimRows

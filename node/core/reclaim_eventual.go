@@ -6,17 +6,17 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 )
 
-// eventualReclaim counts a partition's records of deleted buckets, deletes them, and then
-// their hints (D10). No hash tree has them, so replicas need not agree on when.
+// eventualReclaim counts a partition's records of deleted buckets, deletes them, and then deletes their
+// hints (D10). They are in no hash tree, so replicas need not coordinate.
 //
-// It goes by leaf rows: a key's leaf follows from its bucket's name, which is gone.
+// It walks leaf rows, because a key's leaf depends on the bucket's name, which is no longer known.
 type eventualReclaim struct {
 	reclaimWalk
 	part *part
-	// uncounted: the partition's counters lack some of these records, so nothing is
-	// subtracted. Older builds kept them when they left a partition, and zeroed the counters.
+	// uncounted is set if the counters omit some of these records, in which case nothing is subtracted.
+	// Older builds kept such records when they left a partition, but zeroed the counters.
 	uncounted bool
-	damaged   bool // a record could not be read, so the counters still have it
+	damaged   bool // a record was unreadable, so the counters still include it
 }
 
 // leaves reads a slice of leaf rows, and keeps those of deleted buckets.
@@ -45,8 +45,8 @@ func (w *eventualReclaim) count(after antientropy.Pos, found uint64) {
 
 func (w *eventualReclaim) records(after antientropy.Pos) { w.leaves(after, w.drop) }
 
-// drop deletes the records of a slice of leaf rows. The counters need their sizes, so the
-// store first reads them beside the shard, a bounded number of bytes at a time.
+// drop deletes the records of a slice of leaf rows. The counters need their sizes, so it first loads them
+// in the background, a bounded number of bytes at a time.
 func (w *eventualReclaim) drop(slice *Loaded) {
 	switch c := w.c; {
 	case len(slice.Rows) > 0:
@@ -78,7 +78,7 @@ func (w *eventualReclaim) dropRecord(r *Row) {
 	w.charge(RowCost)
 }
 
-// hints walks the first of the lines from a cursor on, and then the others.
+// hints drops the hints of deleted buckets, starting at the cursor in the first line.
 func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows int) {
 	if len(lines) == 0 {
 		w.end()

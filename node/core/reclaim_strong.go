@@ -9,14 +9,14 @@ import (
 // reclaimTimeout bounds how long a primary without a majority holds up other partitions.
 const reclaimTimeout = 2 * time.Second
 
-// strongReclaim has a primary delete the values of deleted buckets as a client would (D10).
-// If each member dropped them by itself, their sums would differ meanwhile (D5). Ordinary
-// entries also reach members that are away, and those of older builds.
+// strongReclaim makes a primary delete the values of deleted buckets as a client would (D10). If each
+// member dropped them independently, their sums would differ for a while (D5). Ordinary log entries also
+// reach members that are down or run older builds.
 type strongReclaim struct {
 	reclaimWalk
 	sp      *strongPart
 	slice   *Loaded
-	waiting int // deletes of the slice without a reply
+	waiting int // unanswered deletes in this slice
 	failed  bool
 }
 
@@ -59,8 +59,8 @@ func (w *strongReclaim) next() {
 	}
 }
 
-// noteValue sees each value that a member stores. One of a deleted bucket may come late, by
-// the log or a snapshot. Once it is deleted the log is cut, since it may hold the value too.
+// noteValue checks each stored value, since the log or a snapshot may deliver one after its bucket was
+// deleted. Deleting such a value also truncates the log, which may hold a copy.
 func (sp *strongPart) noteValue(row *strong.Row) {
 	switch {
 	case !sp.c.ring.Deleted(row.Bucket):

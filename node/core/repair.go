@@ -9,12 +9,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// repair is what this shard does to keep its replicas alike: the trees of what it
-// owns (repair_trees.go), the exchanges it leads and serves (exchange*.go), the slow
-// scrub (repair_scrub.go), the mending of what that finds (repair_mend.go), and the
-// pacer that all background work asks (repair_pace.go).
+// repair keeps this shard's replicas in sync. It builds hash trees (repair_trees.go), leads and serves
+// exchanges (exchange*.go), scrubs (repair_scrub.go) and repairs damaged records (repair_mend.go).
 //
-// It begins at the feature level of convergence: below it peers know no exchange.
+// It is off below hashring.FeatureBuilding, where peers do not support exchanges.
 type repair struct {
 	on    bool
 	own   []*part // this shard's partitions in which this store has a tree, in order
@@ -24,10 +22,10 @@ type repair struct {
 	waits fifo[durableWait]
 	leads []*lead    // at most antientropy.MaxLeading
 	serve []*serving // at most one for a partition, antientropy.MaxServing
-	scan  *scan      // the walk over leaf rows that is under way
+	scan  *scan      // the running scan of leaf rows
 	scrub scrub
 	mend  mending
-	due   bool // the schedule may have something to begin
+	due   bool // the schedule may have an exchange to start
 	stats RepairStats
 }
 
@@ -41,7 +39,7 @@ func newRepair(cfg *Config) repair {
 	return repair{sched: antientropy.NewSchedule(cfg.Self), pace: newPacing(cfg), scrub: scrub{every: cfg.ScrubEvery}}
 }
 
-// whenDurable calls do once batch seq is durable, at once if it is.
+// whenDurable calls do when batch seq is durable, which may be immediately.
 func (c *Core) whenDurable(seq uint64, do func()) {
 	if seq <= c.durable {
 		do()
@@ -60,8 +58,7 @@ func (c *Core) repairSynced() {
 	}
 }
 
-// repairRing follows the ring: trees of what this store owns now, pairs, and an end
-// for exchanges that were planned in another epoch.
+// repairRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
 func (c *Core) repairRing(old *hashring.Ring) {
 	r := &c.repair
 	if !r.on {
@@ -80,13 +77,12 @@ func (c *Core) repairRing(old *hashring.Ring) {
 	}
 }
 
-// repairPairs gives the schedule who is compared with whom: every full owner with
-// every other one, and a store that is being filled, or was away, with its source, which
-// leads.
+// repairPairs tells the schedule which stores to compare with. Full owners compare with each other. A
+// store that is absent or being filled compares with its source, which leads.
 func (c *Core) repairPairs() {
 	r := &c.repair
 	if !r.on || !c.confirmed {
-		return // nobody's word but a registered store's is worth comparing (D6)
+		return // an unconfirmed store may have been rolled back (D6)
 	}
 	var pairs []antientropy.Pair
 	for _, p := range r.own {
@@ -112,8 +108,7 @@ func (c *Core) repairPairs() {
 	c.repairReachable()
 }
 
-// repairReachable tells the schedule who can be reached, and which partitions have
-// lost owners.
+// repairReachable tells the schedule which stores are alive and which partitions are short of owners.
 func (c *Core) repairReachable() {
 	r := &c.repair
 	for i := range c.ring.Stores {
@@ -133,20 +128,20 @@ func (c *Core) repairReachable() {
 	r.due = true
 }
 
-// repairView follows gossip: the source of a building store may be another one now.
+// repairView recomputes the pairs, since a liveness change may change a building store's source.
 func (c *Core) repairView() {
 	if c.ring != nil && c.repair.on {
 		c.repairPairs()
 	}
 }
 
-// repairDown: the connection to a store is gone, and with it what was on its way.
+// repairDown stops the exchanges with a store whose connection was lost.
 func (c *Core) repairDown(store hashring.SID) {
 	r := &c.repair
 	if !r.on {
 		return
 	}
-	r.sched.Reachable(c.now.Mono, store, false) // until the next tick, if gossip sees it
+	r.sched.Reachable(c.now.Mono, store, false) // the next tick restores gossip's view
 	for _, l := range slices.Clone(r.leads) {
 		if l.pair.Peer == store {
 			c.carry(l, l.x.Stop(antientropy.ReasonStopped))
@@ -154,7 +149,7 @@ func (c *Core) repairDown(store hashring.SID) {
 	}
 }
 
-// repairTick is once a second.
+// repairTick runs once a second.
 func (c *Core) repairTick() {
 	r := &c.repair
 	r.pace.sample(c.now.Mono)
@@ -169,8 +164,7 @@ func (c *Core) repairTick() {
 	c.mendNext()
 }
 
-// repairPump begins what is due and what the pacer grants; the last thing of a step
-// before its batch is closed.
+// repairPump starts due exchanges and runs the work that the pacer grants, just before the batch closes.
 func (c *Core) repairPump() {
 	r := &c.repair
 	for r.due || r.pace.asked {
@@ -182,19 +176,17 @@ func (c *Core) repairPump() {
 	}
 }
 
-// ticket stands for a wish: a complete and thorough exchange that begins after it.
+// ticket identifies a request for a complete, thorough exchange that starts after the request.
 type ticket struct {
 	pair antientropy.Pair
 	wish uint64
 }
 
-// never is the wish of a pair that this shard may not compare now; it is not met.
+// never marks a ticket for a pair that this shard cannot compare now. It is never met.
 const never = math.MaxUint64
 
-// wantExchange asks for a complete, thorough exchange with a store, of each n that
-// both own in the partition, begun from now on. Who waits for it must ask anew when
-// the ring or the view has changed: this store may not be the one to compare with
-// peer any more, and then the tickets are never met.
+// wantExchange requests a new, thorough exchange with peer for each tree of p that they share. The caller
+// must ask again after a ring or liveness change, which may remove the pair and void the tickets.
 func (c *Core) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) {
 	for _, n := range c.sharedWith(p, peer) {
 		pair := antientropy.Pair{Partition: p, N: n, Peer: peer}
@@ -208,7 +200,7 @@ func (c *Core) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) {
 	return tickets
 }
 
-// exchangesMet tells whether all of them are complete.
+// exchangesMet reports whether all the requested exchanges are complete.
 func (c *Core) exchangesMet(tickets []ticket) bool {
 	for _, t := range tickets {
 		if t.wish == never || !c.repair.sched.Met(t.pair, t.wish) {
@@ -218,12 +210,12 @@ func (c *Core) exchangesMet(tickets []ticket) bool {
 	return true
 }
 
-// lapsed tells whether one of them is never met any more. It must be asked for anew.
+// lapsed reports whether a ticket has become void and must be requested again.
 func (c *Core) lapsed(tickets []ticket) bool {
 	return slices.ContainsFunc(tickets, func(t ticket) bool { return t.wish != never && !c.repair.sched.Stands(t.pair, t.wish) })
 }
 
-// sharedWith lists each n of which this store and peer both have objects in p, rising.
+// sharedWith returns, in ascending order, each n for which both this store and peer hold data in p.
 func (c *Core) sharedWith(p uint32, peer hashring.SID) (ns []int) {
 	away := isIn(c.ring.Partitions[p].Absent, peer)
 	for _, n := range c.ring.Widths(p) {
@@ -234,7 +226,7 @@ func (c *Core) sharedWith(p uint32, peer hashring.SID) (ns []int) {
 	return ns
 }
 
-// repairTimer is due for an exchange that is led here.
+// repairTimer handles the timer of an exchange that this shard leads.
 func (c *Core) repairTimer(id uint64) {
 	for _, l := range c.repair.leads {
 		if l.id == id {

@@ -11,35 +11,31 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// A record that cannot be trusted is quarantined: nobody gets it and nothing is minted
-// for it (D4, E1). It is mended from the key's other full owners: their objects, raw
-// (E6), joined, take its place. A read quorum of them must answer, this store not
-// counted: every write that was acked with this store's copy is then among them, as if
-// this store had been lost (E13).
+// A damaged record is quarantined: the store neither serves it nor mints dots for its key (D4, E1). It is
+// replaced by the join of the other full owners' objects, without the purge guard (E6). A read quorum of
+// them, excluding this store, must answer. They then hold every write that this store helped to ack, just
+// as if it had been lost (E13).
 //
-// Where others are damaged too, so that no such quorum is left, the join of those that are
-// sound does once every other full owner has answered, either with its object or that its
-// own is damaged. Nothing more can come from anybody then: what only damaged copies had is
-// lost, as if their stores were, which the promise (fewer than W stores lost) is silent
-// about; what a stand-in keeps comes by itself. Each of the damaged mends itself in this
-// way, or from the first that has. Where all are damaged the key stays quarantined.
+// If too many other copies are damaged for such a quorum, the intact ones suffice once every other full
+// owner has sent its object or reported damage. Writes held only by damaged copies are then lost, which is
+// outside the guarantee (fewer than W stores lost). Hints still arrive as usual. Each damaged store
+// repairs itself this way. If all copies are damaged, the key stays quarantined.
 
-// Bounds of mending.
+// Limits of record repair.
 const (
 	maxDamaged  = 1024 // keys known to be damaged; more are found again
-	maxMends    = 4    // mended at a time
+	maxMends    = 4    // concurrent repairs
 	mendTimeout = 2 * time.Second
-	mendAgain   = 10 * time.Second // after too few have answered
+	mendAgain   = 10 * time.Second // retry delay after too few answers
 )
 
-// mending is what this shard knows to be damaged.
+// mending is the set of records known to be damaged.
 type mending struct {
 	keys    map[keyName]*damaged
-	order   []*damaged // by when it was found
+	order   []*damaged // oldest first
 	running int
 }
 
-// keyName names a record.
 type keyName struct {
 	part   uint32
 	bucket hashring.BucketID
@@ -49,12 +45,12 @@ type keyName struct {
 // damaged is one quarantined record.
 type damaged struct {
 	name  keyName
-	ready time.Duration // not before
+	ready time.Duration // earliest next attempt
 	op    *mendOp       // nil: it waits
-	lost  bool          // at the last try no full owner had a sound copy
+	lost  bool          // no full owner had an intact copy at the last attempt
 }
 
-// quarantined tells whether the record is known to be wrong though it can be read.
+// quarantined reports whether the record is known to be damaged, even if it is readable.
 func (c *Core) quarantined(p uint32, b hashring.BucketID, key []byte) bool {
 	if len(c.repair.mend.keys) == 0 || plant.Is(plant.MismatchServed) {
 		return false
@@ -63,8 +59,8 @@ func (c *Core) quarantined(p uint32, b hashring.BucketID, key []byte) bool {
 	return ok
 }
 
-// foundDamaged quarantines a record that fails its checksum or is not what its leaf
-// row says. One that is being written anew is none.
+// foundDamaged quarantines a record that fails its checksum or does not match its leaf row, unless a new
+// version is already staged.
 func (c *Core) foundDamaged(p uint32, b hashring.BucketID, key []byte) {
 	m := &c.repair.mend
 	if c.overlay.record(p, b, key) != nil || len(m.order) >= maxDamaged || c.quarantined(p, b, key) {
@@ -77,7 +73,7 @@ func (c *Core) foundDamaged(p uint32, b hashring.BucketID, key []byte) {
 	m.keys[d.name] = d
 	m.order = append(m.order, d)
 	c.repair.stats.Damaged++
-	c.part(p).forgetActors() // E1: what it minted for the key may be forgotten
+	c.part(p).forgetActors() // E1: their dots for the key may be lost
 }
 
 // healed ends the quarantine.
@@ -87,7 +83,7 @@ func (c *Core) healed(d *damaged) {
 	m.order = slices.DeleteFunc(m.order, func(o *damaged) bool { return o == d })
 }
 
-// mendNext begins what is due.
+// mendNext starts the record repairs that are due.
 func (c *Core) mendNext() {
 	m := &c.repair.mend
 	for _, d := range slices.Clone(m.order) {
@@ -110,11 +106,11 @@ type mendOp struct {
 	hash    uint64
 	epoch   uint64
 	need    int
-	others  int // full owners beside this one
+	others  int // number of other full owners
 	waiting []hashring.SID
-	objects []*version.Object // of those that have answered
-	damaged int               // others whose own record is
-	leaf    uint64            // the version that the leaf row has; 0: there is none
+	objects []*version.Object // the answers so far
+	damaged int               // owners that reported damage too
+	leaf    uint64            // the version in the leaf row; 0: no row
 }
 
 func (c *Core) mend(d *damaged) {
@@ -125,7 +121,7 @@ func (c *Core) mend(d *damaged) {
 	}
 	role, owns := c.place(d.name.part, n)
 	if !ok || !owns || role == hashring.Out || !c.confirmed {
-		c.healed(d) // nobody asks this store for it; if that changes it is found again
+		c.healed(d) // this store does not serve it; a later read detects the damage again
 		return
 	}
 	o := &mendOp{d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
@@ -206,7 +202,7 @@ func (o *mendOp) onDown(c *Core, store hashring.SID) {
 func (o *mendOp) onTimer(c *Core, _ timerKind) { o.finish(c) }
 func (o *mendOp) onDurable(*Core)              {}
 
-// finish puts the joined object in the damaged one's place, if enough have answered.
+// finish replaces the damaged record with the joined object, if enough owners have answered.
 func (o *mendOp) finish(c *Core) {
 	if c.ops[o.id] == nil {
 		return
@@ -229,7 +225,7 @@ func (o *mendOp) finish(c *Core) {
 	if o.bucket.Conflict == hashring.LWW {
 		object = c.reduce(object)
 	}
-	if clock := c.purgeClock(p); len(clock) > 0 { // what they have not dropped yet is not taken in anew
+	if clock := c.purgeClock(p); len(clock) > 0 { // do not restore what the others are about to purge
 		if antientropy.Purgeable(antientropy.Expire(object, c.ring.Purge(p).TimeMS), clock) {
 			object = nil
 		}
@@ -237,14 +233,13 @@ func (o *mendOp) finish(c *Core) {
 	c.stageMended(o, object)
 }
 
-// enough tells whether the sound objects that have come are all there can be of the key.
+// enough reports whether a read quorum, or every owner with an intact copy, has answered.
 func (o *mendOp) enough() bool {
 	return len(o.objects) >= o.need || len(o.objects) > 0 && len(o.objects)+o.damaged == o.others
 }
 
-// mendAlone: nobody else has the key. A record whose checksum is right and whose leaf
-// row is not is all there is, so the leaf row is written anew; any other one waits for
-// an operator, quarantined.
+// mendAlone handles a key with no other full owner. If the record's checksum is valid, it rewrites the
+// leaf row. Otherwise the record stays quarantined until an operator acts.
 func (c *Core) mendAlone(o *mendOp) {
 	object, err := c.eng.Record(o.d.name.part, o.bucket.ID, o.key)
 	if err != nil {
@@ -255,17 +250,16 @@ func (c *Core) mendAlone(o *mendOp) {
 	c.readLeafRow(o, func() { c.stageMended(o, object) })
 }
 
-// stageMended is stageRecord where the old object cannot be read: the tree knows it by
-// its leaf row; the counters by whichever of the replicas had it, if any, and if its
-// version says all that they count. Else they count one record too many, the side on
-// which they may err, until the scrub has counted the partition.
+// stageMended is stageRecord for an unreadable old object. The leaf row supplies the old version for the
+// tree. The counters use another replica's copy of that version, if one exists and has a fixed form.
+// Otherwise they overcount by one record, which is safe, until the scrub recounts the partition.
 func (c *Core) stageMended(o *mendOp, now *version.Object) {
 	name := o.d.name
 	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.repair.mend.keys[name] != o.d || c.ring.Deleted(name.bucket) {
 		return
 	}
 	if c.ring.Partitions[name.part].PlanEpoch() != o.epoch {
-		return // this store may have left; if it has not, the next try mends
+		return // this store may have left; if not, the next attempt repairs it
 	}
 	p := c.part(name.part)
 	batch := c.open()
@@ -293,8 +287,8 @@ func (c *Core) stageMended(o *mendOp, now *version.Object) {
 	c.healed(o.d)
 }
 
-// oneForm tells that whoever has this version of an object has it in this form: a sibling
-// that expires becomes a tombstone of the same dot (E8), at some stores before others.
+// oneForm reports whether all copies of this version are identical. They may not be if a sibling expires,
+// because stores turn it into a tombstone with the same dot at different times (E8).
 func oneForm(o *version.Object) bool {
 	return o == nil || !slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool { return s.Tombstone || s.ExpiryMS != 0 })
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 )
 
-// What the operator has not said. The floor lets a store of a few GB be filled within
-// an hour under any load; the ceiling is below what one disk and link can do.
+// The default floor fills a store of a few GB within an hour under any load. The default ceiling is below
+// the capacity of one disk and link.
 const (
 	defaultRepairTarget  = 25 * time.Millisecond
 	defaultRepairFloor   = 4 << 20
 	defaultRepairCeiling = 128 << 20
 )
 
-// pacing is the shard's pacer, what waits for it, and the foreground that it follows:
-// how long client requests took that were coordinated here, from arrival to answer.
+// pacing holds the shard's pacer, the work waiting for it, and its input: the latencies of the client
+// requests coordinated here.
 type pacing struct {
 	pacer   *antientropy.Pacer
 	work    map[uint64]func() // by ticket
 	tickets uint64
-	asked   bool          // since the last grant
-	wake    time.Duration // of the timer that is set
+	asked   bool          // work was queued since the last grant
+	wake    time.Duration // when the pending timer fires
 	took    latencies
 	p99     time.Duration // of the last window
 }
@@ -43,13 +43,13 @@ func newPacing(cfg *Config) pacing {
 		Ceiling: pick(cfg.RepairCeiling, defaultRepairCeiling)}), work: map[uint64]func(){}}
 }
 
-// pay does a piece of background work once the pacer grants its bytes, read and
-// shipped, in this step at the earliest. What it really took is charged afterwards.
+// pay runs do once the pacer grants the estimated bytes, possibly later in this step. The caller corrects
+// the estimate afterwards with charge.
 func (c *Core) pay(class antientropy.Class, bytes int64, do func()) {
 	g := &c.repair.pace
 	g.tickets++
 	if !g.pacer.Ask(class, g.tickets, bytes) {
-		do() // as many wait as may: some hundred times what the bounds of all work let through
+		do() // the queue is full, though it is hundreds of times larger than the other limits need
 		return
 	}
 	g.work[g.tickets] = do
@@ -58,7 +58,7 @@ func (c *Core) pay(class antientropy.Class, bytes int64, do func()) {
 
 func (g *pacing) charge(class antientropy.Class, more int64) { g.pacer.Charge(class, more) }
 
-// grant does what may be done now, and sets the timer for the rest.
+// grant runs the work that the pacer allows now, and sets a timer for the rest.
 func (c *Core) grant() {
 	g := &c.repair.pace
 	g.asked = false
@@ -74,7 +74,7 @@ func (c *Core) grant() {
 	}
 }
 
-// sample gives the pacer the window that ends now.
+// sample reports the current latency window to the pacer and starts a new one.
 func (g *pacing) sample(now time.Duration) {
 	p99, n := g.took.p99()
 	g.p99 = p99
@@ -83,7 +83,7 @@ func (g *pacing) sample(now time.Duration) {
 	g.asked = g.asked || len(g.work) > 0
 }
 
-// latencies is a histogram of microseconds with four steps to each doubling.
+// latencies is a histogram of microseconds with four bins per doubling.
 type latencies struct {
 	counts [4 * 40]uint32
 	n      uint64
@@ -100,12 +100,12 @@ func (l *latencies) add(d time.Duration) {
 	l.n++
 }
 
-// p99 is the upper end of the step in which it lies.
+// p99 returns the upper bound of the bin with the 99th percentile, and the number of samples.
 func (l *latencies) p99() (time.Duration, uint64) {
 	if l.n == 0 {
 		return 0, 0
 	}
-	rest := l.n / 100 // that may be above
+	rest := l.n / 100 // samples allowed above it
 	for at := len(l.counts) - 1; ; at-- {
 		if n := uint64(l.counts[at]); n > rest {
 			return upperEnd(at), l.n

@@ -8,36 +8,34 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 )
 
-// scrub holds everything this shard owns against itself, slowly (D5): each tree
-// against its leaf rows, each record against its checksum and its leaf row, each leaf
-// row against its record. One partition at a time, all of them in `every`.
+// scrub slowly verifies everything this shard owns (D5): trees against leaf rows, records against their
+// checksums and leaf rows, and leaf rows against records. It visits one partition at a time, and all of
+// them once per Config.ScrubEvery.
 type scrub struct {
 	every time.Duration
-	part  uint32        // at or behind this one is next
-	next  time.Duration // not before
-	count []uint32      // partitions to be counted before that
+	part  uint32        // the search for the next partition starts here
+	next  time.Duration // earliest start of the next walk
+	count []uint32      // partitions to recount first
 	walk  *scrubWalk
 }
 
 // scrubWalk is the scrub of one partition.
 type scrubWalk struct {
 	part    *part
-	epoch   uint64   // of the partition when the walk began
-	checked int      // trees held against their leaf rows
+	epoch   uint64   // the partition's epoch when the walk began
+	checked int      // trees checked so far; -1: all
 	kind    LoadKind // LoadScrubRecords, then LoadScrubLeaves
 	after   antientropy.Pos
-	// counted are the records so far; they are the partition's, as of all that is
-	// staged, if that is what it was and nothing has been staged since.
+	// counted totals the records so far. It is valid if exact is set and part.staged still equals staged.
 	counted Counters
 	staged  uint64
 	exact   bool
 }
 
-// scrubBytes is about what one slice of the scrub reads.
+// scrubBytes is the approximate size of one scrub slice.
 const scrubBytes = 256 << 10
 
-// scrubNext begins the scrub of the next partition when it is due, or goes on with its
-// next tree.
+// scrubNext continues with the next tree, or starts the next partition when it is due.
 func (c *Core) scrubNext() {
 	s := &c.repair.scrub
 	if s.walk != nil {
@@ -68,7 +66,7 @@ func (c *Core) scrubNext() {
 			break
 		}
 	}
-	if s.next != 0 { // not at once after a start: a cluster that starts has other work
+	if s.next != 0 { // skip the first turn: a starting cluster is busy
 		s.walk = c.newScrubWalk(at)
 	}
 	s.part, s.next = at.id+1, c.now.Mono+s.every/time.Duration(len(parts))
@@ -79,8 +77,8 @@ func (c *Core) newScrubWalk(p *part) *scrubWalk {
 	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: LoadScrubRecords}
 }
 
-// verified tells whether this store has read all its records of a partition in the present
-// stage, and has mended those that another owner has too. It starts that scrub if need be.
+// verified reports whether this store has scrubbed p in the current stage and repaired every damaged
+// record that has another owner. It starts the scrub if necessary.
 func (c *Core) verified(p *part) bool {
 	if p.scrubbedIn != c.ring.Partitions[p.id].PlanEpoch() {
 		if w := c.repair.scrub.walk; w == nil || w.part != p {
@@ -120,7 +118,7 @@ func (c *Core) scrubTree() {
 	})
 }
 
-// recount has a partition scrubbed, and so counted, next.
+// recount queues p for an early scrub, which corrects its counters.
 func (c *Core) recount(p *part) {
 	s := &c.repair.scrub
 	if !slices.Contains(s.count, p.id) {
@@ -128,7 +126,7 @@ func (c *Core) recount(p *part) {
 	}
 }
 
-// scrubSlice reads the next slice; only rows that are wrong come back.
+// scrubSlice checks the next slice. The load returns only bad rows.
 func (c *Core) scrubSlice() {
 	w := c.repair.scrub.walk
 	c.pay(antientropy.ClassScrub, scrubBytes, func() {
@@ -154,7 +152,7 @@ func (c *Core) scrubbed(w *scrubWalk, l *Loaded) {
 	case w.kind == LoadScrubRecords && l.Err == nil:
 		c.counted(w)
 		fallthrough
-	case w.kind == LoadScrubRecords: // its end, or a block of the table that cannot be read: by leaf row it can
+	case w.kind == LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
 		w.kind, w.after = LoadScrubLeaves, antientropy.Pos{}
 		c.scrubSlice()
 	default:
@@ -172,8 +170,8 @@ func (w *scrubWalk) add(l *Loaded) {
 	w.exact = w.exact && len(l.Rows) == 0
 }
 
-// counted puts the counters right. A partition that is written to all the time is
-// tried again when its turn comes.
+// counted corrects the counters. If the partition was written during the walk, that is left to its next
+// scrub.
 func (c *Core) counted(w *scrubWalk) {
 	p, n := w.part, &w.part.counters
 	if !w.exact || p.staged != w.staged {
@@ -187,7 +185,7 @@ func (c *Core) counted(w *scrubWalk) {
 	}
 }
 
-// bucketNames are the buckets of the ring.
+// bucketNames returns the id and name of every bucket.
 func (c *Core) bucketNames() (out []Row) {
 	for _, name := range sortedKeys(c.ring.Buckets) {
 		out = append(out, Row{Bucket: c.ring.Buckets[name].ID, Key: []byte(name)})

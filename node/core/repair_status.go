@@ -7,55 +7,55 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// RepairStats counts repair since the process started, and says what is owed now.
+// RepairStats holds repair counters since the process started, and the current backlog.
 type RepairStats struct {
-	Led, Served     uint64 // exchanges begun here; requests of exchanges answered
+	Led, Served     uint64 // exchanges started here; exchange requests answered
 	Results         [antientropy.ReasonCount]uint64
-	Equal, Complete uint64 // of those that went to their end
+	Equal, Complete uint64 // among the finished exchanges
 	Differed        uint64 // keys found to differ
-	Sent, Received  uint64 // objects, of exchanges led here
+	Sent, Received  uint64 // objects, in exchanges led here
 	Merged          uint64 // rows merged here, led or served
 	ReadBytes       uint64 // leaf rows and records read for exchanges
-	OutBytes        uint64 // their messages
+	OutBytes        uint64 // size of exchange messages
 	InBytes         uint64
 
-	TreeChecks  uint64 // trees held against their leaf rows
-	Drift       uint64 // leaves that were found to differ from them
-	Mismatched  uint64 // leaf rows that stood where they do not belong
+	TreeChecks  uint64 // trees checked against their leaf rows
+	Drift       uint64 // leaves that failed that check
+	Mismatched  uint64 // misplaced leaf rows
 	ReadErrors  uint64 // slices that could not be read
 	Scrubs      uint64 // partitions scrubbed
-	Scrubbed    uint64 // records and leaf rows of them
-	Damaged     uint64 // records that failed their checksum, or are not what their leaf row says
-	Mended      uint64 // of them, from other owners
-	MendedShort uint64 // of them, from fewer than a read quorum, since other owners' records were damaged too
-	MendsPutOff uint64 // for want of owners that answer
-	Unmendable  uint64 // tries to mend what no other store has
-	Recounted   uint64 // partitions whose counters the scrub has put right
+	Scrubbed    uint64 // records and leaf rows scrubbed
+	Damaged     uint64 // records that failed their checksum or did not match their leaf row
+	Mended      uint64 // damaged records repaired
+	MendedShort uint64 // repaired from less than a read quorum, because other copies were damaged too
+	MendsPutOff uint64 // repairs postponed because too few owners answered
+	Unmendable  uint64 // attempts to repair a record that no other store has
+	Recounted   uint64 // partitions whose counters the scrub corrected
 
-	// Now.
+	// Gauges.
 	Debts        []antientropy.Debt
-	DebtKeys     uint64        // about, known to differ and not repaired
-	Behind       time.Duration // the most that a partition is
-	Partitions   int           // that are compared with others
-	Behindhand   int           // of them with debt, or not compared since the start
+	DebtKeys     uint64        // estimated keys that differ and are not repaired yet
+	Behind       time.Duration // the largest lag of any partition
+	Partitions   int           // partitions that are compared with other stores
+	Behindhand   int           // those that differ, or have not been compared since the start
 	Dirty        int           // pairs for which a thorough exchange is wanted
 	Running      int           // exchanges led
-	UnknownTrees int           // still being read
+	UnknownTrees int           // trees still being built
 	Quarantined  int           // records known to be damaged
-	Lost         []LostRecord  // those of them that cannot be mended
-	Rate         int64         // bytes a second that background work may use
-	P99          time.Duration // of the foreground, in the last second
+	Lost         []LostRecord  // those that cannot be repaired
+	Rate         int64         // bytes per second allowed for background work
+	P99          time.Duration // client latency in the last second
 	Granted      [4]int64      // bytes, by antientropy.Class
 }
 
-// LostRecord locates a damaged record of which no full owner has a sound copy. No comparison
-// of its partition is complete, so fills and moves wait for an operator.
+// LostRecord locates a record of which no full owner has an intact copy. No exchange of its partition can
+// complete, so fills and moves wait for an operator.
 type LostRecord struct {
 	Partition uint32
 	Bucket    hashring.BucketID
 }
 
-// count takes the result of an exchange that was led here.
+// count adds the result of an exchange led here.
 func (s *RepairStats) count(r *antientropy.Result) {
 	s.Results[r.Reason]++
 	if r.Equal {
@@ -70,7 +70,7 @@ func (s *RepairStats) count(r *antientropy.Result) {
 	s.ReadBytes += r.Read
 }
 
-// Add adds another shard's.
+// Add adds another shard's statistics.
 func (s *RepairStats) Add(o *RepairStats) {
 	for i, n := range o.Results {
 		s.Results[i] += n
@@ -98,7 +98,6 @@ func (s *RepairStats) Add(o *RepairStats) {
 	s.Rate += o.Rate
 }
 
-// repairStats are the counts and what is owed now.
 func (c *Core) repairStats() RepairStats {
 	r := &c.repair
 	s := r.stats
@@ -133,44 +132,44 @@ func (c *Core) repairStats() RepairStats {
 	return s
 }
 
-// RepairStatus is what a shard's repair is at, for people.
+// RepairStatus describes a shard's exchanges for operators.
 type RepairStatus struct {
-	Rate int64 // bytes a second that background work may use now
+	Rate int64 // bytes per second allowed for background work
 	Rows []RepairRow
 }
 
-// RepairState is what a pair is at; closed.
+// RepairState is the state of a pair of replicas.
 type RepairState string
 
-// The states of a pair.
+// All states of a pair.
 const (
 	RepairEqual       RepairState = "equal"       // the last exchange was complete
-	RepairWaiting     RepairState = "waiting"     // not compared since the start, or asked for
-	RepairRunning     RepairState = "running"     // Doing says what
-	RepairDiffers     RepairState = "differs"     // the last exchange has left something
-	RepairUnreachable RepairState = "unreachable" // the peer
-	RepairReading     RepairState = "reading"     // this store's tree is not known yet
+	RepairWaiting     RepairState = "waiting"     // not compared since the start, or an exchange is requested
+	RepairRunning     RepairState = "running"     // see RepairRow.Doing
+	RepairDiffers     RepairState = "differs"     // the last exchange left differences
+	RepairUnreachable RepairState = "unreachable" // the peer is unreachable
+	RepairReading     RepairState = "reading"     // the local tree is still being built
 )
 
-// RepairRow is one partition's tree of one n, shared with one peer, as this store
-// sees it. Ordered by partition, n, peer.
+// RepairRow is this store's view of one tree that it shares with one peer. Rows are ordered by partition,
+// n and peer.
 type RepairRow struct {
 	Partition uint32
-	N         int // of the buckets
+	N         int // the n of the tree's buckets
 	Peer      hashring.SID
 	Building  bool // the peer is being filled from here
 	State     RepairState
-	Doing     string // while it is running
-	Keys      uint64 // about, known to differ and not repaired
+	Doing     string // the phase of the running exchange
+	Keys      uint64 // estimated keys that differ and are not repaired yet
 	Behind    time.Duration
 	Never     bool // no complete exchange since the start; Behind counts from there
-	Dirty     bool // a thorough exchange is wanted: a dirty mark, a purge round, a fill
-	Failures  int  // exchanges cut off, one after the other
-	// Of the running exchange: objects shipped so far.
+	Dirty     bool // a mark, purge round or fill needs a thorough exchange
+	Failures  int  // consecutive failed exchanges
+	// Objects transferred so far by the running exchange.
 	Sent, Received uint64
 }
 
-// RepairStatus shows it. Not for the hot path.
+// RepairStatus returns the state of the shard's exchanges. It is too slow for the hot path.
 func (c *Core) RepairStatus() RepairStatus {
 	r := &c.repair
 	out := RepairStatus{Rate: r.pace.pacer.Rate()}

@@ -9,17 +9,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// treeOf is the hash tree of a partition's records in the buckets of one n. It is as
-// new as the newest staged batch (D5).
+// treeOf is the hash tree over a partition's records in buckets with n owners. It includes staged writes
+// (D5).
 type treeOf struct {
 	n    int
 	tree *antientropy.Tree
-	// from is the newest batch when the tree was made: what was staged before is not in
-	// it, and must be durable before the leaf rows are read.
+	// from is the newest batch when the tree was created. The tree missed the writes up to then, so they
+	// must be durable before the leaf rows are read.
 	from uint64
 }
 
-// treePut follows a record that is staged in batch seq, and returns its version.
+// treePut updates the tree for a record staged in batch seq, and returns the record's version.
 func (c *Core) treePut(p *part, b hashring.BucketID, hash uint64, old, now *version.Object, seq uint64) uint64 {
 	v := now.Hash()
 	if t := c.treeFor(p, b); t != nil && !(plant.Is(plant.TreeForgets) && now != nil && onlyTombstones(now)) {
@@ -39,7 +39,7 @@ func (c *Core) treeFor(p *part, b hashring.BucketID) *antientropy.Tree {
 	return p.treeOf(c.ring.Width(bucket, p.id))
 }
 
-// treeOf is the tree of the buckets with n owners, nil if this store has none.
+// treeOf returns the tree for buckets with n owners, or nil.
 func (p *part) treeOf(n int) *antientropy.Tree {
 	for i := range p.trees {
 		if p.trees[i].n == n {
@@ -49,9 +49,9 @@ func (p *part) treeOf(n int) *antientropy.Tree {
 	return nil
 }
 
-// ownTrees gives each partition a tree for each n of which this store is a full or
-// building owner, and tells whether a partition of its own is not as old had it. A tree that
-// has lost a bucket, or got one that has rows, is read anew.
+// ownTrees gives each partition a tree for every n at which this store is a full or building owner. It
+// rebuilds trees that lost a bucket or gained one with rows, and reports whether an owned partition
+// changed since old.
 func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
 	buckets := c.changedBuckets(old)
 	kept, owned := c.ring.KeptBuckets(old), true
@@ -110,7 +110,7 @@ func (c *Core) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
 	return changed
 }
 
-// staleWidths lists the trees of partition p that have lost one of these buckets, or got one.
+// staleWidths returns the n of each tree of p that lost or gained one of the changed buckets.
 func (c *Core) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
 	for i := range changed {
 		was, is := old.Width(&changed[i], p), 0
@@ -124,7 +124,7 @@ func (c *Core) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Buck
 	return ns
 }
 
-// scan is a walk over the leaf rows of one tree: to make it known, or to check it.
+// scan walks the leaf rows of one tree, to build or to check it.
 type scan struct {
 	part  *part
 	n     int
@@ -132,8 +132,8 @@ type scan struct {
 	check bool
 }
 
-// scanNext begins the next walk, if none is under way: trees that are not known first,
-// one at a time, since each is worth more whole than two by half.
+// scanNext starts building the next tree, unless a scan is running. Trees are built one at a time, because
+// only a complete tree is useful.
 func (c *Core) scanNext() {
 	if c.repair.scan != nil {
 		return
@@ -154,14 +154,14 @@ func (c *Core) scanNext() {
 	}
 }
 
-// checkTree walks the leaf rows of a tree that is known (D5).
+// checkTree verifies a complete tree against its leaf rows (D5).
 func (c *Core) checkTree(p *part, n int) {
 	t := p.treeOf(n)
 	t.Check()
 	c.repair.stats.TreeChecks++
 	s := &scan{part: p, n: n, tree: t, check: true}
 	c.repair.scan = s
-	c.whenDurable(c.lastSeq, func() { // what was staged before is not noted
+	c.whenDurable(c.lastSeq, func() { // the check does not track writes staged before it
 		if !c.scanOver(s) {
 			c.scanSlice()
 		}
@@ -193,7 +193,7 @@ func (c *Core) scanSlice() {
 	})
 }
 
-// scanOver ends a walk whose tree is no longer in use.
+// scanOver reports whether s has ended, and ends it if its tree is no longer in use.
 func (c *Core) scanOver(s *scan) bool {
 	if c.repair.scan != s {
 		return true
@@ -213,7 +213,7 @@ func (c *Core) scanned(s *scan, class antientropy.Class, l *Loaded) {
 	if l.Err != nil {
 		c.repair.stats.ReadErrors++
 		s.tree.Failed()
-		c.repair.scan = nil // the next tick begins it again where it was
+		c.repair.scan = nil // the next tick resumes it
 		return
 	}
 	rows, size := c.leafRows(s.part.id, s.n, l.Rows)
@@ -233,7 +233,7 @@ func (c *Core) scanned(s *scan, class antientropy.Class, l *Loaded) {
 	c.scrubNext()
 }
 
-// renewTree reads a tree anew that cannot be trusted.
+// renewTree discards a tree that failed its check, so that it is rebuilt.
 func (c *Core) renewTree(p *part, n int) {
 	for i := range p.trees {
 		if p.trees[i].n == n {
@@ -245,8 +245,8 @@ func (c *Core) renewTree(p *part, n int) {
 	}
 }
 
-// leafRows are the rows of one n as antientropy wants them, and about what they took
-// to read. A row that is not where its key belongs is left out: the scrub finds it.
+// leafRows converts the rows of one tree for antientropy and estimates the bytes read. It omits misplaced
+// rows, which the scrub will find.
 func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
 	out = make([]antientropy.Row, 0, len(rows))
 	var last antientropy.Pos
@@ -269,5 +269,5 @@ func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, siz
 	return out, size
 }
 
-// leafRowBytes is what a leaf row takes beside its key.
+// leafRowBytes is the size of a leaf row without its key.
 const leafRowBytes = 23

@@ -7,30 +7,26 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// A request is planned by one ring. When a stage of its partition has begun meanwhile,
-// the owners that know of it refuse the plan, as they must, and between them and those
-// that do not know yet there may be no quorum. That is no lack of replicas: the request
-// waits for the ring that was spoken of and is planned anew, within its deadline. It
-// waits as long as a message does at the other end that was planned by a newer ring.
+// A request is planned against one ring. If its partition enters a new stage, owners that know this refuse
+// the plan, and the others may not form a quorum. No replica is missing, so the request waits for the
+// newer ring and is planned again within its deadline. It waits at most parkedFor, like a parked message.
 
-// replanner is an op that can be planned anew, by the ring of now.
+// replanner is an op that can be planned again with the current ring.
 type replanner interface{ replan(c *Core) }
 
-// stalled is a request that waits for a newer ring: for one that outdates its plan, or for
-// a version.
+// stalled is a request waiting for a ring that outdates its plan or reaches a given version.
 type stalled struct {
 	id      uint64
 	plan    *plan
 	version uint64 // 0: any that outdates the plan
 }
 
-// refusedAsOld tells whether a store refused a plan for its age.
+// refusedAsOld reports whether a store refused the plan as stale.
 func refusedAsOld(failed []quorum.Failure) bool {
 	return slices.ContainsFunc(failed, func(f quorum.Failure) bool { return f.Reason == quorum.ReasonStaleEpoch })
 }
 
-// stall has an op planned anew as soon as the ring is newer than its plan, which may be
-// at once.
+// stall plans an op again as soon as the ring outdates its plan, which may be immediately.
 func (c *Core) stall(o replanner, id uint64, pl *plan) {
 	if c.outdated(pl) {
 		c.stats.Replans++
@@ -40,22 +36,19 @@ func (c *Core) stall(o replanner, id uint64, pl *plan) {
 	c.wait(stalled{id: id, plan: pl})
 }
 
-// wait has an op planned anew by the ring that it waits for. Its deadline timer is called if
-// that takes too long.
+// wait parks an op until the ring it needs arrives. Its deadline timer fires if that takes too long.
 func (c *Core) wait(s stalled) {
 	c.stalled = append(c.stalled, s)
 	c.timers.add(c.now.Mono+parkedFor, s.id, timerDeadline)
 }
 
-// outdated tells whether a newer stage of its partition has begun than a plan is of, or
-// its bucket has gone.
+// outdated reports whether pl's partition has entered a new stage or its bucket was deleted.
 func (c *Core) outdated(pl *plan) bool {
 	_, there := c.ring.BucketByID(pl.bucket.ID)
 	return !there || c.ring.Partitions[pl.partition].PlanEpoch() > pl.epoch
 }
 
-// replanRing plans anew what has waited for this ring. Requests that have ended are
-// forgotten.
+// replanRing resumes the requests that waited for this ring, and forgets those that have ended.
 func (c *Core) replanRing() {
 	waiting := c.stalled
 	c.stalled = nil
@@ -71,31 +64,29 @@ func (c *Core) replanRing() {
 	}
 }
 
-// anew begins a request of which nothing was minted here again, with what its deadline
-// has left.
+// anew restarts a request with its remaining time. Nothing may have been minted for it here.
 func (c *Core) anew(to origin, r *Request, deadline time.Duration) {
 	again := *r
 	again.Timeout = max(deadline-c.now.Mono, time.Millisecond)
 	c.begin(to, &again)
 }
 
-// replan of a read: none of the older plan's replies counts any more.
+// replan restarts the read and discards the replies so far.
 func (g *getOp) replan(c *Core) {
 	delete(c.ops, g.id)
 	c.anew(g.origin, g.req, g.deadline)
 }
 
-// replan of a forward: no copy of it can be minted any more.
+// replan restarts the forward. No copy of it can still be minted.
 func (o *forwardOp) replan(c *Core) {
 	delete(c.ops, o.id)
 	o.origin.maybe = o.maybe
 	c.anew(o.origin, o.req, o.deadline)
 }
 
-// replan of a write that was minted here: the same object goes to the owners of now, and
-// what was acked under the older plan is asked for again. This store may have lost its place
-// meanwhile: then its own copy is on its way out, and counts no more. If it has the place
-// again, its copy counts only if it is still there.
+// replan sends the already minted object to the current owners and discards earlier acks. If this store
+// has lost its place, its copy is about to be dropped and no longer counts. If it has regained the place,
+// its copy counts only if it still exists.
 func (o *putOp) replan(c *Core) {
 	bucket, ok := c.ring.BucketByID(o.plan.bucket.ID)
 	if !ok {

@@ -14,7 +14,7 @@ import (
 func (c *Core) onWrite(m *Message) {
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone && !c.confirmed && !plant.Is(plant.UnconfirmedOwner) {
-		why = quorum.ReasonStarting // not an owner's word yet (D6); the coordinator finds a stand-in
+		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
 	}
 	if why == quorum.ReasonNone {
 		why = c.tooFresh(m, bucket)
@@ -26,7 +26,7 @@ func (c *Core) onWrite(m *Message) {
 	c.ack(m, seq, why)
 }
 
-// ack answers a write or hint once seq is durable. Nobody waits for id 0.
+// ack answers a write or hint once seq is durable. An ID of 0 requests no ack.
 func (c *Core) ack(m *Message, seq uint64, why quorum.Reason) {
 	if plant.Is(plant.AckBeforeSync) {
 		seq = 0
@@ -36,8 +36,8 @@ func (c *Core) ack(m *Message, seq uint64, why quorum.Reason) {
 	}
 }
 
-// admit checks what every replica request must pass: its plan is not older than
-// this store's ring, the bucket exists, and this store owns the key (stand-ins: does not).
+// admit checks that a replica request's plan is current, that the bucket exists, and that this store owns
+// the key (or, for a fallback request, does not).
 func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	if c.stale(m) {
 		return nil, quorum.ReasonStaleEpoch
@@ -55,13 +55,13 @@ func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 		return nil, quorum.ReasonNotOwner
 	}
 	if c.out {
-		return nil, quorum.ReasonSuspect // its word counts for nothing, whatever it is asked
+		return nil, quorum.ReasonSuspect // none of its answers count
 	}
 	return bucket, quorum.ReasonNone
 }
 
-// answers tells why this store does not answer for a key of the bucket as an owner:
-// only a full one, registered (D6), may.
+// answers returns why this store cannot answer as an owner, or ReasonNone if it is full and confirmed
+// (D6).
 func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 	role, owns := c.place(p, c.ring.N(b, p))
 	switch {
@@ -77,29 +77,27 @@ func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 	return quorum.ReasonNone
 }
 
-// mergeRecord joins an object into this store's record, through its guard: whatever
-// comes, writes, hints, repairs and rows of an exchange. seq: what must be durable before
-// anybody is told.
+// mergeRecord joins an object into the local record, through the purge guard. Writes, hints, read repairs
+// and exchanges all use it. Batch seq must be durable before the merge is acked.
 func (c *Core) mergeRecord(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object) (seq uint64, why quorum.Reason) {
 	return c.merge(p, b, key, hash, in, true)
 }
 
-// mergeRaw does it without the guard: for the stream by which a store is built (E6b),
-// and for a record that is mended, and nothing else.
+// mergeRaw is mergeRecord without the guard. Only fills may use it (E6b).
 func (c *Core) mergeRaw(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object) (seq uint64, why quorum.Reason) {
 	return c.merge(p, b, key, hash, in, plant.Is(plant.StreamGuarded))
 }
 
 func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object, guarded bool) (seq uint64, why quorum.Reason) {
 	if b.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
-		c.strong.stats.Refused++ // S15: by whatever way it has come
+		c.strong.stats.Refused++ // S15, on every path
 		return 0, quorum.ReasonNotOwner
 	}
 	if c.out {
-		return 0, quorum.ReasonSuspect // what it acked would be dropped elsewhere
+		return 0, quorum.ReasonSuspect // an ack would let other stores drop their copies
 	}
 	if _, owns := c.place(p, c.ring.N(b, p)); !owns {
-		return 0, quorum.ReasonNotOwner // planned before this store has left: what it holds is on its way out (V10)
+		return 0, quorum.ReasonNotOwner // planned before this store left; its data is being dropped (V10)
 	}
 	if why := c.room(in); why != quorum.ReasonNone {
 		return 0, why
@@ -113,7 +111,7 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 			return seq, why
 		}
 	}
-	// E8: what had expired at T is a tombstone, whenever a copy comes that is not yet.
+	// E8: a value that had expired at T becomes a tombstone, however late it arrives.
 	merged := antientropy.Expire(version.Join(local, in), c.ring.Purge(p).TimeMS)
 	if plant.Is(plant.MergeReplaces) && in.MaxHLC() > local.MaxHLC() {
 		merged = in
@@ -130,7 +128,7 @@ func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *
 	return c.stageRecord(c.part(p), b.ID, key, hash, local, merged), quorum.ReasonNone
 }
 
-// room refuses what there is no place for; deletes go on below the reserve (D3).
+// room returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).
 func (c *Core) room(in *version.Object) quorum.Reason {
 	switch {
 	case c.overlay.bytes > MaxOverlay:
@@ -150,7 +148,7 @@ func onlyTombstones(o *version.Object) bool {
 	return true
 }
 
-// onRead answers with what this store has of the key, as an owner or as a stand-in.
+// onRead replies with this store's copy of the key, as an owner or a fallback.
 func (c *Core) onRead(m *Message) {
 	reply := &Message{Kind: MsgReadReply, To: m.From, ID: m.ID, Partition: m.Partition, Fallback: m.Fallback}
 	bucket, why := c.admit(m)
@@ -168,8 +166,8 @@ func (c *Core) onRead(m *Message) {
 	c.sendAfter(seq, reply)
 }
 
-// replicaRead is this store's copy: an owner's record, or a stand-in's hints. If its hash
-// is unless, it may be a summary.
+// replicaRead returns an owner's record or a fallback's hints. If the record's hash equals unless, the
+// result may be a summary.
 func (c *Core) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallback bool, unless uint64) (*version.Object, uint64, quorum.Reason) {
 	if fallback {
 		pl := plan{bucket: b, partition: p, owners: c.ring.Owners(p, c.ring.N(b, p))}

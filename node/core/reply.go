@@ -9,21 +9,18 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// origin is who waits for a request: a client of this node, or a node that
-// forwarded it.
+// origin identifies the source of a request: a local client or a forwarding node.
 type origin struct {
-	from   hashring.SID // zero: a client here
+	from   hashring.SID // zero: a local client
 	id     uint64
 	waiter any
-	// maybe: an owner that the request was forwarded to before may have applied it,
-	// so nobody may say not_applied any more.
+	// maybe is set if an earlier forward may have applied the write, which rules out not_applied.
 	maybe bool
-	began time.Duration // 0: its time does not count for the pacer
-	place place         // of a read of a client here, among those that hold values
+	began time.Duration // 0: the pacer ignores this request's latency
+	place place         // a local read's share of the memory budget (turns.go)
 }
 
-// answer sends a reply to where the request came from. Everything in it must be
-// durable by now.
+// answer sends a reply to the request's origin. Everything in it must already be durable.
 func (c *Core) answer(to origin, r *Reply) {
 	if to.maybe && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = Unknown
@@ -52,16 +49,15 @@ func (c *Core) answer(to origin, r *Reply) {
 	c.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: c.echo()})
 }
 
-// decline tells a forwarding node that nothing happened here and why, so that it
-// can go on to the next owner.
+// decline tells a forwarding node why its request had no effect here, so that it can try the next owner.
 func (c *Core) decline(to origin, p uint32, why quorum.Reason) {
 	c.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: c.echo()})
 }
 
-// send queues a message that depends on nothing that is not durable.
+// send queues a message that depends only on durable state.
 func (c *Core) send(m *Message) { c.sendAfter(0, m) }
 
-// sendAfter queues a message that reveals batch seq.
+// sendAfter queues a message to be sent once batch seq is durable.
 func (c *Core) sendAfter(seq uint64, m *Message) {
 	if c.ring != nil {
 		m.RingVersion = c.ring.Version
@@ -94,15 +90,14 @@ func refusal(r *Request, p uint32, code Code, detail string) *Reply {
 	return reply
 }
 
-// retryAfter is what clients are told to wait: about as long as suspicion lasts.
+// retryAfter is the delay suggested to clients: about as long as a suspicion lasts.
 const retryAfter = time.Second
 
 func contextOf(pl *plan, h version.HLC, seen version.Vector) version.Context {
 	return version.Context{Bucket: uint64(pl.bucket.ID), KeyHash: pl.hash, HLC: h, Seen: seen}
 }
 
-// replyEpoch is what the ring has now; what a strong partition's store has said of its
-// own epoch stays.
+// replyEpoch sets the reply's epoch from the ring, unless a strong replica has already set it.
 func (c *Core) replyEpoch(r *Reply) {
 	p := &c.ring.Partitions[r.Partition]
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Limits of the contract (API.md); one place, used by the API, the codec and the core.
+// Limits from API.md, shared by the front ends, the codec and the core.
 const (
 	MaxKey          = 1024
 	MaxValue        = 4 << 20 // hard cap; the configured limit is 1 MiB by default
@@ -21,11 +21,11 @@ const (
 	MaxDeadline     = 60 * time.Second
 )
 
-// Forever is the longest TTL, and one that never ends, whatever the bucket's default is. Older
-// builds keep such a value for the hundred years that it says.
+// Forever is the longest TTL. It disables expiry, whatever the bucket's default. Older builds take it
+// literally, as a hundred years.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// Op is what a client asks for.
+// Op is the operation that a client requests.
 type Op uint8
 
 const (
@@ -37,26 +37,25 @@ const (
 	OpIncrement // of a counter, in strong buckets
 )
 
-// Level is how a read of a strong bucket is done (PROTOCOLS.md, 3.4).
+// Level is the consistency level of a read in a strong bucket (PROTOCOLS.md, 3.4).
 type Level uint8
 
 const (
-	LevelDefault Level = iota // leader
-	LevelLeader               // by the primary, confirmed
+	LevelDefault Level = iota // same as LevelLeader
+	LevelLeader               // by the primary, after confirming with a majority
 	LevelQuorum               // by a majority, no primary involved
-	LevelReplica              // by a replica that the primary has vouched for
-	LevelStale                // what a replica has applied, labelled so
-	LevelLease                // by the primary, at once if it holds a lease; else as LevelLeader, and the answer says so
+	LevelReplica              // by a replica, validated by the primary
+	LevelStale                // by any replica, possibly out of date
+	LevelLease                // by the primary alone if it holds a lease; otherwise served and reported as LevelLeader
 )
 
-// Count is a number of replicas as a client may give it: 0 takes the bucket's
-// default, All means every owner there is.
+// Count is a number of replicas in a request. 0 selects the bucket's default.
 type Count int8
 
-// All asks for every owner there is.
+// All asks for every owner.
 const All Count = -1
 
-// Tri is a client's optional yes or no.
+// Tri is an optional boolean.
 type Tri uint8
 
 const (
@@ -71,8 +70,7 @@ type Request struct {
 	Op     Op
 	Bucket string
 	Key    []byte // 1..MaxKey bytes
-	// ID names the write across re-sends (E16); the front end draws it when the
-	// client gave none.
+	// ID identifies the write across resends (E16). The front end generates one if the client gave none.
 	ID          version.RequestID
 	Value       []byte
 	ContentType string
@@ -80,7 +78,7 @@ type Request struct {
 
 	HasContext bool
 	Context    version.Context // Quorate-Context of a write; bucket and key hash are checked here
-	ReadFirst  bool            // the context is no client's: it was read for this try of a delete without one
+	ReadFirst  bool            // Context was read by this attempt of a delete, not sent by the client
 	HasAfter   bool
 	After      version.Context // Quorate-Read-After
 
@@ -101,8 +99,7 @@ type Request struct {
 
 	List ListRequest // OpList
 
-	// Waiter is the front end's own handle; it comes back untouched with the Reply
-	// and never leaves the node.
+	// Waiter is the front end's opaque handle. It is returned with the Reply and never leaves the node.
 	Waiter any
 }
 
@@ -128,7 +125,7 @@ func (o Outcome) String() string {
 	return [...]string{"", "not_applied", "applied", "unknown"}[o]
 }
 
-// Code is the verdict on a request. Names and HTTP statuses stand in API.md's error table.
+// Code is the result of a request. API.md's error table lists the names and HTTP statuses.
 type Code uint8
 
 const (
@@ -154,12 +151,12 @@ const (
 	Internal
 	ClockSkew // a write into a last-write-wins bucket would be stamped too far ahead (E9)
 
-	// Of strong buckets.
+	// Strong buckets only.
 	PreconditionFailed  // Reply.Strong has what the key held
-	Conflict            // an increment of what is no counter, or out of 64 bits
+	Conflict            // an increment of a non-counter, or a 64-bit overflow
 	IdempotencyExpired  // outcome unknown
 	IdempotencyMismatch // the id was used for another request
-	Contention          // too many writes of this key wait
+	Contention          // too many writes of this key are waiting
 	PrimaryUnavailable  // not applied
 	PrimaryChanged      // outcome unknown
 	CodeCount
@@ -178,17 +175,17 @@ func (c Code) String() string {
 	return "internal"
 }
 
-// Reply answers one Request. For OK and KeyNotFound of a read, Object is the
-// joined object (nil: nothing was ever there, or it was purged).
+// Reply answers one Request. For a read with OK or KeyNotFound, Object is the joined object, or nil if the
+// key never existed or was purged.
 type Reply struct {
 	Code    Code
 	Outcome Outcome
-	Detail  string // one sentence for a person, with the numbers; never keys or values
+	Detail  string // one human-readable sentence; never contains keys or values
 
 	Object *version.Object
-	// Context is to be handed to the client, also when it has seen nothing; zero: there is none.
+	// Context goes to the client even if it covers nothing. The zero value means no context.
 	Context version.Context
-	// NothingWritten marks a DELETE without a context that found all absent.
+	// NothingWritten marks a DELETE without a context that found the key on no replica.
 	NothingWritten bool
 
 	Receipt quorum.Receipt
@@ -200,29 +197,28 @@ type Reply struct {
 	Partition   uint32
 	ServedBy    hashring.SID // store that coordinated
 	RetryAfter  time.Duration
-	// AtMS is the cluster's time at the answer, in unix milliseconds: values that have
-	// expired by then are not shown. It does not leave the node.
+	// AtMS is the cluster time of the reply in unix milliseconds. Values that expired by then are hidden.
+	// It does not leave the node.
 	AtMS int64
 
 	Inspect []InspectRow
 	List    *ListPage
 
-	Strong *StrongReply // of strong buckets, where there is something to tell
+	Strong *StrongReply // strong buckets only; may be nil
 }
 
-// StrongReply is what only strong buckets have.
+// StrongReply holds the reply fields specific to strong buckets.
 type StrongReply struct {
-	// Version is the ETag: of a write the version it made, of a read that of Value, of a
-	// failed precondition what the key held. Zero: there is none.
+	// Version is the ETag: the version written, read, or found by a failed precondition. Zero: none.
 	Version strong.Version
-	Value   *strong.Value // of a read; nil: absent. May be a tombstone
-	Count   int64         // OpIncrement: the counter after it
-	Level   Level         // of a read: how it was done
-	Applied uint64        // of a read: log index of the state that it shows
-	Again   bool          // of a write: it was done before, by another copy of the request
+	Value   *strong.Value // reads: nil if absent; may be a tombstone
+	Count   int64         // OpIncrement: the new value
+	Level   Level         // reads: the level actually used
+	Applied uint64        // reads: the log index of the state that was read
+	Again   bool          // writes: an earlier copy of the request had already been applied
 }
 
-// InspectRow is what one store holds of a key.
+// InspectRow describes one store's copy of a key.
 type InspectRow struct {
 	Store    hashring.SID
 	Fallback bool
@@ -235,7 +231,7 @@ type InspectRow struct {
 	Version  strong.Version // strong buckets: instead of Dots and HLC
 }
 
-// ReplicaState is what a replica has of a key.
+// ReplicaState is the state of a key at one replica.
 type ReplicaState uint8
 
 const (
@@ -243,8 +239,8 @@ const (
 	TombstoneState
 	Absent
 	Unreachable
-	Suspect  // out, or its record is quarantined
-	Building // it does not have everything yet; what it has is not shown
+	Suspect  // the store is suspect or retired, or the record is quarantined
+	Building // the store is incomplete, so its copy is not shown
 	ReplicaStates
 )
 

@@ -13,7 +13,7 @@ type parkedMessage struct {
 	until time.Duration
 }
 
-// onRing takes a newer ring state; an older one is ignored (copies never regress).
+// onRing installs a newer ring state and ignores older ones.
 func (c *Core) onRing(r *hashring.Ring) {
 	if c.ring != nil && r.Version <= c.ring.Version && !plant.Is(plant.RingRegresses) {
 		return
@@ -49,10 +49,9 @@ func (c *Core) onRing(r *hashring.Ring) {
 	}
 }
 
-// forgetRoles: a mint must reflect all that its actor has minted of the key (E1). Where the
-// owners have changed, the hints of a key may be kept under a store that is none of them any
-// more; and a store that has got or lost a place goes on with hints where it had records, or
-// the other way round, and drops those. They need fresh actors.
+// forgetRoles discards actors where ownership has changed. A write must see every dot that its actor has
+// minted for the key (E1). After a change, those dots may be in hints for a former owner, or this store
+// may switch between records and hints and drop the old ones.
 func (c *Core) forgetRoles(old *hashring.Ring) {
 	for id := uint32(c.cfg.Shard); int(id) < len(old.Partitions); id += uint32(c.cfg.Shards) {
 		p := c.parts[id]
@@ -66,8 +65,8 @@ func (c *Core) forgetRoles(old *hashring.Ring) {
 	}
 }
 
-// begins reads the counters of this shard's partitions, so that hints kept before a
-// restart are handed off without waiting for a write to touch their partition.
+// begins loads the counters of this shard's partitions and starts the tick, so that hints from before a
+// restart are handed off without waiting for a write.
 func (c *Core) begins(r *hashring.Ring) {
 	for p := range r.Partitions {
 		if p%c.cfg.Shards == c.cfg.Shard {
@@ -86,11 +85,11 @@ func (c *Core) want(version uint64, from hashring.SID) {
 	}
 }
 
-// park keeps a message that was planned with newer ring state until that is here.
+// park holds a message until the newer ring state that it needs arrives.
 func (c *Core) park(m *Message) {
 	if len(c.parked) >= MaxParked {
 		c.stats.ParkedDropped++
-		return // its sender's own timer deals with it
+		return // the sender will time out
 	}
 	c.parked = append(c.parked, parkedMessage{m, c.now.Mono + parkedFor})
 }

@@ -5,34 +5,34 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Stats counts since the process started, and says what is there now.
+// Stats holds a shard's gauges and its counters since the process started.
 type Stats struct {
 	Reads, Writes, Refused, Forwards uint64
 	Hedges, Suspicions, ReadRepairs  uint64
-	ReadsWaited                      uint64 // for others, which held as many bytes as they may
-	Replans                          uint64 // requests that were planned anew by a newer ring
+	ReadsWaited                      uint64 // reads that waited for the memory budget
+	Replans                          uint64 // requests planned again with a newer ring
 	LWWDropped                       uint64 // concurrent siblings lost to last-write-wins
 	HintsKept, HintsDelivered        uint64
 	HintsRefused                     uint64 // over the budget
-	Filled                           uint64 // stores in partitions that this one has filled (E13)
-	Guarded                          uint64 // objects that brought what had been purged (E6)
+	Filled                           uint64 // fills completed with this store as the source (E13)
+	Guarded                          uint64 // incoming objects with purged siblings (E6)
 	SkewRefused                      uint64 // writes with a stamp too far ahead of the wall clock (E9)
-	HintsDropped                     uint64 // of over the budget or too old, once the other owners had them
-	HintsMoved                       uint64 // given to the owners of now, their target having left
+	HintsDropped                     uint64 // evicted by budget or age, once the other owners had them
+	HintsMoved                       uint64 // pushed to the current owners because their target left
 	MarksMade, MarksCleared          uint64 // dirty marks (E3)
 	ParkedDropped                    uint64
 	Corrupt                          uint64 // reads of a record that failed its checksum
 	Purge                            PurgeStats
 	Strong                           StrongStats
-	Ops, OverlayBytes, Parked, Loads int // now
+	Ops, OverlayBytes, Parked, Loads int // gauges
 	Repair                           RepairStats
-	Keys, Tombstones, Bytes          uint64 // now, of this shard's partitions
+	Keys, Tombstones, Bytes          uint64 // gauges, over this shard's partitions
 	Expiring                         uint64
 	Hints, HintBytes                 uint64
 	HintsByTarget                    map[hashring.SID]uint64
-	Marks                            uint64           // standing now
+	Marks                            uint64           // gauge
 	OldestHintMS                     int64            // wall clock; 0: there is none
-	Owed                             []PartitionHints // by partition: all that is kept and owed; shared, read only
+	Owed                             []PartitionHints // hints and marks by partition; shared, read only
 }
 
 // PartitionHints are a partition's hint lines.
@@ -41,7 +41,7 @@ type PartitionHints struct {
 	Lines     []antientropy.HintLine
 }
 
-// Stats sums up the shard; cheap enough for once a second.
+// Stats returns the shard's statistics. It is cheap enough to call once a second.
 func (c *Core) Stats() Stats {
 	s := c.stats
 	s.Purge, s.Strong = c.purgeStats(), c.strongStats()

@@ -10,30 +10,29 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongs is the part of a shard that drives the replicas of its strong partitions
-// (PROTOCOLS.md, 3). Of a step each touched replica sees Begin, its inputs and Finish;
-// what it stages goes into the step's one batch, what it sends leaves with it, several
-// messages to one store as one. No step walks all partitions.
+// strongs drives the shard's replicas of strong partitions (PROTOCOLS.md, 3). In a step, each touched
+// replica gets Begin, its inputs and Finish. Its writes go into the step's batch, and its messages to the
+// same store are combined. An ordinary step does not visit the other partitions.
 type strongs struct {
 	eng      StrongEngine
 	parts    map[uint32]*strongPart
-	touched  []*strongPart // in this step, not finished
-	unsynced []*strongPart // have staged what is not durable
+	touched  []*strongPart // touched in this step and not finished
+	unsynced []*strongPart // have staged writes that are not durable
 	wakes    wakes
-	parcels  []Gated // of the replica that is being finished
-	out      bool    // the ring has this store as suspect, and the replicas know
+	parcels  []Gated // scratch for outgoing messages
+	out      bool    // the replicas have been told that this store is suspect
 	records  int     // effects in the batch before
 	stats    strongCounts
 	scrub    strongScrub
 	spread   strongSpread
 	beats    beats
-	holding  fifo[holding] // partitions that hold rows, the longest first
-	held     int           // bytes of them
+	holding  fifo[holding] // partitions with deferred rows, oldest first
+	held     int           // total size of those rows
 
-	peeks    map[uint64]peeker // questions of quorum reads, by their ids
+	peeks    map[uint64]peeker // outstanding peeks, by id
 	lastPeek uint64
-	downs    map[hashring.SID]time.Duration // stores whose connection was lost, until when
-	running  int                            // requests that replicas here work on
+	downs    map[hashring.SID]time.Duration // stores whose connection was lost, and when that expires
+	running  int                            // requests submitted to local replicas
 	queue    strongQueue
 }
 
@@ -55,27 +54,27 @@ func newStrongs(eng StrongEngine, cfg *Config) strongs {
 type strongPart struct {
 	c    *Core
 	id   uint32
-	seen *hashring.StrongConfig // as requests here were last told of it
-	conf *hashring.StrongConfig // as last configured
-	r    *strong.Replica        // nil: this store has nothing of it
-	ops  []*strongOp            // requests coordinated here that are with no replica here
-	// broken: what the store has of the partition cannot be trusted, its promise
-	// included, so it says nothing at all (D4).
+	seen *hashring.StrongConfig // the configuration that waiting requests last saw
+	conf *hashring.StrongConfig // the configuration last given to the replica
+	r    *strong.Replica        // nil: this store has no replica
+	ops  []*strongOp            // requests that have had to wait or ask another store
+	// broken is set if the saved state, including the promise, is damaged. The store then sends nothing
+	// for the partition (D4).
 	broken bool
-	told   bool          // of damage, the driver
+	told   bool          // damage was reported to the driver
 	open   bool          // touched in this step, not finished
-	staged uint64        // newest batch with an effect of it
+	staged uint64        // the newest batch with one of its writes
 	listed bool          // in unsynced
 	leads  bool          // as of its last step
-	wake   time.Duration // wants a step by then; 0: never
-	at     int           // in wakes
-	held   held          // applied, and in no batch yet
+	wake   time.Duration // when it next needs a step; 0: never
+	at     int           // index in wakes
+	held   held          // applied, but not in a batch yet
 
 	leftovers leftovers
 }
 
-// strongRing takes what has changed in the ring state. A store that is not confirmed
-// yet may be an older copy of itself: it makes no promise and answers nothing (D6).
+// strongRing applies the configurations that changed since old. An unconfirmed store may have been rolled
+// back, so it makes no promises and answers nothing (D6).
 func (c *Core) strongRing(old *hashring.Ring) {
 	if c.ring == nil || !c.ring.HasRing() {
 		return
@@ -104,14 +103,14 @@ func (c *Core) strongRing(old *hashring.Ring) {
 	}
 }
 
-// sameStrong tells that two states of one partition have the same configuration: an
-// epoch fixes all but what is compared. A state that came over the network is new
-// memory throughout, and says nothing new about most partitions.
+// sameStrong reports whether two configurations of a partition are equal. The epoch determines the fields
+// not compared here. Pointers are not enough, since a ring state from the network shares no memory with
+// the previous one.
 func sameStrong(a, b *hashring.StrongConfig) bool {
 	return a == b || a != nil && b != nil && a.Epoch == b.Epoch && a.Activated == b.Activated && slices.Equal(a.Learners, b.Learners)
 }
 
-// strongConfigure gives a partition's newest configuration to the replica of it.
+// strongConfigure passes a partition's newest configuration to its replica.
 func (c *Core) strongConfigure(sp *strongPart, p *hashring.Partition) {
 	if sp.conf != nil && sp.conf.Epoch != p.Strong.Epoch {
 		c.strong.stats.Epochs++
@@ -130,8 +129,8 @@ func (c *Core) strongConfigure(sp *strongPart, p *hashring.Partition) {
 	}
 }
 
-// strongOpen makes the replica of a partition that this store is to hold, or has
-// something of: it keeps its promises for ever (3.5).
+// strongOpen creates the replica if this store should hold the partition or has saved state for it. A
+// former member must still keep its promises (3.5).
 func (c *Core) strongOpen(sp *strongPart, cfg *strong.Config) {
 	saved, err := c.strong.eng.StrongSaved(sp.id)
 	if plant.Is(plant.StrongDamageIsBlank) && err != nil {
@@ -150,7 +149,7 @@ func (c *Core) strongOpen(sp *strongPart, cfg *strong.Config) {
 	}
 }
 
-// strongDamage: the promise or the log of a partition cannot be trusted.
+// strongDamage reports that a partition's promise or log is damaged.
 func (c *Core) strongDamage(sp *strongPart, err error) {
 	c.stats.Corrupt++
 	c.strong.stats.Broken++
@@ -160,15 +159,14 @@ func (c *Core) strongDamage(sp *strongPart, err error) {
 	}
 }
 
-// strongBoot is where a boot count stands in the numbers that a replica gives to its
-// questions: a trillion of them in a life.
+// strongBoot is the bit position of the boot count in request numbers, which leaves a trillion per start.
 const strongBoot = 40
 
 func (c *Core) strongNow() strong.Now {
 	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot}
 }
 
-// strongOut: the ring has this store as suspect, which it stays for ever (D2).
+// strongOut tells all replicas that the ring marks this store as suspect, which is permanent (D2).
 func (c *Core) strongOut() {
 	for _, id := range sortedKeys(c.strong.parts) {
 		if sp := c.strong.parts[id]; sp.r != nil {
@@ -178,7 +176,7 @@ func (c *Core) strongOut() {
 	}
 }
 
-// touchStrong opens the step of a replica: inputs may follow.
+// touchStrong begins a replica's step. Call it before giving the replica any input.
 func (c *Core) touchStrong(sp *strongPart) {
 	if sp.open {
 		return
@@ -192,7 +190,7 @@ func (c *Core) touchStrong(sp *strongPart) {
 	sp.r.Begin(c.strongNow(), seq)
 }
 
-// strongDue touches the replicas whose time has come.
+// strongDue touches the replicas whose timers are due.
 func (c *Core) strongDue() {
 	w := &c.strong.wakes
 	for len(w.heap) > 0 && w.heap[0].wake <= c.now.Mono {
@@ -202,7 +200,7 @@ func (c *Core) strongDue() {
 	}
 }
 
-// strongSynced tells the replicas that have staged something.
+// strongSynced reports the durable batch to the replicas that have staged writes.
 func (c *Core) strongSynced() {
 	list := c.strong.unsynced
 	kept := list[:0]
@@ -221,8 +219,7 @@ func (c *Core) strongSynced() {
 	c.strong.unsynced = kept
 }
 
-// strongFinish ends the step of the touched replicas, and of those that are touched by
-// what comes of it.
+// strongFinish ends the step of every touched replica, including those touched along the way.
 func (c *Core) strongFinish() {
 	for i := 0; i < len(c.strong.touched); i++ {
 		sp := c.strong.touched[i]
@@ -235,7 +232,7 @@ func (c *Core) strongFinish() {
 	c.strong.touched = c.strong.touched[:0]
 }
 
-// strongDone carries out what a replica's step wants done.
+// strongDone handles the output of a replica's step.
 func (c *Core) strongDone(sp *strongPart, out *strong.Out) {
 	if out.Staged {
 		if sp.staged = c.batch.Seq; !sp.listed {
@@ -251,7 +248,7 @@ func (c *Core) strongDone(sp *strongPart, out *strong.Out) {
 		c.strongLoad(sp, &out.Loads[i])
 	}
 	c.strongWords(sp, out.Proposals)
-	if out.WantRing != 0 { // an epoch, of which nobody has said in which ring version it came
+	if out.WantRing != 0 { // this is an epoch; its ring version is unknown
 		c.want(c.ring.Version+1, hashring.SID{})
 	}
 	if out.Err != nil {
@@ -259,7 +256,7 @@ func (c *Core) strongDone(sp *strongPart, out *strong.Out) {
 			c.strongDamage(sp, out.Err)
 			c.touchStrong(sp)
 			sp.r.Distrust()
-		} else { // there is nobody to go by instead: what can be read is served
+		} else { // no other copy exists, so serve what is readable
 			c.stats.Corrupt++
 			c.strong.stats.Broken++
 		}
@@ -281,8 +278,8 @@ func (c *Core) strongWords(sp *strongPart, proposals []strong.Proposal) {
 	}
 }
 
-// strongLoad reads a slice for a snapshot. There are few at a time of each partition,
-// by the machine's own bound, and a receiver waits for each.
+// strongLoad reads a slice for a snapshot. MaxLoads does not apply: the replica limits these loads itself,
+// and a receiver waits for each.
 func (c *Core) strongLoad(sp *strongPart, l *strong.Load) {
 	token := l.Token
 	load := Load{Kind: LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
@@ -295,8 +292,8 @@ func (c *Core) strongLoad(sp *strongPart, l *strong.Load) {
 	})
 }
 
-// strongDrain gives up the primaries: they lead on until others are named (a graceful
-// stop costs no failover).
+// strongDrain starts handing over all local primaries. They lead until successors are named, so a graceful
+// stop needs no failover.
 func (c *Core) strongDrain() {
 	for _, id := range sortedKeys(c.strong.parts) {
 		if sp := c.strong.parts[id]; sp.r != nil && sp.r.Leads() {

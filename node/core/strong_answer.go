@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongReplies hands out what replicas answer.
+// strongReplies delivers a replica's replies to their requests.
 func (c *Core) strongReplies(replies []strong.Reply) {
 	for i := range replies {
 		if w, ok := replies[i].Waiter.(*strongReclaim); ok {
@@ -19,18 +19,18 @@ func (c *Core) strongReplies(replies []strong.Reply) {
 			continue
 		}
 		c.strong.running--
-		if o.here = false; !o.ended { // a copy of it may have been answered elsewhere
+		if o.here = false; !o.ended { // another store may have answered a copy
 			o.replied(c, &replies[i])
 		}
 	}
 }
 
-// replied takes the word of the replica here. What it did not take goes on elsewhere.
+// replied handles the local replica's reply, and retries elsewhere if the replica refused the request.
 func (o *strongOp) replied(c *Core, r *strong.Reply) {
 	again := false
 	switch r.Code {
 	case strong.NotPrimary, strong.Corrupt:
-		again = true // damaged: it leads no longer
+		again = true // a damaged replica no longer leads
 	case strong.Redirect:
 		if again = true; !o.origin.from.IsZero() && o.level == LevelReplica {
 			o.drop(c)
@@ -49,7 +49,7 @@ func (o *strongOp) replied(c *Core, r *strong.Reply) {
 	case again && (r.Code == strong.Corrupt || o.level == LevelStale):
 		o.wait(c)
 	case again && o.maybe && !o.origin.from.IsZero():
-		o.end(c, o.outcome(r)) // who has sent it here sends it on
+		o.end(c, o.outcome(r)) // the forwarder retries it
 	case again:
 		o.try(c)
 	default:
@@ -57,7 +57,7 @@ func (o *strongOp) replied(c *Core, r *strong.Reply) {
 	}
 }
 
-// answered takes the answer to a forward.
+// answered handles the reply to a forward.
 func (o *strongOp) answered(c *Core, r *Reply) {
 	if r.Code == PrimaryChanged && r.Outcome == Unknown && o.repeatable() && c.now.Mono < o.deadline {
 		o.maybe = true
@@ -69,7 +69,7 @@ func (o *strongOp) answered(c *Core, r *Reply) {
 	o.end(c, r)
 }
 
-// late is the answer when the time is up.
+// late returns the reply for a request that has timed out.
 func (o *strongOp) late() *Reply {
 	switch {
 	case !o.req.isWrite() && o.waits():
@@ -82,8 +82,7 @@ func (o *strongOp) late() *Reply {
 	return &Reply{Code: PrimaryUnavailable, Outcome: NotApplied, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
 }
 
-// end answers the request. "No" speaks of one copy alone, unless the primary has
-// written it into the log for all of them.
+// end answers the request. A refusal applies to one copy only, unless the primary has logged it.
 func (o *strongOp) end(c *Core, r *Reply) {
 	if r.Outcome == NotApplied && (o.maybe || len(o.copies) > 0) && !forAll(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
 		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier copy of the write may have been carried out: " + r.Detail, ServedBy: r.ServedBy}
@@ -110,12 +109,12 @@ func (o *strongOp) end(c *Core, r *Reply) {
 	c.answer(o.origin, r)
 }
 
-// forAll tells that a refusal holds for every copy of its request: the log has it (3.5).
+// forAll reports whether a refusal is logged, and so applies to every copy of the request (3.5).
 func forAll(code Code) bool {
 	return code == PreconditionFailed || code == Conflict || code == IdempotencyMismatch
 }
 
-// verdicts are the machine's codes in the words of the API, for what is final.
+// verdicts maps the replica's final codes to API codes.
 var verdicts = [strong.CodeCount]struct {
 	code   Code
 	detail string
@@ -136,8 +135,8 @@ var verdicts = [strong.CodeCount]struct {
 	strong.Redirect:           {PrimaryUnavailable, "no replica could answer"},
 }
 
-// outcome is the machine's final word in the words of the API. The outcome classes are
-// closed (3.5): only what is not known by anybody is unknown.
+// outcome converts a replica's final reply to an API reply. A write's outcome is unknown only if the
+// replica says so (3.5).
 func (o *strongOp) outcome(r *strong.Reply) *Reply {
 	v := verdicts[r.Code]
 	out := &Reply{Code: v.code, Detail: v.detail, Epoch: r.Epoch}

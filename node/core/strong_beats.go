@@ -7,28 +7,26 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Heartbeats of idle strong partitions, and the answers to them, go by pair of stores: one
-// message has those of all partitions that a shard leads there, and the answers to what came
-// from there. At rest a shard sends another store one message each strong.Options.CalmBeat,
-// however many partitions they share. The replicas notice nothing: each sends and receives
-// its own, so the rules are as they were.
+// Heartbeats of idle strong partitions, and their replies, are coalesced per pair of stores. An idle shard
+// sends each store one message per strong.Options.CalmBeat, however many partitions they share. Each
+// replica still sends and receives its own heartbeats, so the protocol is unaffected.
 
-// maxBeats go into one message, which stays a small one.
+// maxBeats limits the heartbeats per message, to keep it small.
 const maxBeats = 256
 
 type beats struct {
 	every time.Duration
-	out   []*Message           // the last one for a store takes more
-	to    map[hashring.SID]int // its place in out
-	by    time.Duration        // when they leave; 0: there are none
+	out   []*Message           // pending messages
+	to    map[hashring.SID]int // index in out of each store's last message
+	by    time.Duration        // when to send them; 0: none are pending
 }
 
 func newBeats(o *strong.Options) beats {
 	return beats{every: o.CalmBeat(), to: map[hashring.SID]int{}}
 }
 
-// beat keeps a calm message until the others leave. A heartbeat is due when it comes, and
-// takes along the answers, which wait for the next time that heartbeats are.
+// beat queues a heartbeat or a reply to one. A heartbeat flushes the queue in this step; a reply waits for
+// the next heartbeat interval.
 func (c *Core) beat(p uint32, to hashring.SID, m *strong.Message) {
 	b := &c.strong.beats
 	i, ok := b.to[to]
@@ -47,7 +45,7 @@ func (c *Core) beat(p uint32, to hashring.SID, m *strong.Message) {
 	}
 }
 
-// sendBeats is at the end of a step.
+// sendBeats sends the queued heartbeats if they are due.
 func (c *Core) sendBeats() {
 	b := &c.strong.beats
 	if b.by == 0 || c.now.Mono < b.by {

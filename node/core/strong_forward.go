@@ -18,7 +18,7 @@ func (o *strongOp) forward(c *Core, to hashring.SID) {
 		r.StrongID = strong.RequestID{}
 	}
 	if r.Level == LevelLease && c.ring.Feature < hashring.FeatureLease {
-		r.Level = LevelLeader // which is the same without a lease
+		r.Level = LevelLeader // equivalent without leases
 	}
 	left := o.deadline - c.now.Mono
 	id := c.addOp(o)
@@ -29,8 +29,8 @@ func (o *strongOp) forward(c *Core, to hashring.SID) {
 	}
 }
 
-// idle tells that the request may be sent, again if it acts once: nobody has it, or who
-// has it is silent or the primary no more.
+// idle reports whether the request may be sent now: no store has it, or it is idempotent and its recipient
+// is silent or no longer the primary.
 func (o *strongOp) idle(c *Core) bool {
 	if o.waits() {
 		return true
@@ -40,8 +40,7 @@ func (o *strongOp) idle(c *Core) bool {
 		(c.now.Mono >= o.copies[n-1].sent+strongAgain || o.primarys() && o.strays(c))
 }
 
-// strongKick tries what waits for the partition: its configuration or this store's role
-// has changed.
+// strongKick retries a partition's waiting requests after its configuration or this store's role changed.
 func (c *Core) strongKick(sp *strongPart) {
 	if len(sp.ops) == 0 {
 		return
@@ -62,7 +61,7 @@ func (c *Core) strongKick(sp *strongPart) {
 	}
 }
 
-// strays tells that no copy is where the primary is now.
+// strays reports whether no copy was sent to the current primary.
 func (o *strongOp) strays(c *Core) bool {
 	primary := c.ring.Partitions[o.sp.id].Primary
 	for i := range o.copies {
@@ -73,9 +72,8 @@ func (o *strongOp) strays(c *Core) bool {
 	return true
 }
 
-// changed: the store that a copy was sent to is the primary no more. It may have been
-// carried out there, so only what acts once is sent to the next one; for the rest a last
-// word is waited for.
+// changed handles a forward whose recipient is no longer the primary. It may have been applied there, so
+// only idempotent requests are resent. Others wait briefly for the old primary's reply.
 func (o *strongOp) changed(c *Core) {
 	if o.repeatable() {
 		o.maybe = o.maybe || o.req.isWrite()
@@ -85,14 +83,14 @@ func (o *strongOp) changed(c *Core) {
 	c.timers.add(c.now.Mono+strongLastWord, o.id, timerOver)
 }
 
-// strongLastWord is how long a deposed primary has to say what has become of a write.
+// strongLastWord is how long a deposed primary has to report a write's outcome.
 const strongLastWord = 300 * time.Millisecond
 
 func (o *strongOp) onMessage(c *Core, m *Message) {
 	if m.Kind != MsgForwarded || !o.take(c, m.ID, m.From) {
 		return
 	}
-	if m.Reply == nil || former(m, o.bucket) { // nothing has happened there
+	if m.Reply == nil || former(m, o.bucket) { // it had no effect on this bucket
 		if o.level == LevelReplica || o.level == LevelStale {
 			o.declined(c, m.Reason)
 			return
@@ -106,8 +104,8 @@ func (o *strongOp) onMessage(c *Core, m *Message) {
 	o.answered(c, m.Reply)
 }
 
-// declined: a replica cannot prove itself, so the primary is asked; or it is none, so
-// another one is.
+// declined retries a read that a member declined: at the primary if the member could not validate its
+// copy, and otherwise at another member.
 func (o *strongOp) declined(c *Core, why quorum.Reason) {
 	if o.level == LevelReplica && why == quorum.ReasonStarting {
 		o.level = LevelLeader
@@ -119,7 +117,7 @@ func (o *strongOp) declined(c *Core, why quorum.Reason) {
 	o.try(c)
 }
 
-// take removes the copy that an answer is for; false: there is none.
+// take removes the copy that a reply belongs to, and reports whether it existed.
 func (o *strongOp) take(c *Core, id uint64, from hashring.SID) bool {
 	for i := range o.copies {
 		if o.copies[i].id == id && o.copies[i].to == from {
@@ -131,7 +129,7 @@ func (o *strongOp) take(c *Core, id uint64, from hashring.SID) bool {
 	return false
 }
 
-// onDown: what was sent over the lost connection may have been taken.
+// onDown gives up on the copies sent to store, which may have been applied.
 func (o *strongOp) onDown(c *Core, store hashring.SID) {
 	lost := false
 	for i := 0; i < len(o.copies); {
@@ -157,7 +155,7 @@ func (o *strongOp) onDown(c *Core, store hashring.SID) {
 
 func (o *strongOp) onTimer(c *Core, k timerKind) {
 	switch {
-	case k == timerDeadline && o.here: // a replica keeps the deadline of what it has
+	case k == timerDeadline && o.here: // the replica enforces the deadline
 	case k == timerDeadline:
 		o.end(c, o.late())
 	case k == timerHedge && o.q != nil:
@@ -170,12 +168,11 @@ func (o *strongOp) onTimer(c *Core, k timerKind) {
 	}
 }
 
-// strongDownFor is how long a store whose connection was lost, and of which nothing was
-// heard since, gets no write that must not be sent twice: as long as it takes until
-// another one is the primary, mostly. Sent there and lost, its fate would be unknown.
+// strongDownFor is how long non-idempotent writes avoid a store that has been silent since its connection
+// was lost. It covers a typical failover. A write lost on the way would have an unknown fate.
 const strongDownFor = 3 * time.Second
 
-// strongCopies bounds the unanswered copies of a request: more of them help nobody.
+// strongCopies limits the unanswered copies of a request.
 const strongCopies = 8
 
 func (o *strongOp) onDurable(*Core) {}

@@ -7,28 +7,26 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// What applying changes need not be on the disk at once: the log is, and a start carries
-// it out again. So it is held here, where reads see it, and goes into a batch in strides:
-// a key that is written often has one row for all of them, and so has the partition's
-// hard row.
+// Applied values need not reach the disk immediately, because a start replays the log. They are deferred
+// in the overlay, where reads see them, and flushed periodically. A hot key, like the partition's hard
+// state, then costs one row per flush.
 const (
-	// holdFor bounds how long it is held: what a start has to carry out again, and how
-	// far the front of the log stays behind.
+	// holdFor limits the delay, and with it the replay after a start and the lag of log truncation.
 	holdFor = 2 * time.Second
-	// holdRows and holdBytes bound what a partition holds.
+	// holdRows and holdBytes are the limits per partition.
 	holdRows  = 1024
 	holdBytes = 256 << 10
-	// holdMost bounds the bytes that a shard holds; above it nothing waits.
+	// holdMost is the limit per shard, in bytes. Above it nothing is deferred.
 	holdMost = 16 << 20
 )
 
-// held is what a strong partition holds back, in the order in which the rows came.
+// held is a strong partition's deferred writes, in arrival order.
 type held struct {
 	rows  []heldRow
-	hard  strong.Hard // as of the newest of them
-	moved bool        // there is one
+	hard  strong.Hard // the newest hard state
+	moved bool        // hard is set
 	bytes int
-	timed bool // its time is in strongs.holding
+	timed bool // a flush is scheduled
 }
 
 type heldRow struct {
@@ -38,13 +36,13 @@ type heldRow struct {
 	size       int
 }
 
-// holding is a partition whose rows have to go by then.
+// holding is a scheduled flush.
 type holding struct {
 	by time.Duration
 	sp *strongPart
 }
 
-// hold keeps a lazy write.
+// hold defers a lazy write.
 func (sp *strongPart) hold(w *strong.Write) {
 	c, h := sp.c, &sp.held
 	if !h.timed {
@@ -65,7 +63,7 @@ func (sp *strongPart) hold(w *strong.Write) {
 	r := o.row()
 	r.value, r.done = w.Row.Value, w.Row.Done
 	if r.held == 0 {
-		r.times++ // it stays until it is carried
+		r.times++ // keeps it in the overlay until the flush
 		h.rows = append(h.rows, heldRow{at: r})
 		r.held = len(h.rows)
 	}
@@ -75,12 +73,12 @@ func (sp *strongPart) hold(w *strong.Write) {
 	row.generation, row.row, row.size = w.Generation, w.Row, size
 }
 
-// full tells that what is held should not wait any longer.
+// full reports whether the deferred writes have reached a limit.
 func (sp *strongPart) full() bool {
 	return len(sp.held.rows) >= holdRows || sp.held.bytes >= holdBytes || sp.c.strong.held > holdMost
 }
 
-// carry puts what is held into the step's batch.
+// carry moves the deferred writes into the step's batch.
 func (sp *strongPart) carry() {
 	c, h := sp.c, &sp.held
 	if len(h.rows) == 0 && !h.moved {
@@ -108,7 +106,7 @@ func (sp *strongPart) carry() {
 	h.moved, h.bytes = false, 0
 }
 
-// strongCarry lets go what was held for its time.
+// strongCarry runs the flushes that are due.
 func (c *Core) strongCarry() {
 	for q := &c.strong.holding; q.len() > 0 && q.first().by <= c.now.Mono; {
 		sp := q.pop().sp
@@ -117,7 +115,7 @@ func (c *Core) strongCarry() {
 	}
 }
 
-// strongCarryBy is when the next has to go; 0: nothing is held.
+// strongCarryBy returns the time of the next flush, or 0.
 func (c *Core) strongCarryBy() time.Duration {
 	if q := &c.strong.holding; q.len() > 0 {
 		return q.first().by
@@ -125,8 +123,8 @@ func (c *Core) strongCarryBy() time.Duration {
 	return 0
 }
 
-// carriedBefore tells whether what is held has to go before a write: whatever speaks of
-// what is applied must not be durable sooner (S12).
+// carriedBefore reports whether deferred writes must be flushed before w. A write that refers to applied
+// state must not become durable before that state (S12).
 func carriedBefore(w *strong.Write) bool {
 	return w.Kind != strong.PutEntry && !plant.Is(plant.StrongHeldBehind)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongOwners are the stores that a client may turn to, the primary first.
+// strongOwners returns the members of a strong partition, the primary first.
 func (c *Core) strongOwners(p uint32) []hashring.SID {
 	primary, members := c.ring.Partitions[p].Primary, c.ring.StrongMembers(p)
 	out := make([]hashring.SID, 0, len(members))
@@ -23,7 +23,7 @@ func (c *Core) strongOwners(p uint32) []hashring.SID {
 	return out
 }
 
-// strongOwner tells whether this store serves the request by itself.
+// strongOwner reports whether this store can serve the request without forwarding it.
 func (c *Core) strongOwner(sp *strongPart, r *Request) bool {
 	if r.Op == OpGet && r.Level >= LevelQuorum {
 		return isIn(c.ring.StrongMembers(sp.id), c.cfg.Self)
@@ -31,18 +31,18 @@ func (c *Core) strongOwner(sp *strongPart, r *Request) bool {
 	return c.ring.Partitions[sp.id].Primary == c.cfg.Self
 }
 
-// strongInspectAgain is the pause before a member is asked again whose newest entry of
-// the key was not known to be committed.
+// strongInspectAgain is the delay before asking again when a member's newest entry for the key is not
+// known to be committed.
 const strongInspectAgain = 20 * time.Millisecond
 
-// strongInspect asks every member what it has of a key. What is not committed is never
-// shown (S9): a member that has such an entry is asked again, and in the end, as while
-// there is no primary to commit it, what it has applied.
+// strongInspect asks every member for its copy of a key. It never shows uncommitted entries (S9). A member
+// that has one is asked again, and finally asked for its applied value, since there may be no primary to
+// commit the entry.
 type strongInspect struct {
 	id      uint64
 	peek    uint64
-	epoch   uint64 // of the questions; 0: for what is applied
-	again   bool   // a timer will ask once more: one for all, else they double with each answer
+	epoch   uint64 // sent in peeks; 0 asks for the applied value
+	again   bool   // a retry timer is set; one per answer would multiply the peeks
 	origin  origin
 	sp      *strongPart
 	bucket  hashring.BucketID
@@ -65,7 +65,7 @@ func (c *Core) startStrongInspect(to origin, r *Request, sp *strongPart, bucket 
 	o.ask(c)
 }
 
-// ask asks those that have not answered.
+// ask sends a peek to each member that has not answered.
 func (o *strongInspect) ask(c *Core) {
 	var sends []strong.Send
 	for i, s := range o.members {
@@ -118,8 +118,7 @@ func (o *strongInspect) onDurable(*Core)           {}
 
 func (o *strongInspect) onDown(c *Core, s hashring.SID) { o.ask(c) }
 
-// finish compares every member with the newest committed value among the answers: that
-// of the member whose log goes furthest.
+// finish compares every member's value with that of the member with the most advanced log.
 func (o *strongInspect) finish(c *Core) {
 	if c.ops[o.id] == nil {
 		return
@@ -161,8 +160,8 @@ func strongRow(s hashring.SID, m, best *strong.Message) InspectRow {
 	return row
 }
 
-// StrongCommits tells how much of each strong partition's log is committed, as far as
-// this store knows, to those who watch it: its batches say so only later.
+// StrongCommits calls tell with each strong partition's commit index as this store knows it. The batches
+// reveal it only later.
 func (c *Core) StrongCommits(tell func(p uint32, commit uint64)) {
 	for _, id := range sortedKeys(c.strong.parts) {
 		if sp := c.strong.parts[id]; sp.r != nil {

@@ -2,15 +2,15 @@ package core
 
 import "github.com/quoratedb/quorate/quorum/strong"
 
-// StrongLog is where this store's log of a strong partition ends, for an operator who has
-// to choose among what is left of it.
+// StrongLog describes the end of this store's log of a strong partition, for an operator who must choose
+// among the surviving copies.
 type StrongLog struct {
 	Last   strong.Position
-	Commit uint64 // known here to be committed
-	Full   bool   // it can be trusted: nothing of it is damaged, and the store is not suspect
+	Commit uint64 // the highest index known here to be committed
+	Full   bool   // the log is intact and the store is not suspect
 }
 
-// StrongLog of a partition of this shard; false: the store has nothing of it.
+// StrongLog describes the log of partition p. It returns false if the store has none.
 func (c *Core) StrongLog(p uint32) (StrongLog, bool) {
 	sp := c.strong.parts[p]
 	if sp == nil || sp.r == nil {

@@ -6,15 +6,13 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongParcel is a message to a store with room for what usually goes together, so that it
-// is one piece of memory.
+// strongParcel is a Message with inline space for its usual contents, to save an allocation.
 type strongParcel struct {
 	Message
 	room [2]*strong.Message
 }
 
-// strongSend lets a replica's messages go, those to one store that wait for the same
-// batch as one.
+// strongSend sends a replica's messages, combining those with the same recipient and batch.
 func (c *Core) strongSend(p uint32, sends []strong.Send) {
 	out := c.strong.parcels[:0]
 	for i := range sends {
@@ -24,7 +22,7 @@ func (c *Core) strongSend(p uint32, sends []strong.Send) {
 			continue
 		}
 		if c.ring.Feature < hashring.FeatureLease {
-			s.Msg.Asked = 0 // it could not be read
+			s.Msg.Asked = 0 // older builds cannot decode it
 		}
 		if s.Msg.Calm && s.Gate == 0 && c.ring.Feature >= hashring.FeatureMoves {
 			c.beat(p, s.To, s.Msg)
@@ -58,8 +56,7 @@ func findParcel(out []Gated, s *strong.Send) *Message {
 	return nil
 }
 
-// onStrong takes messages between replicas. They carry epochs of their own, so neither
-// side's ring version matters.
+// onStrong handles messages between replicas. They carry their own epochs, so ring versions do not matter.
 func (c *Core) onStrong(m *Message) {
 	for _, s := range m.Strong {
 		c.strongReceive(m.Partition, m.From, s)
@@ -73,7 +70,7 @@ func (c *Core) strongReceive(p uint32, from hashring.SID, m *strong.Message) {
 	}
 	sp := c.strong.parts[p]
 	if sp == nil || sp.r == nil {
-		if sp != nil && !sp.broken && c.confirmed && m.Epoch > sp.seen.Epoch { // perhaps it is to hold the partition from then on
+		if sp != nil && !sp.broken && c.confirmed && m.Epoch > sp.seen.Epoch { // this store may be a member in that epoch
 			c.want(c.ring.Version+1, from)
 		}
 		return
@@ -84,9 +81,9 @@ func (c *Core) strongReceive(p uint32, from hashring.SID, m *strong.Message) {
 	}
 }
 
-// strongFits is what of a message this store has room for (D3): beyond the bound on
-// what waits for the disk no entries and no rows, below the reserve of free space only
-// those that need none, such as deletes. A primary that is not acked sends them again.
+// strongFits returns the part of m that this store has capacity for (D3). With a full overlay it accepts
+// no entries or rows. Below the disk reserve it accepts only entries without values, such as deletes. The
+// primary resends whatever is not acked.
 func (c *Core) strongFits(m *strong.Message) *strong.Message {
 	full := c.overlay.bytes > MaxOverlay
 	if !full && !c.lowSpace || len(m.Entries) == 0 && len(m.Rows) == 0 {

@@ -11,24 +11,22 @@ import (
 )
 
 const (
-	// A request that nobody takes is tried again after strongFirst, then twice that, up
-	// to strongMost, and at once when the ring state or the role of a store here changes.
+	// Retries back off from strongFirst to strongMost. A change of configuration or local role triggers
+	// one immediately.
 	strongFirst = 20 * time.Millisecond
 	strongMost  = 160 * time.Millisecond
-	// strongAgain is when an unanswered forward that acts once however often it comes is
-	// sent again: well above a commit, below Tfail.
+	// strongAgain is the delay before resending an idempotent forward: well above a commit, below Tfail.
 	strongAgain = 800 * time.Millisecond
-	// strongMargin is what a forward's deadline is before its request's, at most: an
-	// answer of the primary, "there is none" included, says more than silence.
+	// strongMargin is the most by which a forward's deadline precedes the request's, so that even the
+	// primary's timeout reply arrives in time.
 	strongMargin = 100 * time.Millisecond
 )
 
-// strongOp is a request to a strong bucket at the node that a client has asked, or at
-// the one that it was forwarded to. Whatever it needs one store for, it is with that
-// store's replica, on its way to it, or waiting for one to be had.
+// strongOp is a request to a strong bucket, from a local client or forwarded. It is with the local
+// replica, forwarded to another store, running as a quorum read, or waiting for a store to be available.
 type strongOp struct {
-	id       uint64 // in c.ops; 0: not there, as long as the replica here has it
-	at       int    // in sp.ops, if id is not 0
+	id       uint64 // key in ops; 0 as long as only the local replica has had it
+	at       int    // index in sp.ops, if id is not 0
 	origin   origin
 	req      *Request
 	sp       *strongPart
@@ -39,22 +37,21 @@ type strongOp struct {
 
 	read strong.Read
 	q    *strong.QuorumRead
-	peek uint64 // id of its present question
+	peek uint64 // id of the outstanding peek
 
-	here   bool         // the replica of this store has it
-	copies []strongCopy // forwards that are not answered
-	tries  int          // since something was heard that helped
-	last   uint64       // turns the choice of a member
-	// maybe: a copy of it may have been carried out, and nobody will tell.
+	here   bool         // submitted to the local replica
+	copies []strongCopy // unanswered forwards
+	tries  int          // attempts since the last configuration or role change
+	last   uint64       // rotates the choice of member
+	// maybe is set if a copy may have been applied without a reply.
 	maybe bool
-	ended bool          // it is answered, or declined
-	wake  time.Duration // of q
+	ended bool          // answered or declined
+	wake  time.Duration // when q next needs a step
 
-	before, behind *strongOp // in c.strong.queue
+	before, behind *strongOp // links in the strongQueue
 }
 
-// strongCopy is one forward. Its id is its own: an answer that comes twice must not
-// stand for another copy.
+// strongCopy is one forward. Each has its own id, so that a duplicate reply cannot match another copy.
 type strongCopy struct {
 	id   uint64
 	to   hashring.SID
@@ -63,12 +60,12 @@ type strongCopy struct {
 
 func (r *Request) isWrite() bool { return r.Op == OpPut || r.Op == OpDelete || r.Op == OpIncrement }
 
-// repeatable tells that copies of the request act once.
+// repeatable reports whether the request can safely be sent more than once.
 func (o *strongOp) repeatable() bool {
 	return !o.req.isWrite() || !o.req.StrongID.IsZero() || plant.Is(plant.StrongResends)
 }
 
-// beginStrong takes a client's request to a strong bucket.
+// beginStrong validates and starts a client's request to a strong bucket.
 func (c *Core) beginStrong(to origin, r *Request, bucket *hashring.Bucket) {
 	if r.Op == OpList {
 		c.startList(to, r, bucket)
@@ -96,8 +93,8 @@ func (c *Core) beginStrong(to origin, r *Request, bucket *hashring.Bucket) {
 	}
 }
 
-// onStrongForward takes a request that another node has for a store: for the primary,
-// or, of reads at a replica, for any member.
+// onStrongForward handles a request forwarded to this store as the primary or, for replica reads, as a
+// member.
 func (c *Core) onStrongForward(m *Message, bucket *hashring.Bucket) {
 	to, r := origin{from: m.From, id: m.ID}, m.Request
 	sp := c.strong.parts[m.Partition]
@@ -132,10 +129,10 @@ func (c *Core) startStrong(to origin, r *Request, sp *strongPart, bucket *hashri
 	c.strongYield()
 }
 
-// primarys tells that only the primary can carry the request out.
+// primarys reports whether only the primary can serve the request.
 func (o *strongOp) primarys() bool { return o.level == LevelLeader || o.level == LevelLease }
 
-// strongRoom refuses writes that this store, if it is the primary, has no room for.
+// strongRoom returns why this store has no capacity for a write, or OK.
 func (c *Core) strongRoom(r *Request) (Code, string) {
 	switch {
 	case !r.isWrite():
@@ -157,8 +154,8 @@ func strongKind(op Op) strong.OpKind {
 	return strong.OpPut
 }
 
-// try takes the request to where it can be served, as long as there is its bucket: another
-// one of its name may be of another mode.
+// try routes the request to a store that can serve it. It fails if the bucket was deleted, since a new
+// bucket of that name may have another mode.
 func (o *strongOp) try(c *Core) {
 	if !c.ring.IsStrong(o.bucket) {
 		o.end(c, refusal(o.req, o.sp.id, BucketNotFound, "the bucket was deleted meanwhile"))
@@ -174,8 +171,8 @@ func (o *strongOp) try(c *Core) {
 	}
 }
 
-// tryPrimary: a forward never bounces, so what another node has sent here waits here for
-// as long as the ring names this store.
+// tryPrimary routes the request to the primary. A forwarded request is never forwarded again; it waits
+// here as long as the ring names this store.
 func (o *strongOp) tryPrimary(c *Core) {
 	primary := c.ring.Partitions[o.sp.id].Primary
 	switch {
@@ -252,8 +249,8 @@ func (o *strongOp) wait(c *Core) {
 	c.timers.add(c.now.Mono+pause, o.id, timerRetry)
 }
 
-// enlist gives the request an end of its own: as long as a replica here has it, that
-// one keeps its deadline.
+// enlist registers the op and its deadline timer. Requests that only the local replica handles need
+// neither.
 func (o *strongOp) enlist(c *Core) {
 	if o.id != 0 {
 		return
@@ -263,7 +260,7 @@ func (o *strongOp) enlist(c *Core) {
 	c.timers.add(o.deadline, o.id, timerDeadline)
 }
 
-// drop forgets the request: it is answered.
+// drop unregisters a finished request.
 func (o *strongOp) drop(c *Core) {
 	o.ended = true
 	c.strong.queue.remove(o)
@@ -285,5 +282,5 @@ func (o *strongOp) drop(c *Core) {
 	o.sp.ops, o.id = list[:len(list)-1], 0
 }
 
-// waits tells that the request is nowhere now.
+// waits reports whether no store is working on the request.
 func (o *strongOp) waits() bool { return !o.here && o.q == nil && len(o.copies) == 0 }

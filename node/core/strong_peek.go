@@ -5,16 +5,15 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// A quorum read is run by the shard of the partition at the node that was asked; its
-// questions go to the members as any of their messages do, to this store's own replica
-// too, and the answers come back by their ids.
+// A quorum read runs on the client's node, in the partition's shard. It sends peeks to the members,
+// including the local replica, as ordinary strong messages, and matches the replies by id.
 
-// peeker waits for the answer to a question of that id.
+// peeker receives the replies to a peek.
 type peeker interface {
 	peeked(c *Core, from hashring.SID, m *strong.Message)
 }
 
-// newPeek is a number that no life of this store has used for a question before.
+// newPeek registers p under an id that this store has never used, even before a restart.
 func (c *Core) newPeek(p peeker) uint64 {
 	s := &c.strong
 	s.lastPeek++
@@ -28,7 +27,7 @@ func (c *Core) strongPeeked(from hashring.SID, m *strong.Message) {
 	}
 }
 
-// ask begins the read under the configuration of now.
+// ask starts a quorum read under the current configuration.
 func (o *strongOp) ask(c *Core) {
 	o.enlist(c)
 	cfg, _ := strong.ConfigOf(&c.ring.Partitions[o.sp.id])
@@ -41,7 +40,7 @@ func (o *strongOp) ask(c *Core) {
 	o.stepRead(c)
 }
 
-// askAnew begins again: the configuration has changed.
+// askAnew restarts the read after a configuration change.
 func (o *strongOp) askAnew(c *Core) {
 	c.forgetPeeks(o)
 	o.ask(c)
@@ -59,7 +58,7 @@ func (o *strongOp) peeked(c *Core, from hashring.SID, m *strong.Message) {
 	}
 }
 
-// stepRead lets the read draw its conclusions.
+// stepRead advances the quorum read.
 func (o *strongOp) stepRead(c *Core) {
 	out := o.q.Step(c.now.Mono)
 	switch {

@@ -2,9 +2,9 @@ package core
 
 import "github.com/quoratedb/quorate/quorum"
 
-// onStrongScan (member): one slice of the partition's live keys, as it has applied them.
-// Slices are read from the disk, so what is held or staged is waited for: a write that this
-// primary has answered is in the listing.
+// onStrongScan replies with one slice of the live keys that this member has applied. Slices come from
+// disk, so it first syncs deferred and staged writes. The listing then includes every write that this
+// primary has acknowledged.
 func (c *Core) onStrongScan(m, reply *Message) {
 	sp := c.strong.parts[m.Partition]
 	switch {
@@ -28,7 +28,7 @@ func (c *Core) onStrongScan(m, reply *Message) {
 			switch {
 			case l.Err != nil:
 				reply.Reason = quorum.ReasonCorrupt
-			case sp.r.Generation() != generation: // a snapshot has taken the place of what was read
+			case sp.r.Generation() != generation: // a snapshot replaced the data that was read
 				reply.Reason = quorum.ReasonBuilding
 			}
 			if reply.Reason != quorum.ReasonNone {

@@ -2,19 +2,18 @@ package core
 
 import "time"
 
-// strongScrub has the strong partitions here add up their values, one after the other
-// and slice by slice, all of them in about `every` (D5; quorum/strong/scrub.go says what
-// comes of it).
+// strongScrub makes the local replicas recompute the sums over their values, one partition at a time and
+// all of them about once per Config.ScrubEvery (D5; see quorum/strong/scrub.go).
 type strongScrub struct {
-	part   uint32        // at or behind this one is next
-	next   time.Duration // not before
+	part   uint32        // the search for the next partition starts here
+	next   time.Duration // earliest start of the next walk
 	walk   *strongPart
-	rounds uint64 // complete walks of it when this one began
-	slices int    // left of this one
+	rounds uint64 // the replica's completed scrubs when this walk began
+	slices int    // slices left for this walk
 }
 
-// strongScrubSlices bound one walk, one slice a second: a partition whose values change
-// all the time may have to read a slice again and again, and others wait.
+// strongScrubSlices limits one walk. A busy partition may have to reread slices indefinitely, which would
+// starve the others.
 const strongScrubSlices = 1 << 14
 
 // strongScrubTick reads the next slice, once a second.
@@ -34,7 +33,7 @@ func (c *Core) strongScrubTick() {
 	}
 }
 
-// strongScrubNext begins with another partition if one is due.
+// strongScrubNext starts the next partition if it is due, and reports whether it did.
 func (c *Core) strongScrubNext() bool {
 	s := &c.strong.scrub
 	if len(c.strong.parts) == 0 || !c.confirmed || c.now.Mono < s.next {
@@ -49,7 +48,7 @@ func (c *Core) strongScrubNext() bool {
 	}
 	first := s.next == 0
 	s.next = c.now.Mono + c.repair.scrub.every/time.Duration(len(ids))
-	if at == nil || first { // not at once after a start
+	if at == nil || first { // skip the first turn after a start
 		return false
 	}
 	s.part, s.walk, s.rounds, s.slices = at.id+1, at, at.r.Status().Scrubs, strongScrubSlices

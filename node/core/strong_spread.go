@@ -8,9 +8,9 @@ import (
 // strongSpread is what a shard remembers to tell the judge which partitions led here could
 // be led elsewhere (quorum/strong/judge_spread.go).
 type strongSpread struct {
-	version uint64               // of the ring that led was counted in
-	led     map[hashring.SID]int // strong partitions, by primary
-	part    uint32               // at or behind this one is next
+	version uint64               // the ring version that led was computed from
+	led     map[hashring.SID]int // number of strong partitions per primary
+	part    uint32               // the next partition to consider
 }
 
 // strongSpreadTick looks, once a second, for members that lead at least two partitions
@@ -53,7 +53,7 @@ func (s *strongSpread) count(r *hashring.Ring) {
 	}
 }
 
-// least is the member of a partition that leads the fewest, if that is two fewer than its
+// least returns the member that leads the fewest partitions, if it leads at least two fewer than the
 // primary.
 func (s *strongSpread) least(r *hashring.Ring, id uint32) (to hashring.SID, ok bool) {
 	most := s.led[r.Partitions[id].Primary] - 2

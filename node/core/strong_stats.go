@@ -8,37 +8,37 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// StrongStats counts since the process started, and says what is there now.
+// StrongStats holds the gauges of strong partitions and their counters since the process started.
 type StrongStats struct {
-	EpochChanges uint64        // configurations of later epochs, over the partitions of this store
-	Rounds       uint64        // confirmation rounds that primaries here have had answered
-	Commits      uint64        // writes that primaries here have committed and answered
-	CommitTime   time.Duration // from arrival to answer, of all of them together
+	EpochChanges uint64        // summed over partitions
+	Rounds       uint64        // confirmation rounds completed by local primaries
+	Commits      uint64        // writes committed and answered by local primaries
+	CommitTime   time.Duration // their total time from arrival to answer
 	Refused      uint64        // eventual messages about strong buckets (S15)
-	NoRoom       uint64        // messages not taken, or not in full, for want of room
-	Broken       uint64        // partitions and reads that could not be trusted
-	Scrubs       uint64        // partitions whose values were added up again
-	Conflicts    uint64        // sums that did not fit: the values or the primary's
-	Rebuilds     uint64        // partitions whose values were pulled anew because of it
+	NoRoom       uint64        // messages dropped or truncated for lack of capacity
+	Broken       uint64        // damaged partitions and reads
+	Scrubs       uint64        // completed partition scrubs
+	Conflicts    uint64        // sums that did not match the values or the primary's sum
+	Rebuilds     uint64        // partitions fetched again as a result
 
-	// Now.
-	Partitions int    // that this store holds
-	Led        int    // it is the primary of, by the ring state
-	Active     int    // of these it leads with a committed barrier
-	InFlight   int    // requests that replicas here work on
+	// Gauges.
+	Partitions int    // partitions that this store holds
+	Led        int    // those whose primary it is in the ring state
+	Active     int    // those that it leads with a committed barrier
+	InFlight   int    // requests submitted to local replicas
 	Waiting    int    // requests that wait for a primary or another store
-	Installing int    // snapshots being taken
-	Diverged   int    // partitions whose values are wrong and are being pulled anew
+	Installing int    // snapshots being installed
+	Diverged   int    // partitions with wrong values that are being fetched again
 	LogBytes   uint64 // of all logs
-	// Lags of the other stores behind the primaries here, by store.
+	// Lags holds each other store's lag behind the local primaries.
 	Lags map[hashring.SID]StrongLag
 }
 
 // StrongLag is how far a store is behind the primaries of one shard.
 type StrongLag struct {
-	Partitions int    // it follows that many
-	Entries    uint64 // not acked, together
-	Snapshots  int    // partitions in which it needs one
+	Partitions int    // partitions that it follows
+	Entries    uint64 // total unacked entries
+	Snapshots  int    // partitions in which it needs a snapshot
 }
 
 // strongStats sums up the replicas of the shard.
@@ -87,8 +87,7 @@ func (s *StrongStats) add(st *strong.Status) {
 	}
 }
 
-// StrongPicture draws every strong partition that this shard holds, one a line: for a
-// person, when something does not go on.
+// StrongPicture returns one line of debugging output per strong partition in this shard.
 func (c *Core) StrongPicture() (out []string) {
 	for _, id := range sortedKeys(c.strong.parts) {
 		if sp := c.strong.parts[id]; sp.r != nil || sp.broken || len(sp.ops) > 0 {

@@ -6,12 +6,12 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// A strongPart is its replica's storage: the step's batch, and the overlay of what is
-// staged before the engine.
+// A strongPart is its replica's storage. It writes to the step's batch and reads the overlay, then the
+// engine.
 
 var _ strong.Storage = (*strongPart)(nil)
 
-// strongRowSize is about what a staged row takes beside its bytes.
+// strongRowSize is the approximate overhead of a staged row, in bytes.
 const strongRowSize = 64
 
 // into puts an effect into the step's batch.
@@ -39,7 +39,7 @@ func (sp *strongPart) Stage(w strong.Write) {
 	b, o := sp.into(w), &sp.c.overlay
 	switch w.Kind {
 	case strong.PutEntry:
-		// The machine keeps what is not durable of its log itself; here it only counts.
+		// The replica keeps its unsynced entries in memory, so the overlay only counts their size.
 		o.count(b.Seq, w.Entry.Size())
 	case strong.PutValue:
 		o.nameValue(sp.id, w.Generation, w.Row.Bucket, w.Row.Key)
@@ -53,12 +53,12 @@ func (sp *strongPart) Stage(w strong.Write) {
 	}
 }
 
-// Entry reads an entry that is applied and durable: the machine has the others.
+// Entry reads an applied, durable entry. The replica keeps all others in memory.
 func (sp *strongPart) Entry(index uint64) (*strong.Entry, error) {
 	return sp.c.strong.eng.StrongEntry(sp.id, index)
 }
 
-// Value reads what a key holds in a generation.
+// Value reads a key's value in a generation.
 func (sp *strongPart) Value(generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	if o := &sp.c.overlay; len(o.rows) > 0 && !plant.Is(plant.StrongOverlayGone) {
 		o.nameValue(sp.id, generation, b, key)

@@ -2,16 +2,15 @@ package core
 
 import "time"
 
-// wakes are the strong partitions that want a step at some time, the soonest first. A
-// heap that knows where each stands: a primary moves its own with every step, and in a
-// heap of plain timers all those it has outlived would pile up.
+// wakes is an indexed heap of strong partitions, ordered by their next wake-up. A primary reschedules in
+// every step, so plain timers, which cannot be cancelled, would pile up.
 type wakes struct{ heap []*strongPart }
 
 func (p *strongPart) sooner(o *strongPart) bool {
 	return p.wake < o.wake || p.wake == o.wake && p.id < o.id
 }
 
-// next is when the soonest is due; 0: never.
+// next returns the earliest wake-up time, or 0.
 func (w *wakes) next() time.Duration {
 	if len(w.heap) == 0 {
 		return 0
@@ -19,7 +18,7 @@ func (w *wakes) next() time.Duration {
 	return w.heap[0].wake
 }
 
-// set moves p to its new time; 0: never.
+// set reschedules p. A time of 0 removes it.
 func (w *wakes) set(p *strongPart, at time.Duration) {
 	switch {
 	case at == p.wake:

@@ -2,13 +2,12 @@ package core
 
 import "time"
 
-// A request to a strong bucket may wait for a primary, and a primary for its majority, for
-// as long as the client allows. Meanwhile it holds its place among the requests of all
-// clients, and its value. So only some may wait for long: with more of them those that
-// have waited longest give way, and partitions that can serve go on.
+// A request to a strong bucket may wait for a primary or a majority until its deadline, holding a request
+// slot and its value. When too many are waiting, the oldest are failed, so that healthy partitions can
+// keep serving.
 
-// yieldAfter is how long a request that is with some store may take before it counts as
-// one that waits: well above a commit on a busy machine.
+// yieldAfter is the age at which a request in progress counts as waiting: well above a commit on a busy
+// machine.
 const yieldAfter = time.Second
 
 const (
@@ -16,7 +15,7 @@ const (
 	defaultWaitBytes = 64 << 20
 )
 
-// strongQueue are the requests of clients here, the oldest first.
+// strongQueue lists the requests of local clients, oldest first.
 type strongQueue struct {
 	oldest, newest *strongOp
 	count, bytes   int
@@ -35,7 +34,7 @@ func (q *strongQueue) push(o *strongOp) {
 
 func (q *strongQueue) remove(o *strongOp) {
 	if o.before == nil && q.oldest != o {
-		return // it is not there
+		return // not in the queue
 	}
 	if o.before == nil {
 		q.oldest = o.behind
@@ -52,7 +51,7 @@ func (q *strongQueue) remove(o *strongOp) {
 	q.bytes -= len(o.req.Value)
 }
 
-// strongYield ends the requests that have waited longest while there are too many.
+// strongYield fails the oldest requests while too many are waiting.
 func (c *Core) strongYield() {
 	q := &c.strong.queue
 	for q.count > c.cfg.WaitCount || q.bytes > c.cfg.WaitBytes {

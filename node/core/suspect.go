@@ -9,39 +9,37 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// A coordinator guesses which stores will answer soon. The guess decides who is asked
-// first and where a stand-in is used, never what counts. It knows three conditions:
+// A coordinator guesses which stores will answer soon. The guess decides whom to ask first and when to use
+// a fallback, never which answers count. A store is in one of three states:
 //
-//	reachable  nothing speaks against the store
-//	late       it let a request wait; its connection stands and gossip says that it is alive
-//	gone       its connection was lost or could not be made, or gossip says that it is dead
+//	reachable   no sign of trouble
+//	late        it was slow to answer, but is connected and alive according to gossip
+//	gone        its connection failed, or it is dead according to gossip
 //
-// A starved processor or a long disk queue makes a store late, several at once where
-// they share a machine. So being late is no reason to refuse a request: one that has no
-// quorum without the late stores is *patient*, asks them too, and waits for them until
-// its deadline. Only stores that are gone are not asked at all. Asking the late ones
-// always would be simpler, but a store that hangs would then keep every write open until
-// gossip has found it dead.
+// CPU starvation or a long disk queue can make several stores on one machine late at once, so lateness is
+// no reason to refuse a request. A request that needs late stores for its quorum becomes *patient*: it
+// asks them too and waits until its deadline. Always asking them would be simpler, but a hung store would
+// then keep every write open until gossip declared it dead.
 
-// suspicion ends by itself, or when anything is heard of the store.
+// suspicion lasts until it expires or a message from the store arrives.
 type suspicion struct {
 	until time.Duration
-	lost  bool // the connection; else the store is late
+	lost  bool // the connection failed; otherwise the store is only late
 }
 
-// suspect keeps requests away from a store that let one wait, for a moment.
+// suspect briefly marks a store as late.
 func (c *Core) suspect(s hashring.SID) {
 	c.suspects[s] = suspicion{c.now.Mono + suspectFor, c.suspects[s].lost}
 	c.stats.Suspicions++
 }
 
-// lose does the same for a store whose connection was lost or could not be made.
+// lose briefly marks a store as gone, after its connection failed.
 func (c *Core) lose(s hashring.SID) {
 	c.suspects[s] = suspicion{c.now.Mono + suspectFor, true}
 	c.stats.Suspicions++
 }
 
-// reachable tells that a store is neither late nor gone.
+// reachable reports whether a store is neither late nor gone.
 func (c *Core) reachable(s hashring.SID) bool {
 	if u, ok := c.suspects[s]; ok && s != c.cfg.Self {
 		if c.now.Mono < u.until {
@@ -52,7 +50,7 @@ func (c *Core) reachable(s hashring.SID) bool {
 	return c.living(s)
 }
 
-// living tells that a store is not gone: it may be late.
+// living reports whether a store is reachable or merely late.
 func (c *Core) living(s hashring.SID) bool {
 	if s == c.cfg.Self {
 		return true
@@ -64,13 +62,12 @@ func (c *Core) living(s hashring.SID) bool {
 		return true
 	}
 	alive, known := c.view.Alive[s]
-	return alive || !known // a store that gossip has not met yet is worth a try
+	return alive || !known // try stores that gossip has not seen yet
 }
 
-// isLate tells that a store is living and not reachable.
 func (c *Core) isLate(s hashring.SID) bool { return !c.reachable(s) && c.living(s) }
 
-// askable is the rule by which a request asks stores.
+// askable returns the predicate for the stores that a request may ask.
 func (c *Core) askable(patient bool) func(hashring.SID) bool {
 	if patient {
 		return c.living
@@ -82,8 +79,7 @@ func (c *Core) mayAsk(s hashring.SID, patient bool) bool {
 	return c.reachable(s) || patient && c.living(s)
 }
 
-// next chooses whom of the stores to ask: the first reachable one, else the first that is
-// only late; -1: all are gone.
+// next returns the index of the first reachable store, or else of the first late one, or -1.
 func (c *Core) next(stores []hashring.SID) int {
 	if i := slices.IndexFunc(stores, c.reachable); i >= 0 {
 		return i
@@ -91,8 +87,8 @@ func (c *Core) next(stores []hashring.SID) int {
 	return slices.IndexFunc(stores, c.living)
 }
 
-// patienceHelps tells whether a request that has no quorum should be patient: a store that
-// was left out is living, or one that could hold the key is late.
+// patienceHelps reports whether a request without a quorum should become patient: a skipped store is not
+// gone, or a store that could hold the key is late.
 func (c *Core) patienceHelps(pl *plan, failed []quorum.Failure) bool {
 	for _, f := range failed {
 		if f.Reason == quorum.ReasonUnreachable && c.living(f.Store) {

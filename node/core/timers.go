@@ -6,20 +6,20 @@ import "time"
 type timerKind uint8
 
 const (
-	timerDeadline timerKind = iota + 1 // the client's deadline, or the op's own end
+	timerDeadline timerKind = iota + 1 // the client's deadline, or the op's own timeout
 	timerLate                          // a store is overdue: ask another
-	timerHedge                         // a read reply is later than most: ask a spare one
+	timerHedge                         // a read reply is unusually slow: ask a spare store
 	timerOver                          // a copy of a forward is too old to be minted
-	timerFill                          // the shard's: go on filling stores that are being built
-	timerExchange                      // of an exchange that is led here; its op is the exchange
-	timerPace                          // the shard's own: the pacer has more to grant
-	timerRetry                         // what may have been lost is sent again
+	timerFill                          // advance the fills; has no op
+	timerExchange                      // op is the id of an exchange led here
+	timerPace                          // the pacer can grant more; has no op
+	timerRetry                         // resend what may have been lost
 	timerKinds
 )
 
 type timer struct {
 	at   time.Duration
-	op   uint64 // 0: the shard's own
+	op   uint64 // 0: the timer belongs to the shard
 	kind timerKind
 }
 
@@ -33,9 +33,8 @@ func (t *timer) before(o *timer) bool {
 	return t.kind < o.kind
 }
 
-// timers come in the order of time, then op, then kind, however they were added.
-// Most timers of a kind are added in the order in which they are due, since they wait
-// equally long: those stand in a queue of their kind. The others are in a heap.
+// timers fire in order of time, op and kind, regardless of insertion order. Timers of one kind mostly have
+// the same delay and so arrive sorted. Those go into a queue per kind, and the rest into a heap.
 type timers struct {
 	lanes [timerKinds]fifo[timer]
 	heap  []timer
@@ -58,8 +57,7 @@ func (t *timers) add(at time.Duration, op uint64, kind timerKind) {
 	}
 }
 
-// first is the timer that is due first and the lane it heads, -1: the heap; nil:
-// there is none.
+// first returns the earliest timer, or nil, and its lane (-1 for the heap).
 func (t *timers) first() (x *timer, lane int) {
 	lane = -1
 	if len(t.heap) > 0 {
@@ -80,7 +78,7 @@ func (t *timers) next() time.Duration {
 	return 0
 }
 
-// due takes the first timer if it is due by now.
+// due removes and returns the earliest timer if it is due.
 func (t *timers) due(now time.Duration) (timer, bool) {
 	x, lane := t.first()
 	if x == nil || x.at > now {
@@ -113,7 +111,7 @@ func (t *timers) popHeap() timer {
 	return top
 }
 
-// fireTimers runs what is due. Timers of finished ops are dropped here.
+// fireTimers runs the timers that are due, and drops those of finished ops.
 func (c *Core) fireTimers() {
 	for {
 		t, ok := c.timers.due(c.now.Mono)
@@ -136,8 +134,8 @@ func (c *Core) fireTimers() {
 	}
 }
 
-// quantile follows the 95th percentile of a stream by small steps (Robbins-Monro):
-// no window, no memory, replayable.
+// quantile estimates a stream's 95th percentile by small steps (Robbins-Monro). It is deterministic and
+// stores no samples.
 type quantile struct{ estimate time.Duration }
 
 func (q *quantile) add(d time.Duration) {

@@ -8,31 +8,29 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// A read holds what has come from this store and others until it is answered, and a listing
-// with values holds rows of every partition. How large a value is shows only once it is
-// there, so reads are counted, and weighed by the values that were read lately. While they
-// hold as much as they may, the next ones wait for their turn, within their deadlines.
-// A read that takes long, since a replica is silent, is not waited for.
+// Reads take turns, to bound their memory. A read holds its replies until it is answered, and a listing
+// with values holds rows of every partition. Sizes are not known in advance, so each read is charged the
+// average size of recent values. When the budget is used up, further reads wait, within their deadlines. A
+// read that is stuck on a silent replica stops counting.
 
 const (
-	// maxReading bounds the bytes that the reads of a store hold, all shards together. What
-	// another node has to send waits in an outbox of the same size, and what does not fit
-	// there is dropped.
+	// maxReading limits the bytes held by reads, over all shards of a store. It matches a peer's outbox,
+	// which drops replies that do not fit.
 	maxReading = 16 << 20
-	// turnFor is how long a read keeps others waiting, at least; at most twice that.
+	// A read counts against the budget for one to two times turnFor.
 	turnFor = lateAfter
 )
 
 type turns struct {
-	most    int    // bytes of this shard
-	size    int    // of a value: the average of those read lately
-	span    int64  // the time now, in units of turnFor
+	most    int    // this shard's budget in bytes
+	size    int    // moving average of value sizes
+	span    int64  // the current time, in units of turnFor
 	running [2]int // keys whose reads began in this span, and in the one before
-	leaving int    // keys answered in this step: their values are still here
+	leaving int    // keys answered in this step, whose values are still in memory
 	waiting fifo[*turn]
 }
 
-// place is what a read takes of its shard's turns.
+// place is one read's share of the budget.
 type place struct {
 	keys int
 	span int64
@@ -40,8 +38,7 @@ type place struct {
 
 func newTurns(shards int) turns { return turns{most: maxReading / max(1, shards)} }
 
-// begin starts a step: what the one before has answered has left, and reads that began
-// long ago are not counted any more.
+// begin starts a step. It releases the reads answered in the previous step and those that are too old.
 func (t *turns) begin(now time.Duration) {
 	t.leaving = 0
 	span := int64(now / turnFor)
@@ -51,12 +48,12 @@ func (t *turns) begin(now time.Duration) {
 	t.span = span
 }
 
-// saw takes the size of a value into account.
+// saw updates the average with a value of n bytes.
 func (t *turns) saw(n int) { t.size += (n - t.size) / 8 }
 
 func (t *turns) keys() int { return t.running[0] + t.running[1] + t.leaving }
 
-// take counts n keys in if they may be read now. A listing leaves others half of the room.
+// take reserves budget for n keys, if available. A listing reserves at most half of the budget.
 func (t *turns) take(n int) (p place, ok bool) {
 	n = min(n, max(1, t.most/2/max(1, t.size)))
 	if held := t.keys(); held > 0 && (held+n)*t.size > t.most {
@@ -73,12 +70,12 @@ func (t *turns) leave(p place) {
 	}
 }
 
-// slices is how many partitions a listing with values may ask at a time, for so many rows each.
+// slices returns how many partitions a listing with values may ask at a time, given the rows per slice.
 func (t *turns) slices(rows int) int {
 	return max(1, t.most/max(1, t.size, min(rows*t.size, LoadSliceBytes)))
 }
 
-// deadline is when the next turn may come if nothing else happens; 0: nobody waits.
+// deadline returns when a waiting read may next be admitted, or 0 if none is waiting.
 func (t *turns) deadline(now time.Duration) time.Duration {
 	switch {
 	case t.waiting.len() == 0:
@@ -89,7 +86,7 @@ func (t *turns) deadline(now time.Duration) time.Duration {
 	return time.Duration(t.span+1) * turnFor
 }
 
-// turn is a read that waits.
+// turn is a read that waits for budget.
 type turn struct {
 	id       uint64
 	origin   origin
@@ -98,7 +95,7 @@ type turn struct {
 	deadline time.Duration
 }
 
-// keysOf is how many values a client's request may hold at a time; 0: it reads none.
+// keysOf returns how many values a request may hold at a time.
 func (c *Core) keysOf(r *Request) int {
 	switch {
 	case r.Op == OpGet, r.Op == OpDelete && !r.HasContext:
@@ -109,7 +106,7 @@ func (c *Core) keysOf(r *Request) int {
 	return 0
 }
 
-// takeTurn counts a client's read in; false: it waits, and is begun later.
+// takeTurn reports whether a client's request can start now, and queues it otherwise.
 func (c *Core) takeTurn(to *origin, r *Request) bool {
 	n := c.keysOf(r)
 	if n == 0 {
@@ -129,7 +126,7 @@ func (c *Core) takeTurn(to *origin, r *Request) bool {
 	return false
 }
 
-// nextTurns begins the reads whose turn it is.
+// nextTurns starts the queued reads that fit the budget.
 func (c *Core) nextTurns() {
 	for q := &c.turns.waiting; q.len() > 0; q.pop() {
 		t := *q.first()
@@ -146,15 +143,15 @@ func (c *Core) nextTurns() {
 	}
 }
 
-// endTurn is called for every answer to a client here.
+// endTurn releases a request's budget. It is called for every reply to a local client.
 func (c *Core) endTurn(to *origin, r *Reply) {
 	if to.place.keys == 0 {
 		return
 	}
 	c.turns.leave(to.place)
 	switch {
-	case r.Code != OK && r.Code != KeyNotFound: // that says nothing of the value
-	case r.List != nil: // its rows were seen as they came
+	case r.Code != OK && r.Code != KeyNotFound: // errors reveal no size
+	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil:
 		c.turns.saw(bytesOf(nil, r.Strong.Value))
 	default:
@@ -171,7 +168,7 @@ func (t *turn) onMessage(*Core, *Message)  {}
 func (t *turn) onDurable(*Core)            {}
 func (t *turn) onDown(*Core, hashring.SID) {}
 
-// size is about what the row's value takes.
+// size returns the approximate size of the row's value.
 func (r *Row) size() int { return bytesOf(r.Object, r.Strong) }
 
 func bytesOf(o *version.Object, s *strong.Value) int {

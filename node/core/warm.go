@@ -1,16 +1,16 @@
 package core
 
-// RowCost in bytes is what the pacer is asked for each record that is read, merged or
-// dropped in the background, beside its own bytes: a small record is much more work than its size
-// suggests. With half of this, moves at the pacer's floor more than doubled the p99 of clients.
+// RowCost is the pacer's surcharge in bytes for each record read, merged or dropped in the background,
+// since small records cost much more than their size suggests. At half this value, moves at the pacer's
+// floor more than doubled the clients' p99.
 const RowCost = 2 << 10
 
-// maxWarmed bounds the bytes of one slice to be merged; what comes is far smaller.
+// maxWarmed is the byte limit of a preload. Real slices are far smaller.
 const maxWarmed = 1 << 30
 
-// warm has the store read the records of rows beside the shard, and then calls then, which
-// merges them: one after the other, a hundred reads of tables would let clients wait for ten
-// milliseconds. It promises nothing: the merge reads what is the newest by itself.
+// warm loads the records of rows into the cache before calling then. A hundred synchronous table reads
+// would stall clients for ten milliseconds. It is only an optimization: the callback still reads each
+// record itself.
 func (c *Core) warm(p uint32, rows []Row, then func()) {
 	c.preload(Load{Partition: p, Keys: rows}, then)
 }
