@@ -2,6 +2,6 @@
 
 package client
 
-// alive cannot be known here without waiting. A connection that turns out to be
-// closed is not the node's fault, and the call goes on with another one.
+// alive cannot poll the socket on this platform. If the connection turns out to be closed, the call
+// retries on another one without penalizing the node.
 func (c *httpConn) alive() bool { return c.br.Buffered() == 0 }

@@ -7,14 +7,14 @@ import (
 	"syscall"
 )
 
-// alive looks, without waiting, whether the other side has closed an idle
-// connection: then there is an end to be read. Bytes nobody asked for are no better.
+// alive reports, without blocking, whether an idle connection is still usable: the peer has neither closed
+// it nor sent unexpected bytes.
 func (c *httpConn) alive() bool {
 	if c.br.Buffered() > 0 {
 		return false
 	}
 	if c.raw != c.Conn {
-		return true // below TLS there may be bytes of its own
+		return true // TLS may send records on an idle connection
 	}
 	sc, ok := c.raw.(syscall.Conn)
 	if !ok {

@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// Bucket is a named set of keys. It costs nothing to make; one that is kept learns
-// how many owners its keys have, and whether their primaries are to be asked. Keys are 1 to 1,024 bytes, any bytes.
+// Bucket is a handle for a named set of keys. Keys are 1 to 1,024 arbitrary bytes. Handles are cheap, but
+// a reused one routes better: it learns the bucket's N and mode.
 type Bucket struct {
 	c       *Client
 	name    string
-	known   *knowledge
-	session *Session // nil: none
+	known   *bucketInfo
+	session *Session // nil outside a session
 }
 
-// Bucket gives a bucket by name. Whether it exists is found out by the first call.
+// Bucket returns a handle for the named bucket. It does not check that the bucket exists.
 func (c *Client) Bucket(name string) *Bucket {
-	return &Bucket{c: c, name: name, known: new(knowledge)}
+	return &Bucket{c: c, name: name, known: new(bucketInfo)}
 }
 
-// Name of the bucket.
+// Name returns the bucket's name.
 func (b *Bucket) Name() string { return b.name }
 
 func (b *Bucket) call(o op, key string) *call {
 	return &call{req: request{op: o, bucket: b.name, key: key}, keyed: true, known: b.known}
 }
 
-// Get reads a key. It fails with ErrNotFound where there is no value; the *Error then
-// has the Context to write with, as a Value has.
+// Get reads a key. If the key has no value, it fails with ErrNotFound, and the *Error carries the Context
+// for a subsequent write.
 func (b *Bucket) Get(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
 	return b.read(ctx, b.call(opGet, key), opts)
 }
 
-// Head is Get without the value: its size, type, version and context. Where there
-// are siblings only their Count is given.
+// Head is like Get but returns only the size, content type, ETag and context. For siblings it returns only
+// their Count.
 func (b *Bucket) Head(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
 	return b.read(ctx, b.call(opHead, key), opts)
 }
@@ -67,13 +67,13 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 	return p.read(), nil
 }
 
-// read is the answer to a read, as the caller is given it.
+// read converts the response to a Value.
 func (p *response) read() *Value {
 	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Siblings: p.siblings, Count: max(p.count, 1),
 		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Stale: p.stale, Applied: p.applied}
 }
 
-// Put writes a key. data is not touched any more once Put has returned.
+// Put writes a key. It keeps no reference to data after it returns.
 func (b *Bucket) Put(ctx context.Context, key string, data []byte, opts ...PutOption) (*Result, error) {
 	k := b.call(opPut, key)
 	k.req.value = data
@@ -83,7 +83,7 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte, opts ...PutOp
 	return b.write(ctx, k)
 }
 
-// Delete removes a key. Deleting what is not there succeeds.
+// Delete removes a key. Deleting a missing key succeeds.
 func (b *Bucket) Delete(ctx context.Context, key string, opts ...DeleteOption) (*Result, error) {
 	k := b.call(opDelete, key)
 	for _, o := range opts {
@@ -93,7 +93,7 @@ func (b *Bucket) Delete(ctx context.Context, key string, opts ...DeleteOption) (
 }
 
 func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
-	k.name()
+	k.ensureIdempotencyKey()
 	if f := k.check(); f != nil {
 		return nil, b.c.end(k, f)
 	}
@@ -107,17 +107,16 @@ func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
 	return &Result{Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Created: p.status == 201, Attempts: k.attempts}, nil
 }
 
-// name gives a write its idempotency key, unless it is to have none.
-func (k *call) name() {
-	if k.req.idempotency == "" && !k.unnamed {
+// ensureIdempotencyKey generates a key unless the caller supplied one or opted out.
+func (k *call) ensureIdempotencyKey() {
+	if k.req.idempotency == "" && !k.noIdempotency {
 		k.req.idempotency = newIdempotencyKey()
 	}
 }
 
-// Update reads a key, gives what it saw to change, and writes what that returns in
-// its place: siblings become one again. A key that is not there is a Value without
-// Data. It is not a compare-and-set: a concurrent Update makes a sibling,
-// which the next one is given (in a strong bucket, Swap is). Nothing is written when change fails.
+// Update reads a key, passes the value to change, and writes the result in place of all siblings it read.
+// A missing key is passed as a Value without Data. If change fails, nothing is written. Update is not a
+// compare-and-set (see Swap): concurrent calls create siblings, which the next Update receives.
 func (b *Bucket) Update(ctx context.Context, key string, change func(*Value) ([]byte, error), opts ...PutOption) (*Result, error) {
 	v, err := b.Get(ctx, key)
 	if err != nil {
@@ -141,10 +140,10 @@ func (b *Bucket) Update(ctx context.Context, key string, change func(*Value) ([]
 	return b.Put(ctx, key, data, append(with, opts...)...)
 }
 
-// newIdempotencyKey is <unix_ms>-<random>: 64 random bits beside the millisecond.
+// newIdempotencyKey returns <unix_ms>-<64 random bits in hex>.
 func newIdempotencyKey() string {
-	var room [40]byte
-	b := strconv.AppendInt(room[:0], time.Now().UnixMilli(), 10)
+	var buf [40]byte
+	b := strconv.AppendInt(buf[:0], time.Now().UnixMilli(), 10)
 	b = append(b, '-')
 	var r [8]byte
 	v := rand.Uint64()
@@ -154,16 +153,16 @@ func newIdempotencyKey() string {
 	return string(hex.AppendEncode(b, r[:]))
 }
 
-// check refuses what cannot be sent as it is. Everything else is the node's to judge.
+// check rejects requests that cannot be encoded. The node validates everything else.
 func (k *call) check() *Error {
 	q := &k.req
 	for _, h := range [...]string{string(q.context), string(q.after), string(q.noneMatch), string(q.match), q.idempotency, q.contentType} {
 		if !printable(h) {
-			return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "a token, ETag, key of idempotency or content type has bytes that no header may have"}
+			return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "a context, ETag, idempotency key or content type contains bytes not allowed in a header"}
 		}
 	}
 	if q.key == "" {
-		return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the key is empty; a key has 1 to 1024 bytes"}
+		return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the key is empty; a key must be 1 to 1024 bytes"}
 	}
 	return nil
 }

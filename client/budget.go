@@ -2,33 +2,32 @@ package client
 
 import "sync/atomic"
 
-// budget is a token bucket that is filled by the calls themselves: with a share of
-// 0.1 there is one retry to ten calls. So retries cannot multiply the load on a
-// cluster that is at its limit already, and keep it there.
+// budget is a token bucket that calls refill: a share of 0.1 allows one retry per ten calls. It keeps
+// retries from multiplying the load on an overloaded cluster.
 type budget struct {
 	tokens atomic.Int64 // thousandths
-	share  int64        // thousandths for each call
-	most   int64
+	share  int64        // thousandths earned per call
+	limit  int64
 }
 
 const oneToken = 1000
 
-// newBudget begins full, with burst tokens.
+// newBudget returns a full budget of burst tokens.
 func newBudget(share float64, burst int) *budget {
-	b := &budget{share: int64(share * oneToken), most: int64(burst) * oneToken}
-	b.tokens.Store(b.most)
+	b := &budget{share: int64(share * oneToken), limit: int64(burst) * oneToken}
+	b.tokens.Store(b.limit)
 	return b
 }
 
-// earn is called for each call.
+// earn credits one call's share.
 func (b *budget) earn() {
-	if b.tokens.Load() < b.most {
-		// May exceed the most by a few calls' shares at once, which is nothing.
+	if b.tokens.Load() < b.limit {
+		// Concurrent calls may overshoot the limit slightly, which is harmless.
 		b.tokens.Add(b.share)
 	}
 }
 
-// take spends a token, if there is one.
+// take spends a token and reports whether one was available.
 func (b *budget) take() bool {
 	for {
 		have := b.tokens.Load()

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// call is one call of the caller, through all its attempts.
+// call holds the state of one API call across its attempts.
 type call struct {
-	req     request
-	resp    response
-	keyed   bool       // req.key decides who is asked
-	once    bool       // never repeat what may have been applied
-	unnamed bool       // without an idempotency key; once goes with it
-	strong  bool       // it has a meaning in strong buckets only
-	noHedge bool       // one node only
-	prefer  *node      // for the first attempt; nil: choose
-	known   *knowledge // of the bucket; nil: none
-	// exchange carries one attempt; nil: the transport.
+	req           request
+	resp          response
+	keyed         bool        // route by req.key
+	once          bool        // never retry a write that may have been applied
+	noIdempotency bool        // send no idempotency key; implies once
+	strong        bool        // valid only in strong buckets
+	noHedge       bool        // never hedge
+	prefer        *node       // target of the first attempt; may be nil
+	known         *bucketInfo // may be nil
+	// exchange performs one attempt. If it is nil, the transport does.
 	exchange func(ctx context.Context, to *target, q *request, p *response) error
 
-	deadline time.Time // of the whole call
+	deadline time.Time // for the whole call
 	attempts int
 	unknown  bool // an earlier attempt may have been applied
 	nTried   int
@@ -43,7 +43,7 @@ func (k *call) hasTried(n *node) bool {
 	return false
 }
 
-// run makes attempts until one of them is the answer. On success k.resp holds it.
+// run attempts the call until it succeeds or cannot be retried. It leaves the result in k.resp.
 func (c *Client) run(ctx context.Context, k *call) *Error {
 	c.stats.calls.Add(1)
 	c.retries.earn()
@@ -55,14 +55,14 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 		}
 	}
 	if k.exchange != nil {
-		// What a transport does ends with Close anyway.
+		// Close interrupts the transport, but other exchanges must be canceled.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(c.ctx, cancel)()
 	}
 	for {
-		if f := c.over(ctx, k); f != nil {
+		if f := c.interrupted(ctx, k); f != nil {
 			return c.end(k, f)
 		}
 		n := c.pick(k)
@@ -79,7 +79,7 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 			c.stats.noBudget.Add(1)
 			return c.end(k, f)
 		}
-		if !c.ready(ctx, k, n, d, f) {
+		if !c.awaitRetry(ctx, k, n, d, f) {
 			if f.Err == nil {
 				f.Err = ctx.Err()
 			}
@@ -89,9 +89,9 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 	}
 }
 
-// over says why no further attempt can be made, if so.
-func (c *Client) over(ctx context.Context, k *call) *Error {
-	fate := NotApplied // of this attempt, which is not made
+// interrupted returns an error if the client is closed or the call is canceled or timed out.
+func (c *Client) interrupted(ctx context.Context, k *call) *Error {
+	fate := NotApplied // this attempt is never sent
 	err := ctx.Err()
 	if err == nil && !time.Now().Before(k.deadline) {
 		err = context.DeadlineExceeded
@@ -107,7 +107,7 @@ func (c *Client) over(ctx context.Context, k *call) *Error {
 	return nil
 }
 
-// end completes the error of the whole call.
+// end adds the details of the whole call to f.
 func (c *Client) end(k *call, f *Error) *Error {
 	f.Op, f.Bucket, f.Attempts = k.req.op.String(), k.req.bucket, k.attempts
 	switch {
@@ -116,7 +116,7 @@ func (c *Client) end(k *call, f *Error) *Error {
 	case k.unknown:
 		f.Outcome = Unknown
 	case f.Outcome == OutcomeNone:
-		f.Outcome = Unknown // a server that does not say
+		f.Outcome = Unknown // the server reported no outcome
 	}
 	if k.req.op.write() {
 		f.IdempotencyKey = k.req.idempotency
@@ -125,63 +125,60 @@ func (c *Client) end(k *call, f *Error) *Error {
 }
 
 const (
-	// leastShare is the least time worth an attempt that is to leave room for another.
-	leastShare = 100 * time.Millisecond
-	// enough is plenty for a single key while latencies are as usual: longer than a slow
-	// sync, or the time in which the nodes find one of them dead by themselves.
-	enough = time.Second
-	// hopMost is the most of an attempt's time that is kept back for the way there and
-	// back, so that the node's own verdict on a late quorum still arrives.
-	hopMost = 50 * time.Millisecond
-	// nodeTimeoutMost is the longest deadline a node takes.
-	nodeTimeoutMost = 60 * time.Second
-	// adminTimeout is the least for a change of the ring without a deadline of its own:
-	// a Raft election fits in.
+	// minShare is the shortest attempt for which the remaining time is split.
+	minShare = 100 * time.Millisecond
+	// keyTimeout bounds a single-key attempt at normal latencies. It is longer than a slow sync, and
+	// longer than the nodes need to detect a dead peer.
+	keyTimeout = time.Second
+	// maxHop bounds the part of an attempt reserved for the network round trip, so that the node's own
+	// timeout response arrives in time.
+	maxHop = 50 * time.Millisecond
+	// maxNodeTimeout is the longest timeout a node accepts.
+	maxNodeTimeout = 60 * time.Second
+	// adminTimeout is the minimum default timeout of a ring change. It covers a Raft election.
 	adminTimeout = 10 * time.Second
-	// stuckAfter is how long a node may leave a request without any verdict before it
-	// counts as down: every node answers by itself within the deadline it was given.
+	// stuckAfter is how long a timed-out attempt must have lasted for its node to be marked down. A
+	// healthy node always responds within the timeout it was given.
 	stuckAfter = 200 * time.Millisecond
 )
 
-// share is the time of the next attempt: half of what is left, so that a node that
-// says nothing never takes all of it; for a single key, of which it is known how long
-// it takes, less if that is plenty. It is all of it when there is no further attempt,
-// and for a change of the ring, which is not repeated once it may have been made.
+// share returns the timeout of the next attempt: half the remaining time, so that a silent node cannot use
+// all of it. Single-key attempts get less if observed latencies allow. The last attempt gets all the time,
+// and so does a ring change, which is not retried once it may have been applied.
 func (c *Client) share(left time.Duration, k *call) time.Duration {
-	if k.req.op == opAdmin || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*leastShare {
+	if k.req.op == opAdmin || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*minShare {
 		return left
 	}
 	if k.keyed {
-		return min(left/2, max(enough, 4*c.slow[k.req.op].get()))
+		return min(left/2, max(keyTimeout, 4*c.slow[k.req.op].get()))
 	}
 	return left / 2
 }
 
-// attempt sends the call to n, and for a read perhaps to one more node. A nil
-// result is a success.
+// attempt sends the call to n and may hedge a read to a second node. It returns nil on success.
 func (c *Client) attempt(ctx context.Context, k *call, n *node) *Error {
 	now := time.Now()
 	share := c.share(k.deadline.Sub(now), k)
 	k.attempts++
 	k.try(n)
 	k.req.timeout = nodeTimeout(share)
-	one, cancel := context.WithDeadline(ctx, now.Add(share))
+	reqCtx, cancel := context.WithDeadline(ctx, now.Add(share))
 	defer cancel()
 	if wait := c.hedgeAfter(k, share); wait > 0 {
-		return c.hedged(ctx, one, cancel, k, n, share, wait)
+		return c.hedged(ctx, reqCtx, cancel, k, n, share, wait)
 	}
-	return c.one(ctx, one, k, n, &k.req, &k.resp, true)
+	return c.send(ctx, reqCtx, k, n, &k.req, &k.resp, true)
 }
 
-// nodeTimeout is what a node is told of an attempt's time.
+// nodeTimeout returns the timeout to send to the node for an attempt of the given length.
 func nodeTimeout(share time.Duration) time.Duration {
-	return min(max(share-min(share/8, hopMost), time.Millisecond), nodeTimeoutMost)
+	return min(max(share-min(share/8, maxHop), time.Millisecond), maxNodeTimeout)
 }
 
-// one is one request to one node. ctx is the caller's, one that of this request.
-// observe counts it among those that say when to hedge: a hedge itself must not, or
-// only the late ones' losers would be seen.
-func (c *Client) one(ctx, one context.Context, k *call, n *node, q *request, p *response, observe bool) *Error {
+// send makes one request to one node. ctx is the caller's context, reqCtx the request's. If observe is
+// set, the latency counts toward the hedging threshold. Hedges do not set it, because they would bias the
+// sample.
+func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request, p *response, observe bool) *Error {
 	began := c.clock()
 	*p = response{}
 	q.ring = 0
@@ -194,18 +191,18 @@ func (c *Client) one(ctx, one context.Context, k *call, n *node, q *request, p *
 	}
 	c.stats.attempts.Add(1)
 	n.inFlight.Add(1)
-	err := exchange(one, &n.target, q, p)
+	err := exchange(reqCtx, &n.target, q, p)
 	n.inFlight.Add(-1)
 	now := c.clock()
 	took := time.Duration(now - began)
 	n.seen(now, took)
 	if observe {
-		c.slow[q.op].add(took) // a late one that is cancelled counts as late
+		c.slow[q.op].add(took) // a slow request counts even if it was canceled
 	}
 	if err != nil {
-		return c.noVerdict(ctx, one, k, n, took, err)
+		return c.noResponse(ctx, reqCtx, k, n, took, err)
 	}
-	c.noted(n, p.ring)
+	c.noteRingVersion(n, p.ring)
 	if p.fault == nil {
 		k.known.learn(p)
 		return nil
@@ -213,7 +210,7 @@ func (c *Client) one(ctx, one context.Context, k *call, n *node, q *request, p *
 	return c.refused(n, now, p)
 }
 
-// refused completes a node's refusal and remembers what it says of the node.
+// refused completes a node's error response and updates the node's health.
 func (c *Client) refused(n *node, now int64, p *response) *Error {
 	f := p.fault
 	if p.context != "" {
@@ -229,8 +226,8 @@ func (c *Client) refused(n *node, now int64, p *response) *Error {
 	return f
 }
 
-// noVerdict is the error of an attempt without an answer.
-func (c *Client) noVerdict(ctx, one context.Context, k *call, n *node, took time.Duration, err error) *Error {
+// noResponse returns the error for an attempt that got no response.
+func (c *Client) noResponse(ctx, reqCtx context.Context, k *call, n *node, took time.Duration, err error) *Error {
 	f := &Error{Code: codeUnreachable, Outcome: Unknown, Retryable: true, Err: err}
 	var ne *netError
 	known := errors.As(err, &ne)
@@ -241,10 +238,10 @@ func (c *Client) noVerdict(ctx, one context.Context, k *call, n *node, took time
 	case c.ctx.Err() != nil:
 		f.Code, f.Err, f.Retryable = codeClosed, ErrClosed, false
 		return f
-	case errors.Is(one.Err(), context.Canceled): // by the caller, or a hedge has won
+	case errors.Is(reqCtx.Err(), context.Canceled): // by the caller or by a winning hedge
 		f.Code, f.Err, f.Retryable = codeCanceled, context.Canceled, false
 		return f
-	case !time.Now().Before(k.deadline) || ctx.Err() != nil: // the end of the call, not of the attempt's share
+	case !time.Now().Before(k.deadline) || ctx.Err() != nil: // the whole call timed out, not just this attempt
 		f.Code, f.Err = codeTimeout, context.DeadlineExceeded
 		if took >= stuckAfter {
 			c.failed(n)

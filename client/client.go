@@ -14,62 +14,61 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Transport is how requests for single keys travel.
+// Transport selects the protocol for single-key requests.
 type Transport uint8
 
 const (
-	// HTTP is the public API, the default.
+	// HTTP is the default transport.
 	HTTP Transport = iota
-	// Frames are binary frames, pipelined over one connection to each node that takes
-	// them; the others, and all that is not about a single key, go by HTTP.
+	// Frames is the binary protocol, pipelined over one connection per node. Nodes without a frames port,
+	// and requests that are not for a single key, use HTTP.
 	Frames
 )
 
 const (
-	// DefaultTimeout of a call whose context has no deadline: the servers' own default,
-	// twice and some, so that one silent node can be survived.
+	// DefaultTimeout applies to calls whose context has no deadline. It is over twice the server's
+	// default, so that a call survives one silent node.
 	DefaultTimeout = 5 * time.Second
-	// DefaultMaxAttempts of one call.
+	// DefaultMaxAttempts is the default limit on attempts per call.
 	DefaultMaxAttempts = 4
-	// DefaultMaxConns open to one node at a time over HTTP, one for each request.
+	// DefaultMaxConns is the default limit on HTTP connections, and so on concurrent requests, per node.
 	DefaultMaxConns = 512
-	// DefaultRetryShare of calls that may be retried.
+	// DefaultRetryShare is the default fraction of calls that may be retried.
 	DefaultRetryShare = 0.1
-	// DefaultHedgeShare of reads that may be sent to a second node.
+	// DefaultHedgeShare is the default fraction of reads that may be sent to a second node.
 	DefaultHedgeShare = 0.05
-	// retryBurst is how many retries may be made before their share counts: what is in
-	// flight to a node that dies, for a client with 1,500 requests at a time.
+	// retryBurst is the number of retries allowed before RetryShare applies. It covers the requests in
+	// flight to a node that dies when a client has 1,500 in flight in total.
 	retryBurst = 500
 )
 
-// Config of a client. Only Endpoints must be given.
+// Config configures a Client. Only Endpoints is required; zero values select the defaults.
 type Config struct {
-	// Endpoints are nodes to begin with, "http://10.0.0.1:7400" or "10.0.0.1:7400", or a
-	// balancer in front of them; the others are learned from the ring. With https all
-	// nodes are spoken to by TLS.
+	// Endpoints lists the initial nodes or a load balancer, as "http://10.0.0.1:7400" or "10.0.0.1:7400".
+	// The client learns the other nodes from the ring. With https it uses TLS for all nodes.
 	Endpoints []string
 	Transport Transport
-	// FramesToken is the secret of the nodes' frames-token-file; nil where they have
-	// none. A client with a token speaks only to nodes that show that they know it.
+	// FramesToken is the secret in the nodes' frames-token-file, or nil if they have none. A client with a
+	// token rejects nodes that cannot prove they know it.
 	FramesToken []byte
 
-	Timeout     time.Duration // of a call whose context has no deadline; DefaultTimeout
-	MaxAttempts int           // of one call, 1: no retries; DefaultMaxAttempts
-	MaxConns    int           // to one node; DefaultMaxConns
-	// RetryShare bounds retries by a share of the calls; DefaultRetryShare. Negative:
-	// none beyond the first burst.
+	Timeout     time.Duration // for calls whose context has no deadline
+	MaxAttempts int           // per call, at most 8; 1 disables retries
+	MaxConns    int           // HTTP connections per node
+	// RetryShare limits retries to a fraction of all calls. A negative value allows only the initial
+	// burst.
 	RetryShare float64
-	// HedgeShare bounds the reads that are sent to a second node, once the first is
-	// later than 95 in 100; DefaultHedgeShare. Negative: no hedging.
+	// HedgeShare limits the fraction of reads that are also sent to a second node when the first exceeds
+	// the 95th latency percentile. A negative value disables hedging.
 	HedgeShare float64
-	// NoOwnerRouting sends everything to the endpoints alone, for use behind a balancer
-	// when the nodes themselves cannot be reached.
+	// NoOwnerRouting sends all requests to Endpoints. Set it behind a load balancer if the nodes are not
+	// directly reachable.
 	NoOwnerRouting bool
 
-	TLS *tls.Config // for https; nil: the defaults
-	// Dial opens connections; nil: TCP with keep-alive.
+	TLS *tls.Config // for https endpoints
+	// Dial opens connections. The default is TCP with keep-alive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	Log  *slog.Logger // nil: silent. Never keys or values.
+	Log  *slog.Logger // nil disables logging; keys and values are never logged
 }
 
 func (c *Config) fill() {
@@ -98,46 +97,43 @@ func setDefault[T int | time.Duration](v *T, byDefault T) {
 }
 
 const (
-	// dialTimeout is short: a node that does not take a connection is not the one to
-	// wait for.
+	// dialTimeout is short because trying another node is better than waiting.
 	dialTimeout = time.Second
 	keepAlive   = 15 * time.Second
 )
 
-// Client speaks to one cluster. It is safe for any number of goroutines; one per
-// process is enough.
+// Client is a client for one cluster. It is safe for concurrent use; one per process is enough.
 type Client struct {
 	cfg    Config
 	log    *slog.Logger
 	began  time.Time
 	scheme string
 	seeds  []*node
-	link   transport // of single keys
-	web    *web      // of everything else
+	link   transport // for single keys
+	web    *web      // for everything else
 
 	ring    atomic.Pointer[view]
-	asked   atomic.Int64 // when the ring was last asked for
+	asked   atomic.Int64 // time of the last background ring fetch
 	flight  singleflight.Group
 	retries *budget
-	hedges  *budget // nil: no hedging
-	// patience multiplies the wait before a hedge, in thousandths.
-	patience atomic.Int64
-	slow     [len(opNames)]quantile
-	stats    counters
+	hedges  *budget // nil if hedging is disabled
+	// hedgeFactor scales the delay before a hedge, in thousandths.
+	hedgeFactor atomic.Int64
+	slow        [len(opNames)]quantile
+	stats       counters
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	mu     sync.Mutex // install, closed
+	mu     sync.Mutex // guards closed and serializes install
 	closed bool
 }
 
-// New checks cfg and makes a client. It does not wait for the cluster: the first
-// call finds out whether it is there.
+// New validates cfg and returns a client. It does not wait for the cluster; see Ready.
 func New(cfg Config) (*Client, error) {
 	cfg.fill()
 	c := &Client{cfg: cfg, log: cfg.Log, began: time.Now(), retries: newBudget(max(cfg.RetryShare, 0), retryBurst)}
-	c.patience.Store(1000)
+	c.hedgeFactor.Store(1000)
 	if cfg.HedgeShare > 0 {
 		c.hedges = newBudget(cfg.HedgeShare, hedgeBurst)
 	}
@@ -158,9 +154,9 @@ func New(cfg Config) (*Client, error) {
 		c.link = link
 	default:
 		c.cancel()
-		return nil, fmt.Errorf("quorate: there is no transport %d", cfg.Transport)
+		return nil, fmt.Errorf("quorate: unknown transport %d", cfg.Transport)
 	}
-	c.spawn(c.janitor)
+	c.spawn(c.reapLoop)
 	if !cfg.NoOwnerRouting {
 		c.refreshSoon(nil, 0)
 	}
@@ -181,7 +177,7 @@ func (c *Client) addSeeds() error {
 			scheme = "https"
 		}
 		if c.scheme != "" && c.scheme != scheme {
-			return fmt.Errorf("quorate: Endpoints has both http and https")
+			return fmt.Errorf("quorate: Endpoints mixes http and https")
 		}
 		c.scheme = scheme
 		c.seeds = append(c.seeds, &node{target: t})
@@ -189,7 +185,7 @@ func (c *Client) addSeeds() error {
 	return nil
 }
 
-// parseEndpoint takes host:port or a URL without a path.
+// parseEndpoint accepts host:port or a URL without a path.
 func parseEndpoint(e string) (t target, err error) {
 	text := e
 	if u, err := url.Parse(e); err != nil || u.Host == "" {
@@ -211,8 +207,8 @@ func parseEndpoint(e string) (t target, err error) {
 	return t, nil
 }
 
-// enter counts one more goroutine that Close waits for; false: the client is closed.
-// The goroutine ends with wg.Done.
+// enter registers a goroutine for Close to wait for, which must then call wg.Done. It returns false if the
+// client is closed.
 func (c *Client) enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -234,8 +230,8 @@ func (c *Client) spawn(f func()) bool {
 	return true
 }
 
-// janitor closes connections that nobody has used for a while.
-func (c *Client) janitor() {
+// reapLoop periodically closes idle connections.
+func (c *Client) reapLoop() {
 	tick := time.NewTicker(idleTimeout / 2)
 	defer tick.Stop()
 	for {
@@ -250,8 +246,8 @@ func (c *Client) janitor() {
 	}
 }
 
-// Close ends running calls with ErrClosed, closes every connection and waits for the
-// client's own goroutines. It may be called twice.
+// Close fails running calls with ErrClosed, closes all connections and waits for the client's goroutines.
+// It is idempotent.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	was := c.closed

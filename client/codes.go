@@ -1,8 +1,8 @@
 package client
 
-// Codes of the contract that the client treats in a way of their own, and its own.
-// A code that is not here is handled by the members retryable and outcome of the
-// problem document, so that a newer server's codes are handled too.
+// Server error codes that need special handling, followed by the client's own codes. Any other code,
+// including one from a newer server, is handled according to the retryable and outcome fields of its
+// problem document.
 const (
 	codeKeyNotFound    = "key_not_found"
 	codeBucketNotFound = "bucket_not_found"
@@ -29,12 +29,12 @@ const (
 	codeClosed      = "closed"
 )
 
-// statusRow is what a status alone says, for answers without a problem document: to
-// a HEAD, or from something between the client and the node.
+// statusRow interprets an HTTP status that comes without a problem document, as in a response to HEAD or
+// from a proxy.
 type statusRow struct {
 	status    int
 	code      string
-	outcome   Outcome // of a write
+	outcome   Outcome // for writes
 	retryable bool
 }
 
@@ -58,7 +58,7 @@ var statusTable = []statusRow{
 	{507, "insufficient_storage", NotApplied, false},
 }
 
-// faultOf makes an error of a status alone.
+// faultOf returns the error for a bare HTTP status.
 func faultOf(status int) *Error {
 	for _, row := range statusTable {
 		if row.status == status {

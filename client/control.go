@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// controlMax bounds the answers of control requests other than the ring.
+// controlMax bounds the size of control responses other than the ring.
 const controlMax = 8 << 20
 
-// control makes a JSON request to any node. answer may be nil.
+// control sends a JSON request to any node. answer may be nil.
 func (c *Client) control(ctx context.Context, o op, bucket, method, path string, ask, answer any) error {
 	k := &call{req: request{op: o, bucket: bucket}}
-	q := &webRequest{method: method, path: path, most: controlMax}
+	q := &webRequest{method: method, path: path, limit: controlMax}
 	if path == ringPath {
-		q.most = ringMax
+		q.limit = ringMax
 	}
 	if ask != nil {
 		body, err := json.Marshal(ask)
@@ -38,7 +38,7 @@ func (c *Client) control(ctx context.Context, o op, bucket, method, path string,
 
 const ringPath = "/v1/cluster/ring"
 
-// Ring fetches the ring from a node and takes it over for routing, if it is newer.
+// Ring fetches the ring from a node. If it is newer than the cached one, the client routes by it.
 func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 	r := new(Ring)
 	if err := c.control(ctx, opMulti, "", "GET", ringPath, nil, r); err != nil {
@@ -50,18 +50,18 @@ func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 	return r, nil
 }
 
-// ClusterStatus is the truth on one screen, as one node sees it.
+// ClusterStatus summarizes the cluster's health as one node sees it.
 type ClusterStatus struct {
 	Cluster     string `json:"cluster"`
 	RingVersion uint64 `json:"ring_version"`
-	RaftLeader  string `json:"raft_leader"` // "": none is known
+	RaftLeader  string `json:"raft_leader"` // "" if unknown
 	Voters      int    `json:"voters"`
 	Nodes       []struct {
 		Name       string `json:"name"`
 		SID        string `json:"sid"`
-		State      string `json:"state"`      // what it serves: up, building, starting, refused, suspect, draining, down, stopped
-		Alive      bool   `json:"alive"`      // as gossip has it
-		DownSince  string `json:"down_since"` // RFC 3339; "" while it runs, or unknown
+		State      string `json:"state"`      // up, building, starting, refused, suspect, draining, down or stopped
+		Alive      bool   `json:"alive"`      // according to gossip
+		DownSince  string `json:"down_since"` // RFC 3339; "" if running or unknown
 		Zone       string `json:"zone"`
 		Version    string `json:"version"`
 		API        string `json:"api"`
@@ -87,7 +87,7 @@ type ClusterStatus struct {
 	} `json:"repair"`
 }
 
-// Cluster asks a node for the state of the cluster.
+// Cluster fetches the cluster status from a node.
 func (c *Client) Cluster(ctx context.Context) (*ClusterStatus, error) {
 	s := new(ClusterStatus)
 	if err := c.control(ctx, opMulti, "", "GET", "/v1/cluster", nil, s); err != nil {
@@ -96,16 +96,16 @@ func (c *Client) Cluster(ctx context.Context) (*ClusterStatus, error) {
 	return s, nil
 }
 
-// Location is who holds a key, whether it exists or not.
+// Location names the nodes responsible for a key, whether or not the key exists.
 type Location struct {
 	Partition uint32   `json:"partition"`
 	Epoch     uint64   `json:"epoch"`
-	Primary   string   `json:"primary"` // of its strong buckets; "" until there is one
+	Primary   string   `json:"primary"` // for strong buckets; "" until one is chosen
 	Replicas  []string `json:"replicas"`
-	Fallbacks []string `json:"fallbacks"` // in the order in which they are asked
+	Fallbacks []string `json:"fallbacks"` // in order of preference
 }
 
-// Locate asks a node who holds a key.
+// Locate returns the nodes responsible for a key.
 func (b *Bucket) Locate(ctx context.Context, key string) (*Location, error) {
 	l := new(Location)
 	q := url.Values{"bucket": {b.name}, "key64": {base64.RawURLEncoding.EncodeToString([]byte(key))}}
@@ -115,7 +115,7 @@ func (b *Bucket) Locate(ctx context.Context, key string) (*Location, error) {
 	return l, nil
 }
 
-// Inspection is what every owner and stand-in has of a key.
+// Inspection describes the copy of a key on each owner and fallback.
 type Inspection struct {
 	Partition uint32 `json:"partition"`
 	Epoch     uint64 `json:"epoch"`
@@ -130,7 +130,7 @@ type Inspection struct {
 	} `json:"replicas"`
 }
 
-// Inspect asks every replica what it has of a key; it repairs nothing.
+// Inspect returns the state of a key on every replica. It repairs nothing.
 func (b *Bucket) Inspect(ctx context.Context, key string) (*Inspection, error) {
 	i := new(Inspection)
 	path := string(appendEscaped([]byte("/v1/inspect/"), b.name)) + "?key64=" + base64.RawURLEncoding.EncodeToString([]byte(key))
@@ -140,10 +140,10 @@ func (b *Bucket) Inspect(ctx context.Context, key string) (*Inspection, error) {
 	return i, nil
 }
 
-// Ready waits until a node answers and the ring is known, or ctx ends. Calls do not
-// need it; a service may, before it says that it is ready itself.
+// Ready waits until a node returns the ring or ctx ends. Calling it is optional; it is meant for a
+// service's own readiness check.
 func (c *Client) Ready(ctx context.Context) error {
-	for wait := backoffFirst; ; wait = min(2*wait, backoffMost) {
+	for wait := minBackoff; ; wait = min(2*wait, maxBackoff) {
 		r, err := c.Ring(ctx)
 		if err == nil && len(r.Partitions) > 0 {
 			return nil
@@ -157,23 +157,23 @@ func (c *Client) Ready(ctx context.Context) error {
 	}
 }
 
-// BucketConfig is a bucket's properties. Mode and Conflict are fixed when it is
-// created; zero values take the cluster's defaults there.
+// BucketConfig holds a bucket's properties. Mode and Conflict cannot change after creation. In Create,
+// zero values select the cluster's defaults.
 type BucketConfig struct {
 	Name     string
-	Mode     string // "eventual"
+	Mode     string // "eventual" or "strong"
 	Conflict string // "siblings" or "lww"
-	N        int    // owners of a key
-	R, W     int    // 0: a majority of the owners
-	Sloppy   bool   // stand-ins may count; see Strict
-	Strict   bool   // for Create: Sloppy false, where the default is true
+	N        int    // owners per key
+	R, W     int    // 0 means a majority of the owners
+	Sloppy   bool   // fallbacks count toward quorums; Create reads Strict instead
+	Strict   bool   // the opposite of Sloppy; set it to create a strict bucket
 	TTL      time.Duration
-	Resizing int // partitions in which the bucket does not have N yet; Create ignores it
+	Resizing int // partitions still converting to N; Create ignores it
 }
 
-// BucketChange is what Update changes; nil leaves a property as it is.
+// BucketChange lists the properties for Buckets.Update to change. Nil fields stay unchanged.
 type BucketChange struct {
-	N      *int // of an eventual bucket; the data follows in the background, see BucketConfig.Resizing
+	N      *int // eventual buckets only; data moves in the background, see BucketConfig.Resizing
 	R, W   *int
 	Sloppy *bool
 	TTL    *time.Duration
@@ -212,18 +212,18 @@ func unlessZero[T comparable](v T) *T {
 	return &v
 }
 
-// Buckets creates, shows, changes and deletes buckets.
+// Buckets creates, lists, updates and deletes buckets.
 type Buckets struct{ c *Client }
 
-// Buckets gives the control of buckets.
+// Buckets returns the bucket management API.
 func (c *Client) Buckets() *Buckets { return &Buckets{c} }
 
 const bucketsPath = "/v1/buckets"
 
 func bucketPath(name string) string { return string(appendEscaped([]byte(bucketsPath+"/"), name)) }
 
-// Create makes a bucket and gives its properties. One that exists with the same
-// properties is as good; with others it is ErrConflict.
+// Create creates a bucket and returns its properties. If the bucket exists, Create succeeds if the
+// properties match and fails with ErrConflict otherwise.
 func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, error) {
 	ask := bucketJSON{Name: cfg.Name, Mode: cfg.Mode, Conflict: cfg.Conflict, N: unlessZero(cfg.N), R: unlessZero(cfg.R), W: unlessZero(cfg.W),
 		TTLMS: unlessZero(ttlMS(cfg.TTL))}
@@ -233,7 +233,7 @@ func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, 
 	return b.change(ctx, cfg.Name, "POST", bucketsPath, &ask)
 }
 
-// Update changes what can be changed, and gives the properties.
+// Update changes a bucket and returns its new properties.
 func (b *Buckets) Update(ctx context.Context, name string, ch BucketChange) (*BucketConfig, error) {
 	ask := bucketJSON{N: ch.N, R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
 	if ch.TTL != nil {
@@ -251,7 +251,7 @@ func (b *Buckets) change(ctx context.Context, name, method, path string, ask *bu
 	return answer.config(), nil
 }
 
-// Get gives the properties of a bucket.
+// Get returns a bucket's properties.
 func (b *Buckets) Get(ctx context.Context, name string) (*BucketConfig, error) {
 	answer := new(bucketJSON)
 	if err := b.c.control(ctx, opMulti, name, "GET", bucketPath(name), nil, answer); err != nil {
@@ -260,7 +260,7 @@ func (b *Buckets) Get(ctx context.Context, name string) (*BucketConfig, error) {
 	return answer.config(), nil
 }
 
-// List gives all buckets, by name.
+// List returns all buckets, sorted by name.
 func (b *Buckets) List(ctx context.Context) ([]BucketConfig, error) {
 	var answer struct {
 		Buckets []bucketJSON `json:"buckets"`
@@ -275,7 +275,7 @@ func (b *Buckets) List(ctx context.Context) ([]BucketConfig, error) {
 	return out, nil
 }
 
-// Delete removes a bucket with all its keys.
+// Delete removes a bucket and all its keys.
 func (b *Buckets) Delete(ctx context.Context, name string) error {
 	return b.c.control(ctx, opAdmin, name, "DELETE", bucketPath(name), nil, nil)
 }

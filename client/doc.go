@@ -1,4 +1,4 @@
-// Package client is the Go client of quorate.
+// Package client is the Go client for quorate.
 //
 //	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:7400"}})
 //	defer c.Close()
@@ -6,11 +6,10 @@
 //	v, err := b.Get(ctx, "cart:17")
 //	r, err := b.Put(ctx, "cart:17", data, client.With(v.Context))
 //
-// A client fetches the ring, sends each request straight to an owner of its key and
-// follows every change of the ring. It repeats what can be repeated: reads, writes
-// that were not applied, and writes whose outcome is unknown under the same
-// idempotency key, within the deadline, a number of attempts and a budget of retries.
-// Reads that are late are sent to a second owner. Errors say what became of a write.
+// A [Client] caches the ring and sends each request directly to an owner of its key.
+// It retries reads and writes within the deadline, an attempt limit and a retry
+// budget; all attempts of a write share one idempotency key. Slow reads are also sent
+// to a second owner. An [Error] says whether a failed write may have been applied.
 //
-// docs/CLIENT.md is the guide; docs/GUARANTEES.md says what each choice promises.
+// See docs/CLIENT.md for a guide and docs/GUARANTEES.md for what each option guarantees.
 package client

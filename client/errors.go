@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Outcome is the fate of a write.
+// Outcome says whether a write took effect.
 type Outcome uint8
 
-// Fates of a write.
+// The possible outcomes.
 const (
 	OutcomeNone Outcome = iota // not a write
-	NotApplied                 // nothing happened, anywhere
+	NotApplied                 // the write had no effect on any node
 	Applied
-	Unknown // it may be there, or may appear
+	Unknown // the write may have taken effect, or may do so later
 )
 
 func (o Outcome) String() string {
@@ -34,82 +34,81 @@ func parseOutcome(s string) Outcome {
 	return OutcomeNone
 }
 
-// Sentinels for errors.Is. Each stands for one code of the contract or a family.
+// Sentinel errors for errors.Is. Each matches one error code or a family of codes.
 var (
-	// ErrNotFound: the key has no value. The *Error has the Context to write with: a write
-	// that carries it replaces nothing that was written meanwhile.
-	ErrNotFound = errors.New("the key has no value")
-	// ErrBucketNotFound: there is no such bucket.
-	ErrBucketNotFound = errors.New("there is no such bucket")
-	// ErrNotModified: the value still has the ETag of IfNoneMatch.
-	ErrNotModified = errors.New("the value has not changed")
-	// ErrInvalid: the request can never succeed as it is (400, 405, 413, 414, 415, 422).
-	ErrInvalid = errors.New("the request is not valid")
-	// ErrPreconditionFailed: the key is not as IfMatch or IfAbsent wants it (412). The
-	// *Error has the current ETag. It is ErrConflict too.
-	ErrPreconditionFailed = errors.New("the key is not as the condition wants it")
-	// ErrIdempotencyExpired: the write was named so long ago that nobody remembers any
-	// more whether it was applied. It is not applied again.
-	ErrIdempotencyExpired = errors.New("the idempotency key is too old")
-	// ErrConflict: it clashes with what is there (409, 412).
-	ErrConflict = errors.New("the request conflicts with what is there")
-	// ErrUnavailable: too few nodes can serve it now (429, 503), or none can be reached.
+	// ErrNotFound means that the key has no value. A write that carries the Context of the *Error does not
+	// replace anything written since the read.
+	ErrNotFound = errors.New("key not found")
+	// ErrBucketNotFound means that the bucket does not exist.
+	ErrBucketNotFound = errors.New("bucket not found")
+	// ErrNotModified means that the value still has the ETag passed to IfNoneMatch.
+	ErrNotModified = errors.New("value not modified")
+	// ErrInvalid means that the request can never succeed (400, 405, 413, 414, 415, 422).
+	ErrInvalid = errors.New("invalid request")
+	// ErrPreconditionFailed means that IfMatch or IfAbsent did not hold (412). The *Error carries the
+	// current ETag and also matches ErrConflict.
+	ErrPreconditionFailed = errors.New("precondition failed")
+	// ErrIdempotencyExpired means that the idempotency key is too old for the cluster to know whether the
+	// write was applied. The write is not applied again.
+	ErrIdempotencyExpired = errors.New("idempotency key expired")
+	// ErrConflict means that the request conflicts with the current state (409, 412).
+	ErrConflict = errors.New("request conflicts with the current state")
+	// ErrUnavailable means that too few nodes can serve the request (429, 503) or none is reachable.
 	ErrUnavailable = errors.New("too few nodes can serve the request")
-	// ErrOverloaded: a node shed it, or its rate is limited. It is ErrUnavailable too.
-	ErrOverloaded = errors.New("the cluster is at its limit")
-	// ErrTimeout: the time was over, here or at the replicas (504).
-	ErrTimeout = errors.New("the time was over")
-	// ErrOutcomeUnknown: the write may be there or may appear.
-	ErrOutcomeUnknown = errors.New("it is not known whether the write was applied")
-	// ErrStale: no replica has what the session saw.
-	ErrStale = errors.New("no replica has what the session saw")
+	// ErrOverloaded means that the request was shed or rate limited. It implies ErrUnavailable.
+	ErrOverloaded = errors.New("cluster overloaded")
+	// ErrTimeout means that the call timed out in the client or in the cluster (504).
+	ErrTimeout = errors.New("request timed out")
+	// ErrOutcomeUnknown means that the write may have taken effect, or may do so later.
+	ErrOutcomeUnknown = errors.New("write may or may not have been applied")
+	// ErrStale means that no replica that responded has caught up with the session.
+	ErrStale = errors.New("no replica has caught up with the session")
 	// ErrIncomplete ends a listing in which some partition could not be read.
-	ErrIncomplete = errors.New("the listing is not complete")
-	// ErrClosed: the client is closed.
-	ErrClosed = errors.New("the client is closed")
+	ErrIncomplete = errors.New("listing incomplete")
+	// ErrClosed means that Close was called.
+	ErrClosed = errors.New("client closed")
 )
 
-// Error is a failed call. Its text has no key and no value in it.
+// Error describes a failed call. Its message never contains a key or a value.
 type Error struct {
 	Op     string // "get", "put", "delete", ...
 	Bucket string
 
-	// Code is the contract's name of the failure, such as "quorum_unavailable". Codes
-	// of this package: "unreachable" (no node answered), "timeout" (the caller's time
-	// was over before any verdict), "canceled", "bad_answer".
+	// Code is the API's error code, such as "quorum_unavailable", or one of the client's own:
+	// "unreachable" (no node responded), "timeout" (the deadline passed without a response), "canceled",
+	// "closed" or "bad_answer".
 	Code   string
-	Status int // of HTTP; 0: no node answered
-	// Outcome is the fate of the write over all attempts: once one of them may have
-	// been applied, it stays Unknown whatever the later ones say.
+	Status int // HTTP status; 0 if no node responded
+	// Outcome covers all attempts of a write. Once an attempt may have been applied it stays Unknown,
+	// unless a strong bucket records that it rejected the write.
 	Outcome    Outcome
 	Retryable  bool          // the same call may succeed later
-	RetryAfter time.Duration // 0: the cluster named no time
-	Detail     string        // one sentence for a person
-	Quorum     *QuorumReport // nil: the request did not get that far
+	RetryAfter time.Duration // 0 if the cluster suggested no delay
+	Detail     string        // human-readable explanation
+	Quorum     *QuorumReport // nil if the request failed before the quorum stage
 
-	Context   Context // ErrNotFound in an eventual bucket: what the read has seen, to write with
-	ETag      ETag    // ErrPreconditionFailed: the current one; "": the key holds nothing
+	Context   Context // with ErrNotFound in an eventual bucket: the context to write with
+	ETag      ETag    // with ErrPreconditionFailed: the current ETag, or "" if the key has no value
 	Owners    []string
 	Ring      uint64
 	Epoch     uint64
 	Partition uint32
 	RequestID string
-	Node      string // that answered
+	Node      string // the responding node
 	Attempts  int
-	// IdempotencyKey of a write: with it the call may be repeated where Outcome is
-	// Unknown.
+	// IdempotencyKey identifies the write. Use it to retry if Outcome is Unknown.
 	IdempotencyKey string
 
-	Err error // the cause, where it is not the node's verdict
+	Err error // the underlying cause, if the error did not come from a node
 }
 
-// QuorumReport says how far a request got.
+// QuorumReport shows how close a failed request came to its quorum. See Receipt for the counts.
 type QuorumReport struct {
 	N, Need, Acks, Owners, Fallbacks int
 	Failed                           []Failure
 }
 
-// Failure is one node that did not count, and why.
+// Failure names a node that did not count toward a quorum, and the reason.
 type Failure struct{ Node, Reason string }
 
 func (e *Error) Error() string {
@@ -143,10 +142,10 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Unwrap gives the cause: context.DeadlineExceeded and the like.
+// Unwrap returns the underlying cause, such as context.DeadlineExceeded.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is compares with the sentinels of this package.
+// Is reports whether e matches target, one of this package's sentinel errors.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrNotFound:

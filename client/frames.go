@@ -21,24 +21,22 @@ import (
 )
 
 const (
-	// framesBackoffFirst and framesBackoffMost bound how long a node whose frames port
-	// could not be reached is not dialed again; whoever wants it meanwhile is told so.
-	framesBackoffFirst = 20 * time.Millisecond
-	framesBackoffMost  = time.Second
-	// framesStrong is the version of the messages from which on they carry what strong
-	// buckets have to tell.
+	// minFramesBackoff and maxFramesBackoff bound the delay before an unreachable frames port is dialed
+	// again. Until then, requests fail with the last dial error.
+	minFramesBackoff = 20 * time.Millisecond
+	maxFramesBackoff = time.Second
+	// framesStrong is the first protocol version that supports strong buckets.
 	framesStrong = 2
 )
 
-// framesTransport speaks frames: one connection to each node carries all requests at
-// once. Nodes that take no frames, and the endpoints while the ring is not known, are
-// spoken to by HTTP.
+// framesTransport multiplexes requests over one frames connection per node. It uses HTTP for nodes without
+// a frames port, and for the endpoints until the ring is known.
 type framesTransport struct {
 	cfg  *Config
 	dial frames.DialConfig
 	http *httpTransport
 
-	ctx  context.Context // ends with close
+	ctx  context.Context // canceled by close
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
@@ -47,21 +45,20 @@ type framesTransport struct {
 	closed bool
 }
 
-// framesLink is the way to one node.
+// framesLink is the connection state for one node.
 type framesLink struct {
-	conn    *frames.Conn  // nil: none yet
-	dialing chan struct{} // closed when the dial under way has ended; nil: none is
-	err     error         // of the last dial
-	backoff time.Duration
-	notYet  time.Time // no dial before
+	conn     *frames.Conn  // nil if not connected
+	dialing  chan struct{} // closed when the current dial ends; nil if not dialing
+	err      error         // from the last dial
+	backoff  time.Duration
+	nextDial time.Time // earliest time for the next dial
 }
 
-// newFramesTransport: token is the secret of frames-token-file, nil where the nodes
-// have none.
+// newFramesTransport returns a transport that authenticates with token, unless it is nil.
 func newFramesTransport(cfg *Config, token []byte) (*framesTransport, error) {
 	for _, e := range cfg.Endpoints {
 		if t, err := parseEndpoint(e); err == nil && t.tls {
-			return nil, errors.New("quorate: frames have no TLS, and the endpoints are https: use the transport HTTP")
+			return nil, errors.New("quorate: the Frames transport has no TLS: use the HTTP transport with https endpoints")
 		}
 	}
 	t := &framesTransport{cfg: cfg, http: newHTTPTransport(cfg), links: map[*target]*framesLink{}}
@@ -72,7 +69,6 @@ func newFramesTransport(cfg *Config, token []byte) (*framesTransport, error) {
 	return t, nil
 }
 
-// roundTrip is transport.
 func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request, p *response) error {
 	if to.frames == "" {
 		return t.http.roundTrip(ctx, to, q, p)
@@ -95,14 +91,14 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		notSent := errors.Is(err, frames.ErrNotSent)
 		return &netError{sent: !notSent, stale: errors.Is(err, frames.ErrGoAway), err: cause(ctx, err)}
 	}
-	if old && r.Status == 422 && r.Code == codeNotSupported { // a strong bucket, as it may be
+	if old && r.Status == 422 && r.Code == codeNotSupported { // possibly a strong bucket
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	p.fill(q, &r)
 	return nil
 }
 
-// tooLarge refuses what no node would read, as a node would.
+// tooLarge returns the error a node would give for a request that is too large to decode.
 func tooLarge(m *wire.ClientRequest) *Error {
 	err := m.Check()
 	switch {
@@ -116,9 +112,9 @@ func tooLarge(m *wire.ClientRequest) *Error {
 	return &Error{Status: 400, Code: "invalid_argument", Outcome: NotApplied, Detail: err.Error()}
 }
 
-// connect gives the connection to a node. However many want it, one dial runs at a
-// time, which no caller's end stops. anew dials in spite of the back-off.
-func (t *framesTransport) connect(ctx context.Context, to *target, anew bool) (*frames.Conn, error) {
+// connect returns the connection to a node. Concurrent callers share one dial, which continues if they are
+// canceled. force ignores the backoff.
+func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (*frames.Conn, error) {
 	for {
 		t.mu.Lock()
 		if t.closed {
@@ -136,7 +132,7 @@ func (t *framesTransport) connect(ctx context.Context, to *target, anew bool) (*
 			return c, nil
 		}
 		if l.dialing == nil {
-			if !anew && l.err != nil && time.Now().Before(l.notYet) {
+			if !force && l.err != nil && time.Now().Before(l.nextDial) {
 				err := l.err
 				t.mu.Unlock()
 				return nil, err
@@ -160,7 +156,7 @@ func (t *framesTransport) connect(ctx context.Context, to *target, anew bool) (*
 		if c != nil && c.Usable() {
 			return c, nil
 		}
-		anew = false // it ended at once: the next dial heeds the back-off
+		force = false // the connection closed at once, so respect the backoff
 	}
 }
 
@@ -180,8 +176,8 @@ func (t *framesTransport) redial(to *target, l *framesLink) {
 		l.backoff = 0
 	} else {
 		l.conn = nil
-		l.backoff = min(max(2*l.backoff, framesBackoffFirst), framesBackoffMost)
-		l.notYet = time.Now().Add(jitter(l.backoff))
+		l.backoff = min(max(2*l.backoff, minFramesBackoff), maxFramesBackoff)
+		l.nextDial = time.Now().Add(jitter(l.backoff))
 	}
 	close(l.dialing)
 	l.dialing = nil
@@ -194,7 +190,7 @@ func (t *framesTransport) redial(to *target, l *framesLink) {
 	}
 }
 
-// probe is transport: the node takes frames and knows the ring.
+// probe checks that the node accepts frames and knows the ring.
 func (t *framesTransport) probe(ctx context.Context, to *target) error {
 	if to.frames == "" {
 		return t.http.probe(ctx, to)
@@ -213,7 +209,6 @@ func (t *framesTransport) probe(ctx context.Context, to *target) error {
 	return nil
 }
 
-// forget is transport.
 func (t *framesTransport) forget(to *target) {
 	t.http.forget(to)
 	t.mu.Lock()
@@ -229,10 +224,9 @@ func (t *framesTransport) forget(to *target) {
 	}
 }
 
-// reap closes HTTP connections that have been idle for long; frames are one a node.
+// reap closes idle HTTP connections. The one frames connection per node stays open.
 func (t *framesTransport) reap(now time.Time) { t.http.reap(now) }
 
-// close is transport.
 func (t *framesTransport) close() {
 	t.mu.Lock()
 	t.closed = true
@@ -251,7 +245,7 @@ func (t *framesTransport) close() {
 	t.http.close()
 }
 
-// framesRequest is a request as frames carry it.
+// framesRequest converts q to its wire form.
 func framesRequest(q *request) wire.ClientRequest {
 	m := wire.ClientRequest{IfMatch: string(q.match), IfNoneMatch: string(q.noneMatch), Bucket: q.bucket, Key: []byte(q.key), Consistency: levelNames[q.level], R: uint32(q.r), W: uint32(q.w), PW: uint32(q.pw),
 		Sloppy: core.Tri(q.sloppy), TTL: q.ttl, Timeout: q.timeout, OwnerOnly: q.ownerOnly, Newest: q.newest, RingVersion: q.ring}
@@ -270,7 +264,7 @@ func framesRequest(q *request) wire.ClientRequest {
 	return m
 }
 
-// fill takes a verdict over.
+// fill populates p from a reply.
 func (p *response) fill(q *request, r *wire.ClientReply) {
 	p.status, p.context, p.contentType, p.servedBy = int(r.Status), Context(r.Context), r.ContentType, r.ServedBy
 	p.ring, p.epoch, p.partition, p.hasPartition = r.RingVersion, r.Epoch, r.Partition, r.HasPlace
@@ -287,12 +281,12 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 		p.counted = r.Strong.Count
 	}
 	switch {
-	case r.Status == 300 || r.Status == 409 && r.Siblings > 1 && !q.op.write(): // frames say 300 where HTTP says 409
+	case r.Status == 300 || r.Status == 409 && r.Siblings > 1 && !q.op.write(): // frames use 300 where HTTP uses 409
 		p.siblings = framesSiblings(r.Values)
 	case r.Status >= 400:
 		p.requestID = hex.EncodeToString(r.RequestID[:])
 		p.fault = framesFault(r, p)
-	case r.Status == 200 && q.op == opCount && !r.Strong.Counted: // by frames it is a GET
+	case r.Status == 200 && q.op == opCount && !r.Strong.Counted: // frames read a counter with a plain GET
 		p.status = 409
 		p.fault = &Error{Status: 409, Code: codeConflict, Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
 	case r.Status == 200 && q.op != opHead && !q.op.counter():
@@ -302,10 +296,10 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 	}
 }
 
-// strongETag is a version as HTTP has it.
+// strongETag formats a version as an HTTP ETag.
 func strongETag(v strong.Version) ETag {
-	var room [64]byte
-	b := append(room[:0], '"')
+	var buf [64]byte
+	b := append(buf[:0], '"')
 	for i, n := range [...]uint64{v.Incarnation, v.Epoch, v.Index} {
 		if i > 0 {
 			b = append(b, '.')

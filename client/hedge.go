@@ -7,31 +7,30 @@ import (
 )
 
 const (
-	// hedgeLeast keeps hedges out of the noise of a scheduler.
-	hedgeLeast = 500 * time.Microsecond
-	// hedgeBurst is how many hedges may be sent before their share of the reads counts.
+	// minHedgeDelay keeps scheduler noise from triggering hedges.
+	minHedgeDelay = 500 * time.Microsecond
+	// hedgeBurst is the number of hedges allowed before HedgeShare applies.
 	hedgeBurst = 10
-	// hedgeGrace is how long a second request that has lost may go on: its node serves
-	// it anyway, and a cancelled one costs its connection.
+	// hedgeGrace is how long a losing hedge may continue. Its node serves it anyway, and canceling it
+	// would close the connection.
 	hedgeGrace = 50 * time.Millisecond
-	// patienceMost is how many times the 95th percentile is waited for at most.
-	patienceMost = 8
-	// A hedge that wins makes the next ones come by a tenth sooner, one that loses by a
-	// thirty-third later; so about every fifth wins, and where all nodes are equally
-	// late, at saturation, they cease.
-	patienceWon, patienceLost = 900, 1030
+	// maxHedgeFactor caps the hedge delay, as a multiple of the 95th percentile.
+	maxHedgeFactor = 8
+	// A winning hedge shortens the delay by 10% and a losing one lengthens it by 3%. About one hedge in
+	// five therefore wins, and hedging stops at saturation, when all nodes are equally slow.
+	hedgeWon, hedgeLost = 900, 1030
 )
 
-// learn moves the patience, in thousandths, after a hedge.
-func (c *Client) learn(won bool) {
-	factor := int64(patienceLost)
+// adjustHedgeFactor adapts the hedge delay to the result of a hedge.
+func (c *Client) adjustHedgeFactor(won bool) {
+	factor := int64(hedgeLost)
 	if won {
-		factor = patienceWon
+		factor = hedgeWon
 	}
-	c.patience.Store(min(max(c.patience.Load()*factor/1000, 1000), patienceMost*1000))
+	c.hedgeFactor.Store(min(max(c.hedgeFactor.Load()*factor/1000, 1000), maxHedgeFactor*1000))
 }
 
-// hedgeAfter is when a second node is asked too; 0: never.
+// hedgeAfter returns the delay before a second node is asked, or 0 for no hedge.
 func (c *Client) hedgeAfter(k *call, share time.Duration) time.Duration {
 	if k.noHedge || !k.keyed || k.req.op.write() || c.hedges == nil || k.primaryOnly() {
 		return 0
@@ -41,36 +40,36 @@ func (c *Client) hedgeAfter(k *call, share time.Duration) time.Duration {
 	if wait == 0 {
 		return 0
 	}
-	wait = max(wait, hedgeLeast) * time.Duration(c.patience.Load()) / 1000
+	wait = max(wait, minHedgeDelay) * time.Duration(c.hedgeFactor.Load()) / 1000
 	if wait >= share {
 		return 0
 	}
 	return wait
 }
 
-// duel is a read that may be sent to two nodes. The first good answer wins; the
-// other request is cancelled.
-type duel struct {
+// hedgedRead is a read that may go to two nodes. The first usable response wins, and the other request is
+// canceled.
+type hedgedRead struct {
 	mu     sync.Mutex
-	over   bool               // the first request has its answer
-	cancel context.CancelFunc // of the second, once it is sent
-	second chan *Error        // what became of the second
+	over   bool               // the first request has returned
+	cancel context.CancelFunc // cancels the second request; nil until it is sent
+	second chan *Error        // result of the second request
 	node   *node
 	resp   response
 }
 
-// hedged is one, with a second request once the first is late. cancel1 ends the
-// first one's context, one1.
-func (c *Client) hedged(ctx, one1 context.Context, cancel1 context.CancelFunc, k *call, n *node, share, wait time.Duration) *Error {
-	d := &duel{second: make(chan *Error, 1)}
-	q := k.req // the first changes k.req while the second runs
+// hedged is like send, but asks a second node if the first has not responded after wait. cancel1 cancels
+// reqCtx, the first request's context.
+func (c *Client) hedged(ctx, reqCtx context.Context, cancel1 context.CancelFunc, k *call, n *node, share, wait time.Duration) *Error {
+	d := &hedgedRead{second: make(chan *Error, 1)}
+	q := k.req // copied, because the first request modifies k.req
 	timer := time.AfterFunc(wait, func() {
 		if c.enter() {
 			defer c.wg.Done()
-			c.second(ctx, d, k, n, &q, share-wait, cancel1)
+			c.sendHedge(ctx, d, k, n, &q, share-wait, cancel1)
 		}
 	})
-	f := c.one(ctx, one1, k, n, &k.req, &k.resp, true)
+	f := c.send(ctx, reqCtx, k, n, &k.req, &k.resp, true)
 	timer.Stop()
 	d.mu.Lock()
 	d.over = true
@@ -81,8 +80,8 @@ func (c *Client) hedged(ctx, one1 context.Context, cancel1 context.CancelFunc, k
 	}
 	if f == nil || !f.Retryable && f.Code != codeCanceled {
 		time.AfterFunc(hedgeGrace, cancel2)
-		c.learn(false)
-		return f // the first is the answer
+		c.adjustHedgeFactor(false)
+		return f // the first request wins
 	}
 	defer cancel2()
 	var f2 *Error
@@ -94,7 +93,7 @@ func (c *Client) hedged(ctx, one1 context.Context, cancel1 context.CancelFunc, k
 	k.try(d.node)
 	if f2 == nil {
 		c.stats.hedgeWins.Add(1)
-		c.learn(true)
+		c.adjustHedgeFactor(true)
 		k.resp = d.resp
 		return nil
 	}
@@ -104,8 +103,8 @@ func (c *Client) hedged(ctx, one1 context.Context, cancel1 context.CancelFunc, k
 	return f
 }
 
-// second is the other request of a duel.
-func (c *Client) second(ctx context.Context, d *duel, k *call, first *node, q *request, share time.Duration, cancel1 context.CancelFunc) {
+// sendHedge sends the second request of a hedged read.
+func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *node, q *request, share time.Duration, cancel1 context.CancelFunc) {
 	d.mu.Lock()
 	if d.over {
 		d.mu.Unlock()
@@ -116,13 +115,13 @@ func (c *Client) second(ctx context.Context, d *duel, k *call, first *node, q *r
 		d.mu.Unlock()
 		return
 	}
-	one, cancel := context.WithTimeout(context.WithoutCancel(ctx), share)
+	reqCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), share)
 	d.cancel = cancel
 	d.node = n
 	d.mu.Unlock()
 	c.stats.hedges.Add(1)
 	q.timeout = nodeTimeout(share)
-	f := c.one(ctx, one, k, n, q, &d.resp, false)
+	f := c.send(ctx, reqCtx, k, n, q, &d.resp, false)
 	d.second <- f
 	cancel()
 	if f == nil || !f.Retryable && f.Code != codeCanceled {

@@ -14,31 +14,29 @@ import (
 )
 
 const (
-	// idleTimeout is shorter than that of the nodes (3 minutes) and of the usual
-	// balancers (60 s), so that a connection is closed from here, not under a request.
+	// idleTimeout is shorter than that of nodes (3 minutes) and common load balancers (60 s), so that the
+	// other side never closes a connection just as it is reused.
 	idleTimeout = 50 * time.Second
-	// checkAfter is how long a connection may have been idle before it is looked at
-	// whether the other side has closed it.
+	// checkAfter is the idle time after which a connection is checked before reuse.
 	checkAfter = 50 * time.Millisecond
-	// readBuffer holds the head of a usual answer.
+	// readBuffer fits the headers of a typical response.
 	readBuffer = 4 << 10
-	// inlineValue is the largest value that is copied behind its head, to go out in one
-	// write; a larger one is written from where it is.
+	// inlineValue is the largest value that is copied into the header buffer for a single write. Larger
+	// values are written without copying.
 	inlineValue = 16 << 10
-	// keepBuffer is the largest write buffer that stays with a connection.
+	// keepBuffer is the largest write buffer that an idle connection keeps.
 	keepBuffer = 64 << 10
 )
 
 // aLongTimeAgo is a deadline that has passed.
 var aLongTimeAgo = time.Unix(1, 0)
 
-// httpTransport speaks HTTP/1.1 with requests and answers of the data path only. It
-// is not net/http because that costs two more goroutines and some 50 allocations a
-// request, and because here a value is not touched any more once a call has returned.
+// httpTransport is a minimal HTTP/1.1 client for single-key requests. net/http would cost two more
+// goroutines and about 50 allocations per request, and may still read a value after the call has returned.
 type httpTransport struct {
 	cfg   *Config
 	pools sync.Map // *target -> *pool
-	web   *web     // probes
+	web   *web     // for probes
 
 	mu     sync.Mutex
 	closed bool
@@ -46,26 +44,26 @@ type httpTransport struct {
 
 func newHTTPTransport(cfg *Config) *httpTransport { return &httpTransport{cfg: cfg, web: newWeb(cfg)} }
 
-// pool is the connections to one node.
+// pool holds the connections to one node.
 type pool struct {
 	to    *target
-	slots chan struct{} // a place for each request at a time
+	slots chan struct{} // semaphore for concurrent requests
 
 	mu     sync.Mutex
-	idle   []*httpConn // the last one used is the first one taken
+	idle   []*httpConn // LIFO
 	open   map[*httpConn]struct{}
 	closed bool
 }
 
-// httpConn is one connection; one request at a time owns it.
+// httpConn is a connection, used by one request at a time.
 type httpConn struct {
 	net.Conn
-	raw  net.Conn // below TLS
+	raw  net.Conn // the connection beneath TLS
 	br   *bufio.Reader
 	out  []byte
-	line []byte // a header line longer than br
+	line []byte // holds a header line that does not fit in br
 	used time.Time
-	// names that answers repeat, so that they are not allocated each time
+	// The most recent header values, reused to avoid allocations.
 	servedBy, contentType string
 }
 
@@ -82,7 +80,6 @@ func (t *httpTransport) pool(to *target) (*pool, error) {
 	return p.(*pool), nil
 }
 
-// roundTrip is transport.
 func (t *httpTransport) roundTrip(ctx context.Context, to *target, q *request, p *response) error {
 	pool, err := t.pool(to)
 	if err != nil {
@@ -101,7 +98,7 @@ func (t *httpTransport) roundTrip(ctx context.Context, to *target, q *request, p
 	return t.exchange(ctx, pool, conn, fresh, q, p)
 }
 
-// cause is ctx's error where that is why err came.
+// cause returns ctx's error if ctx has ended, and err otherwise.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -109,19 +106,18 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// exchange sends q and reads the answer over conn, and keeps conn if it can be used
-// again.
+// exchange sends q and reads the response. It returns conn to the pool if it is reusable.
 func (t *httpTransport) exchange(ctx context.Context, pool *pool, conn *httpConn, fresh bool, q *request, p *response) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(aLongTimeAgo) })
 	wrote := conn.send(pool.to, q)
 	if wrote != nil && ctx.Err() == nil {
-		// The node may have answered before it had all of the request: a value that is
-		// too large, for one. Whatever it said is there already.
+		// The node may have responded before reading the whole request, for example to reject a large
+		// value. If so, the response has already arrived.
 		_ = conn.SetReadDeadline(time.Now().Add(earlyAnswer))
 	}
 	begun, keep, err := conn.receive(q, p)
 	if !stop() || wrote != nil {
-		keep = false // its deadline is spent
+		keep = false // a deadline has been set on it
 	}
 	if err == nil {
 		pool.put(conn, keep)
@@ -134,8 +130,7 @@ func (t *httpTransport) exchange(ctx context.Context, pool *pool, conn *httpConn
 	return &netError{sent: true, stale: !fresh && !begun && ctx.Err() == nil, err: cause(ctx, err)}
 }
 
-// earlyAnswer is how long an answer is waited for after the request could not be
-// written: it is in the socket or it does not come.
+// earlyAnswer is how long to wait for a response after writing the request failed.
 const earlyAnswer = 50 * time.Millisecond
 
 // connect takes an idle connection or dials.
@@ -191,7 +186,7 @@ func (p *pool) take() *httpConn {
 	return c
 }
 
-// put gives a connection back, or closes it.
+// put returns a connection to the pool, or closes it.
 func (p *pool) put(c *httpConn, keep bool) {
 	if keep {
 		c.used = time.Now()
@@ -207,7 +202,7 @@ func (p *pool) put(c *httpConn, keep bool) {
 	}
 	delete(p.open, c)
 	p.mu.Unlock()
-	_ = c.Close() // nothing is lost by it: the answer is read, or an error is reported
+	_ = c.Close() // the response was read or an error is already being reported
 }
 
 func (p *pool) add(c *httpConn) bool {
@@ -219,8 +214,8 @@ func (p *pool) add(c *httpConn) bool {
 	return !p.closed
 }
 
-// drop closes idle connections that were last used before a time; those in use are
-// left, unless all is set.
+// drop closes idle connections last used before the given time. If all is set, it also closes the pool and
+// the connections in use.
 func (p *pool) drop(before time.Time, all bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -243,7 +238,7 @@ func (p *pool) drop(before time.Time, all bool) {
 	}
 }
 
-// reap closes connections that have been idle for long.
+// reap closes connections that have been idle for idleTimeout.
 func (t *httpTransport) reap(now time.Time) {
 	t.pools.Range(func(_, p any) bool {
 		p.(*pool).drop(now.Add(-idleTimeout), false)
@@ -251,23 +246,20 @@ func (t *httpTransport) reap(now time.Time) {
 	})
 }
 
-// forget is transport.
 func (t *httpTransport) forget(to *target) {
 	if p, ok := t.pools.Load(to); ok {
 		p.(*pool).drop(time.Now().Add(time.Hour), false)
 	}
 }
 
-// probe is transport.
 func (t *httpTransport) probe(ctx context.Context, to *target) error {
-	status, _, err := t.web.do(ctx, to, &webRequest{method: http.MethodGet, path: "/readyz", most: readBuffer})
+	status, _, err := t.web.do(ctx, to, &webRequest{method: http.MethodGet, path: "/readyz", limit: readBuffer})
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("not ready: %d", status)
 	}
 	return err
 }
 
-// close is transport.
 func (t *httpTransport) close() {
 	t.mu.Lock()
 	t.closed = true

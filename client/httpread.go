@@ -11,30 +11,30 @@ import (
 )
 
 const (
-	// headMax bounds the head of an answer: a token of 1,024 actors is 24 KiB.
+	// headMax bounds the response headers. A context with 1,024 actors takes 24 KiB.
 	headMax = 64 << 10
 	// bodyMax bounds a body: the largest object, 8 MiB, as base64 in JSON.
 	bodyMax = 12 << 20
 )
 
-// errBadAnswer is an answer that is not HTTP as a node speaks it.
-var errBadAnswer = errors.New("the answer is not one of a quorate node")
+// errBadAnswer marks a response that a quorate node would not send.
+var errBadAnswer = errors.New("not a valid quorate response")
 
 func badAnswer(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errBadAnswer, fmt.Sprintf(format, args...))
 }
 
-// answerHead is what of a head does not go into the response.
+// answerHead holds the header state that only the parser needs.
 type answerHead struct {
-	length  int64 // -1: not given
+	length  int64 // -1 if absent
 	chunked bool
 	close   bool
 	retryMS int64 // Retry-After
-	left    int   // bytes the head may still have
+	left    int   // header bytes still allowed
 }
 
-// receive reads the answer to q. begun tells that something of it came, keep that
-// the connection can be used again.
+// receive reads the response to q. begun reports whether any of it arrived, and keep whether the
+// connection is reusable.
 func (c *httpConn) receive(q *request, p *response) (begun, keep bool, err error) {
 	h := answerHead{length: -1, left: headMax}
 	for {
@@ -61,7 +61,7 @@ func (c *httpConn) receive(q *request, p *response) (begun, keep bool, err error
 	return true, ended && !h.close, nil
 }
 
-// readLine gives the next line without its end, good until the next read.
+// readLine returns the next line without its terminator. It is valid until the next read.
 func (c *httpConn) readLine(h *answerHead) ([]byte, error) {
 	line, err := c.br.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -74,7 +74,7 @@ func (c *httpConn) readLine(h *answerHead) ([]byte, error) {
 		line = c.line
 	}
 	if h.left -= len(line); h.left < 0 {
-		return nil, badAnswer("its head is longer than %d bytes", headMax)
+		return nil, badAnswer("headers exceed %d bytes", headMax)
 	}
 	if err != nil {
 		if errors.Is(err, io.EOF) {
@@ -93,16 +93,16 @@ func (c *httpConn) readStatus(h *answerHead) (status int, minor byte, err error)
 		return 0, 0, err
 	}
 	if len(line) < 12 || string(line[:7]) != "HTTP/1." || line[8] != ' ' {
-		return 0, 0, badAnswer("it does not begin with a status line")
+		return 0, 0, badAnswer("missing status line")
 	}
 	for _, d := range line[9:12] {
 		if d < '0' || d > '9' {
-			return 0, 0, badAnswer("its status is no number")
+			return 0, 0, badAnswer("status is not a number")
 		}
 		status = 10*status + int(d-'0')
 	}
 	if status < 100 {
-		return 0, 0, badAnswer("its status is %d", status)
+		return 0, 0, badAnswer("unexpected status %d", status)
 	}
 	return status, line[7], nil
 }
@@ -118,7 +118,7 @@ func (c *httpConn) readHeaders(h *answerHead, p *response) error {
 		}
 		at := bytes.IndexByte(line, ':')
 		if at <= 0 {
-			return badAnswer("a header line without a colon")
+			return badAnswer("header line without a colon")
 		}
 		if err := c.header(h, p, line[:at], bytes.Trim(line[at+1:], " \t")); err != nil {
 			return err
@@ -126,13 +126,13 @@ func (c *httpConn) readHeaders(h *answerHead, p *response) error {
 	}
 }
 
-// header takes one header line. Lengths first: most lines are told apart by them.
+// header parses one header. The switch is cheap because most names differ in length.
 func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 	switch {
 	case is(name, "content-length"):
 		n, ok := parseUint(v)
 		if !ok || n > bodyMax && p.status != 200 || h.length >= 0 && h.length != int64(n) || n > 1<<40 {
-			return badAnswer("its length is wrong or above %d bytes", bodyMax)
+			return badAnswer("Content-Length is invalid or above %d bytes", bodyMax)
 		}
 		h.length = int64(n)
 	case is(name, "content-type"):
@@ -171,7 +171,7 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 		}
 	case is(name, "transfer-encoding"):
 		if !is(v, "chunked") {
-			return badAnswer("a transfer encoding that is not chunked")
+			return badAnswer("unsupported transfer encoding")
 		}
 		h.chunked = true
 	case is(name, "connection"):
@@ -184,20 +184,20 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 	return nil
 }
 
-// readBody reads what belongs to the answer. ended tells that its end is known, so
-// that another answer can follow.
+// readBody reads the response body. ended reports whether the reader is now at the start of the next
+// response.
 func (c *httpConn) readBody(h *answerHead, q *request, status int) (body []byte, ended bool, err error) {
 	switch {
 	case q.op == opHead || status == 204 || status == 304:
 		return nil, true, nil
 	case h.chunked:
-		// Never from a node on this path, but from what may stand before it. The
-		// connection is not used again, so the trailer may stay where it is.
+		// Only proxies send chunks on this path. The connection is not reused, so the trailer can stay
+		// unread.
 		body, err = readAll(httputil.NewChunkedReader(c.br))
 	case h.length < 0:
 		body, err = readAll(c.br)
 	case h.length > bodyMax:
-		err = badAnswer("its body has %d bytes, more than %d", h.length, bodyMax)
+		err = badAnswer("body of %d bytes exceeds %d", h.length, bodyMax)
 	default:
 		body = make([]byte, h.length)
 		_, err = io.ReadFull(c.br, body)
@@ -212,12 +212,12 @@ func (c *httpConn) readBody(h *answerHead, q *request, status int) (body []byte,
 func readAll(r io.Reader) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r, bodyMax+1))
 	if err == nil && len(body) > bodyMax {
-		err = badAnswer("its body has more than %d bytes", bodyMax)
+		err = badAnswer("body exceeds %d bytes", bodyMax)
 	}
 	return body, err
 }
 
-// finish fills in what depends on status and body.
+// finish sets the fields that depend on the status and body.
 func (p *response) finish(q *request, h *answerHead, body []byte) error {
 	switch {
 	case p.status == 200 && q.op == opHead:
@@ -226,14 +226,14 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 		return p.parseCounter(body)
 	case p.status == 200 && !q.op.write():
 		p.value, p.size = body, int64(len(body))
-	case p.status == 300 || p.status == 409 && p.count > 1 && !q.op.write(): // 300: a node of an older build
+	case p.status == 300 || p.status == 409 && p.count > 1 && !q.op.write(): // older nodes send 300
 		if q.op == opHead {
 			return nil
 		}
 		return p.parseSiblings(body)
 	case p.status == 200 || p.status == 201 || p.status == 204 || p.status == 304:
 	case p.status < 400:
-		return badAnswer("its status is %d", p.status)
+		return badAnswer("unexpected status %d", p.status)
 	default:
 		p.fault = parseProblem(p.status, body)
 		if p.fault.ETag == "" && p.status == 412 {
@@ -242,7 +242,7 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 		if q.op == opHead && p.status == 404 && p.servedBy != "" {
 			p.fault.Code = codeBucketNotFound
 			if p.hasPartition {
-				p.fault.Code = codeKeyNotFound // it got as far as the key
+				p.fault.Code = codeKeyNotFound // the request reached a partition, so the bucket exists
 			}
 		}
 		if p.fault.RetryAfter == 0 {
@@ -252,7 +252,7 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 	return nil
 }
 
-// is compares a header's name, or a token, without regard to case. b is ASCII.
+// is reports whether the ASCII text b equals lower, ignoring case.
 func is(b []byte, lower string) bool {
 	if len(b) != len(lower) {
 		return false
@@ -291,8 +291,8 @@ func parseUint(b []byte) (n uint64, ok bool) {
 	return n, true
 }
 
-// parseReceipt reads "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2". Members
-// that it does not know are left out, those that are missing are 0.
+// parseReceipt parses "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2". It ignores unknown fields
+// and leaves missing ones 0.
 func parseReceipt(b []byte) (r Receipt) {
 	for item := range bytes.SplitSeq(b, []byte{','}) {
 		name, value, _ := bytes.Cut(bytes.TrimSpace(item), []byte{'='})

@@ -6,7 +6,6 @@ import (
 	"strconv"
 )
 
-// send writes q.
 func (c *httpConn) send(to *target, q *request) error {
 	c.out = appendRequest(c.out[:0], to, q)
 	if q.op == opIncrement {
@@ -24,7 +23,7 @@ func (c *httpConn) send(to *target, q *request) error {
 	return err
 }
 
-// appendRequest appends the head of q.
+// appendRequest appends the request line and headers of q.
 func appendRequest(b []byte, to *target, q *request) []byte {
 	switch q.op {
 	case opHead:
@@ -69,7 +68,7 @@ func appendRequest(b []byte, to *target, q *request) []byte {
 	return append(b, '\r', '\n')
 }
 
-// header appends a line, if there is a value. Values were checked to be printable.
+// header appends a header unless value is empty. call.check has validated the value.
 func header(b []byte, name, value string) []byte {
 	if value == "" {
 		return b
@@ -80,7 +79,7 @@ func header(b []byte, name, value string) []byte {
 	return append(b, '\r', '\n')
 }
 
-// appendTarget appends path and query.
+// appendTarget appends the path and query.
 func appendTarget(b []byte, q *request) []byte {
 	if q.op.counter() {
 		b = append(b, "/v1/counter/"...)
@@ -89,7 +88,7 @@ func appendTarget(b []byte, q *request) []byte {
 	}
 	b = appendEscaped(b, q.bucket)
 	if q.key == "." || q.key == ".." {
-		// Proxies take these away from a path, escaped or not.
+		// Proxies remove dot segments from a path even if they are escaped.
 		b = append(b, "?key64="...)
 		b = base64.RawURLEncoding.AppendEncode(b, []byte(q.key))
 		return appendQuery(b, '&', q)
@@ -98,7 +97,7 @@ func appendTarget(b []byte, q *request) []byte {
 	return appendQuery(appendEscaped(b, q.key), '?', q)
 }
 
-// appendQuery appends what a request chooses, the first member after sep.
+// appendQuery appends the query parameters, starting with the separator sep.
 func appendQuery(b []byte, sep byte, q *request) []byte {
 	number := func(name string, v int8) {
 		if v != 0 {
@@ -138,8 +137,8 @@ func appendQuery(b []byte, sep byte, q *request) []byte {
 
 const upperHex = "0123456789ABCDEF"
 
-// appendEscaped percent-encodes everything but RFC 3986's unreserved characters,
-// slashes too: what is between here and the node must see one segment.
+// appendEscaped percent-encodes all but RFC 3986's unreserved characters. It encodes slashes so that
+// proxies see a single path segment.
 func appendEscaped(b []byte, s string) []byte {
 	for i := range len(s) {
 		c := s[i]

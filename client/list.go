@@ -9,15 +9,14 @@ import (
 	"strconv"
 )
 
-// ListOptions choose what List walks over. The zero value is the whole bucket.
+// ListOptions selects the keys that List returns. The zero value selects the whole bucket.
 type ListOptions struct {
-	Prefix string // of the keys
+	Prefix string // only keys with this prefix
 	Start  string // first key, inclusive
-	Values bool   // with values
-	// Limit ends the walk after so many keys; 0: none.
+	Values bool   // include values
+	// Limit is the maximum number of keys; 0 means no limit.
 	Limit int
-	// PageSize is how many keys are fetched at a time, at most 1,000; 0: 1,000, and 100
-	// with Values.
+	// PageSize is the number of keys per request, at most 1,000. The default is 1,000, or 100 with Values.
 	PageSize int
 }
 
@@ -26,14 +25,14 @@ type Item struct {
 	Key         string
 	ETag        ETag
 	ContentType string // of the newest sibling
-	Siblings    int    // values there are; 1 as a rule
-	Data        []byte // with Values, where there is one value
+	Siblings    int    // number of values, usually 1
+	Data        []byte // with ListOptions.Values: the only value; siblings are in Values
 	Values      []Sibling
-	Context     Context // with Values, in an eventual bucket: to write with
+	Context     Context // with ListOptions.Values in an eventual bucket: the context to write with
 }
 
-// listMax bounds one page: 16 values at their hard cap as base64, and more of them
-// only while they are small.
+// listMax bounds a page. It fits 16 values of the maximum size in base64; a page has more values only if
+// they are small.
 const listMax = 128 << 20
 
 type pageJSON struct {
@@ -51,12 +50,9 @@ type pageJSON struct {
 	Complete bool   `json:"complete"`
 }
 
-// List walks over the keys of a bucket in the order of their bytes, page by page,
-// reading one replica of each partition: a key written a moment ago may be missing. An
-// error ends it. If some partition could not be read, the last pair is ErrIncomplete:
-// keys are missing.
-//
-//	for item, err := range b.List(ctx, client.ListOptions{Prefix: "user:"}) { ... }
+// List iterates over a bucket's keys in byte order. It reads one replica of each partition, so it may miss
+// a recent write. Iteration stops at the first error. If a partition could not be read, keys are missing
+// and List ends with ErrIncomplete.
 func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		left, cursor, complete := o.Limit, "", true
@@ -111,7 +107,7 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	var page *pageJSON
 	k := &call{req: request{op: opMulti, bucket: b.name}}
 	path := string(appendEscaped([]byte("/v1/kv/"), b.name)) + "?" + q.Encode()
-	k.exchange = b.c.web.exchange(&webRequest{method: "GET", path: path, most: listMax}, func(body []byte) error {
+	k.exchange = b.c.web.exchange(&webRequest{method: "GET", path: path, limit: listMax}, func(body []byte) error {
 		page = new(pageJSON)
 		return json.Unmarshal(body, page)
 	})
@@ -133,7 +129,7 @@ func (p *pageJSON) item(i int) (Item, error) {
 	}
 	key, err := base64.RawURLEncoding.DecodeString(row.Key64)
 	if err != nil || len(key) == 0 {
-		return Item{}, badAnswer("a row of the listing has no key")
+		return Item{}, badAnswer("listing entry without a key")
 	}
 	item.Key = string(key)
 	return item, nil

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// Got is what GetMany found under one key: a Value or an error.
+// Got is the result of GetMany for one key: a Value or an error.
 type Got struct {
 	Key   string
 	Value *Value
 	Err   error
 }
 
-// GetMany reads many keys, each on its own: the results are in the order of keys, and
-// are not a snapshot. Options that speak of one key (ReadAfter, IfNoneMatch) are
-// refused. The error is of the whole: nothing was asked.
+// GetMany reads many keys independently, not as a snapshot, and returns the results in the order of keys.
+// It rejects the single-key options ReadAfter and IfNoneMatch. A non-nil error means that nothing was
+// sent.
 func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) ([]Got, error) {
 	k := b.call(opMulti, "")
 	for _, o := range opts {
 		o.applyGet(k)
 	}
 	if k.req.after != "" || k.req.noneMatch != "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Detail: "ReadAfter and IfNoneMatch speak of one key, not of many"})
+		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Detail: "ReadAfter and IfNoneMatch cannot be used with GetMany"})
 	}
 	out := make([]Got, len(keys))
 	for i, key := range keys {
@@ -44,7 +44,7 @@ func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) 
 	return out, nil
 }
 
-// getEach reads each key by a request of its own.
+// getEach reads each key with a separate request.
 func (b *Bucket) getEach(ctx context.Context, out []Got, opts []GetOption) {
 	at := make([]*Got, len(out))
 	for i := range out {
@@ -53,7 +53,7 @@ func (b *Bucket) getEach(ctx context.Context, out []Got, opts []GetOption) {
 	inParallel(at, singlesAtOnce, func(g *Got) { g.Value, g.Err = b.Get(ctx, g.Key, opts...) })
 }
 
-// within gives ctx a deadline if it has none.
+// within applies the client's timeout if ctx has no deadline.
 func (c *Client) within(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, has := ctx.Deadline(); has {
 		return ctx, func() {}
@@ -61,13 +61,13 @@ func (c *Client) within(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeout(ctx, c.cfg.Timeout)
 }
 
-// getChunk asks one node for its part, and gives the keys to be asked for again.
+// getChunk reads one chunk and returns the items to retry.
 func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got) (again []int, why *Error) {
 	var ask struct {
 		Keys   []string `json:"keys,omitempty"`
 		Keys64 []string `json:"keys64,omitempty"`
 	}
-	order := make([]int, 0, len(c.items)) // the answer's: texts first
+	order := make([]int, 0, len(c.items)) // response order: text keys first
 	var rest []int
 	for _, i := range c.items {
 		if asText(out[i].Key) {
@@ -85,7 +85,7 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 		for _, i := range c.items {
 			out[i].Err = f
 		}
-		return nil, nil // its own attempts were made
+		return nil, nil // post has already retried
 	}
 	for at, i := range order {
 		r := &answer.Results[at]
@@ -114,14 +114,14 @@ func (r *resultJSON) value() *Value {
 	return v
 }
 
-// post sends JSON to a route of the bucket and reads the JSON that comes back.
+// post sends JSON to one of the bucket's routes and decodes exactly want results.
 func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency string, ask any, answer *resultsJSON, want int) *Error {
 	k := &call{req: request{op: o, bucket: b.name, idempotency: idempotency}, prefer: to, once: o == opBatch && idempotency == ""}
 	body, err := json.Marshal(ask)
 	if err != nil {
 		return b.c.end(k, &Error{Code: codeInternal, Outcome: NotApplied, Err: err})
 	}
-	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, most: manyMax}
+	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, limit: manyMax}
 	if idempotency != "" {
 		q.header = map[string]string{"Idempotency-Key": idempotency}
 	}
@@ -141,18 +141,18 @@ func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency st
 // Operation is one write of a Batch.
 type Operation struct {
 	Key         string
-	Delete      bool // else it is a put of Data
+	Delete      bool // if false, the operation puts Data
 	Data        []byte
-	ContentType string        // "": application/octet-stream
-	TTL         time.Duration // 0: the bucket's; Forever: none
-	Context     Context       // what the write replaces; "": what its coordinator holds
+	ContentType string        // defaults to application/octet-stream
+	TTL         time.Duration // 0 means the bucket's default; Forever disables expiry
+	Context     Context       // what the write replaces; see With
 
-	// Of strong buckets: the write is done only if the key is as these want it.
-	IfMatch  ETag // what the key holds
-	IfAbsent bool // the key holds nothing
+	// Preconditions, for strong buckets only.
+	IfMatch  ETag // the key must have this ETag
+	IfAbsent bool // the key must have no value
 }
 
-// Done is what became of one Operation: a Result or an error.
+// Done is the outcome of one Operation: a Result or an error.
 type Done struct {
 	Key    string
 	Result *Result
@@ -174,19 +174,19 @@ type operationJSON struct {
 	Idempotency string  `json:"idempotency_key,omitempty"`
 }
 
-// Batch writes many keys in few requests. It is not atomic: each operation has a
-// result of its own, in the order of ops. Those on one key are done in that order. W, PW, Sloppy and the like hold for all; With
-// and IdempotencyKey are refused, as are IfMatch and IfAbsent, which an Operation has for
-// itself. Operations that were not applied are tried again; one whose outcome is unknown
-// is repeated in a strong bucket, where it acts once, else only together with its whole
-// request. The error is of the whole: nothing was sent.
+// Batch writes many keys in few requests. It is not atomic: it returns one result per operation, in order.
+// Operations on the same key run in order. Options apply to all operations; With, IdempotencyKey, IfMatch
+// and IfAbsent are rejected (see Operation). A non-nil error means that nothing was sent.
+//
+// Operations that were not applied are retried. One with an unknown outcome is retried on its own only in
+// a strong bucket, where it takes effect once; otherwise only its whole request is retried.
 func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption) ([]Done, error) {
 	k := b.call(opBatch, "")
 	for _, o := range opts {
 		o.applyPut(k)
 	}
 	if k.req.context != "" || k.req.idempotency != "" || k.req.match != "" || k.req.noneMatch != "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "With, IdempotencyKey, IfMatch and IfAbsent speak of one write, not of many"})
+		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "With, IdempotencyKey, IfMatch and IfAbsent cannot be used with Batch"})
 	}
 	out := make([]Done, len(ops))
 	for i := range ops {
@@ -196,7 +196,7 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	defer cancel()
 	ids := b.batchIDs(k, ops)
 	query := string(appendQuery(nil, '?', &k.req))
-	for _, items := range inTurn(ops) {
+	for _, items := range splitByKeyOrder(ops) {
 		b.rounds(ctx, items,
 			func(items []int) []*chunk {
 				return b.chunks(opPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
@@ -208,9 +208,9 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	return out, nil
 }
 
-// inTurn deals operations out so that each part has a key once: what is written to a key
-// later must not be overtaken, by another request or by another try.
-func inTurn(ops []Operation) (parts [][]int) {
+// splitByKeyOrder splits ops into sequential parts in which each key occurs once, so that parallel
+// requests and retries cannot reorder the writes to a key.
+func splitByKeyOrder(ops []Operation) (parts [][]int) {
 	times := make(map[string]int, len(ops))
 	for i := range ops {
 		n := times[ops[i].Key]
@@ -222,8 +222,8 @@ func inTurn(ops []Operation) (parts [][]int) {
 	return parts
 }
 
-// batchIDs names each operation on its own, where that makes a repeat of it act once;
-// nil elsewhere.
+// batchIDs returns an idempotency key per operation, or nil unless the bucket is known to be strong and
+// retries are allowed.
 func (b *Bucket) batchIDs(k *call, ops []Operation) []string {
 	strong := b.known.strong.Load()
 	for i := range ops {
@@ -274,8 +274,8 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 				f.IdempotencyKey = ids[i]
 			}
 			out[i].fail(f)
-			// Not what is unknown without an id of its own: at another place of another
-			// request it would be another write.
+			// An unknown outcome can be retried only with the operation's own idempotency key. Without
+			// one, it would count as a new write in the next request.
 			if (f.Outcome == NotApplied || ids != nil) && decide(o, ids == nil, f).again {
 				again, why = append(again, i), f
 			}
@@ -289,8 +289,8 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 	return again, why
 }
 
-// fail notes why an attempt failed. Once one of them may have been applied the outcome
-// stays unknown, but for the refusal of a condition under an id of its own.
+// fail records a failed attempt. An unknown outcome stays unknown, unless a precondition fails under the
+// operation's own idempotency key (see call.settled).
 func (d *Done) fail(f *Error) {
 	if d.unknown && (f.Code != codePrecondition || f.IdempotencyKey == "") {
 		f.Outcome = Unknown

@@ -8,43 +8,41 @@ import (
 )
 
 const (
-	// latencyFloor is what a node counts as that has not been used lately: low, so that
-	// it is tried again.
+	// latencyFloor is the latency assumed for an unused node. It is low so that the node is tried again.
 	latencyFloor = 50 * time.Microsecond
-	// latencyHalf is how long a latency that is not renewed takes to count half.
-	latencyHalf = 250 * time.Millisecond
-	// penaltyFirst and penaltyMost bound how long a node that failed is left alone
-	// before it is probed: a restart takes a second or so.
-	penaltyFirst = 100 * time.Millisecond
-	penaltyMost  = 5 * time.Second
-	// busyMost bounds how long a node is avoided because it asked for it.
-	busyMost = time.Second
-	// probeTimeout is short: a node that answers /readyz later is of no use.
+	// latencyHalfLife is the half-life of a latency estimate without new samples.
+	latencyHalfLife = 250 * time.Millisecond
+	// minProbeDelay and maxProbeDelay bound the delay before a failed node is probed. A restart takes
+	// about a second.
+	minProbeDelay = 100 * time.Millisecond
+	maxProbeDelay = 5 * time.Second
+	// maxBusy bounds how long an overloaded node is avoided.
+	maxBusy = time.Second
+	// probeTimeout is short because a slower node is not worth using.
 	probeTimeout = time.Second
 )
 
-// node is a target and what this client has seen of it.
+// node is a target with the health and load that this client has observed.
 type node struct {
 	target
 	inFlight atomic.Int64
-	latency  atomic.Int64  // nanoseconds, a moving mean
-	renewed  atomic.Int64  // when, on the client's clock
-	until    atomic.Int64  // avoided until then, on the client's clock; 0: not
-	probing  atomic.Bool   // it is down and being probed
-	gone     atomic.Bool   // not in the ring any more
-	known    atomic.Uint64 // newest ring version it has shown
-	told     atomic.Uint64 // newest ring version it was told of
+	latency  atomic.Int64  // moving average in nanoseconds
+	renewed  atomic.Int64  // time of the last sample, on the client's clock
+	until    atomic.Int64  // avoid the node until this time, on the client's clock
+	probing  atomic.Bool   // down and being probed
+	gone     atomic.Bool   // no longer in the ring
+	known    atomic.Uint64 // newest ring version it has reported
+	told     atomic.Uint64 // newest ring version sent to it
 }
 
-// clock is nanoseconds since the client was made; monotonic.
+// clock returns monotonic nanoseconds since New.
 func (c *Client) clock() int64 { return int64(time.Since(c.began)) }
 
-// usable tells that the node should be given requests.
+// usable reports whether the node should receive requests.
 func (n *node) usable(now int64) bool { return !n.probing.Load() && n.until.Load() <= now }
 
-// seen takes a latency into the mean: a higher one by a quarter, a lower one by an
-// eighth, so that a node that turns slow is left sooner than it is trusted again, and
-// a single late answer does not turn the load away.
+// seen adds a latency sample, with weight 1/4 if it is above the average and 1/8 otherwise. A node thus
+// loses traffic faster than it regains it, but one slow response does not divert the load.
 func (n *node) seen(now int64, d time.Duration) {
 	old := n.load(now)
 	if d > old {
@@ -56,23 +54,23 @@ func (n *node) seen(now int64, d time.Duration) {
 	n.renewed.Store(now)
 }
 
-// load is the mean latency, fading while it is not renewed.
+// load returns the average latency, decayed by the age of the last sample.
 func (n *node) load(now int64) time.Duration {
-	age := (now - n.renewed.Load()) / int64(latencyHalf)
+	age := (now - n.renewed.Load()) / int64(latencyHalfLife)
 	return time.Duration(n.latency.Load() >> min(max(age, 0), 62))
 }
 
-// cost is what one more request to the node is expected to take.
+// cost estimates the latency of one more request to the node.
 func (n *node) cost(now int64) int64 {
 	return (n.inFlight.Load() + 1) * int64(max(n.load(now), latencyFloor))
 }
 
-// avoid leaves a node alone that asked for it.
+// avoid keeps requests away from the node for d, up to maxBusy.
 func (n *node) avoid(now int64, d time.Duration) {
-	n.until.Store(now + int64(min(d, busyMost)))
+	n.until.Store(now + int64(min(d, maxBusy)))
 }
 
-// failed takes a node out until a probe finds it ready again.
+// failed marks a node down until a probe finds it ready.
 func (c *Client) failed(n *node) {
 	if n.gone.Load() || n.probing.Swap(true) {
 		return
@@ -83,11 +81,11 @@ func (c *Client) failed(n *node) {
 	}
 }
 
-// probe asks a node again and again, later each time, until it is ready, leaves the
-// ring, or the client is closed.
+// probe polls a node with exponential backoff until it is ready, it leaves the ring, or the client is
+// closed.
 func (c *Client) probe(n *node) {
 	defer n.probing.Store(false)
-	for wait := penaltyFirst; !n.gone.Load(); wait = min(2*wait, penaltyMost) {
+	for wait := minProbeDelay; !n.gone.Load(); wait = min(2*wait, maxProbeDelay) {
 		if !c.pause(c.ctx, jitter(wait)) {
 			return
 		}
@@ -100,7 +98,7 @@ func (c *Client) probe(n *node) {
 	}
 }
 
-// pause waits; false says that ctx or the client ended.
+// pause waits for d. It returns false if ctx ends or the client is closed.
 func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil && c.ctx.Err() == nil
@@ -116,6 +114,5 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-// jitter is between half of d and d, so that clients that failed together do not
-// come back together.
+// jitter returns a random duration in [d/2, d], so that clients do not retry in step.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

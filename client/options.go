@@ -5,29 +5,28 @@ import (
 	"time"
 )
 
-// Options choose, for one call, how many replicas it waits for and how. Which call
-// takes which option is checked by the compiler.
+// Options adjust a single call. Their types let the compiler check which calls accept them.
 type (
-	// GetOption is for Get and Head.
+	// GetOption is an option for reads.
 	GetOption interface{ applyGet(*call) }
-	// PutOption is for Put.
+	// PutOption is an option for Put.
 	PutOption interface{ applyPut(*call) }
-	// DeleteOption is for Delete.
+	// DeleteOption is an option for Delete.
 	DeleteOption interface{ applyDelete(*call) }
-	// WriteOption is for Put and Delete.
+	// WriteOption is an option for both Put and Delete.
 	WriteOption interface {
 		PutOption
 		DeleteOption
 	}
-	// Option is for Get, Head, Put and Delete.
+	// Option is an option for both reads and writes.
 	Option interface {
 		GetOption
 		WriteOption
 	}
 )
 
-// maxCount is the largest number of replicas that is sent as it is; every cluster
-// has fewer, so that what is beyond is refused all the same.
+// maxCount caps the replica counts that are sent. No key has this many replicas, so the node still rejects
+// a capped count.
 const maxCount = 127
 
 func count(n int) int8 { return int8(max(0, min(n, maxCount))) }
@@ -36,7 +35,7 @@ type rOption int8
 
 func (n rOption) applyGet(c *call) { c.req.r = int8(n) }
 
-// R asks for the answers of n replicas.
+// R makes a read wait for n replicas.
 func R(n int) GetOption { return rOption(count(n)) }
 
 type wOption int8
@@ -44,7 +43,7 @@ type wOption int8
 func (n wOption) applyPut(c *call)    { c.req.w = int8(n) }
 func (n wOption) applyDelete(c *call) { c.req.w = int8(n) }
 
-// W asks for n stores that have fsynced the write before it is acknowledged.
+// W makes a write wait until n stores have fsynced it.
 func W(n int) WriteOption { return wOption(count(n)) }
 
 type pwOption int8
@@ -52,7 +51,7 @@ type pwOption int8
 func (n pwOption) applyPut(c *call)    { c.req.pw = int8(n) }
 func (n pwOption) applyDelete(c *call) { c.req.pw = int8(n) }
 
-// PW asks for n owners of the key, not stand-ins, among the stores of W.
+// PW requires n of the W stores to be owners of the key rather than fallbacks.
 func PW(n int) WriteOption { return pwOption(count(n)) }
 
 type levelOption consistency
@@ -61,7 +60,7 @@ func (l levelOption) applyGet(c *call)    { c.req.level = consistency(l) }
 func (l levelOption) applyPut(c *call)    { c.req.level = consistency(l) }
 func (l levelOption) applyDelete(c *call) { c.req.level = consistency(l) }
 
-// One replica is enough: the lowest latency.
+// One waits for a single replica, which gives the lowest latency.
 func One() Option { return levelOption(levelOne) }
 
 // Majority waits for a majority of the owners.
@@ -76,41 +75,41 @@ func (s sloppyOption) applyGet(c *call)    { c.req.sloppy = tri(s) }
 func (s sloppyOption) applyPut(c *call)    { c.req.sloppy = tri(s) }
 func (s sloppyOption) applyDelete(c *call) { c.req.sloppy = tri(s) }
 
-// Strict counts owners of the key only. With R+W>N a read that starts after an
-// acknowledged write then sees it.
+// Strict counts only owners toward the quorum. With R+W>N, a read then sees every write acknowledged
+// before it started.
 func Strict() Option { return sloppyOption(no) }
 
-// Sloppy lets stand-ins count where owners cannot be reached: always writable.
+// Sloppy lets fallbacks count in place of unreachable owners, which keeps keys writable.
 func Sloppy() Option { return sloppyOption(yes) }
 
 type newestOption struct{}
 
 func (newestOption) applyGet(c *call) { c.req.newest = true }
 
-// Newest takes the newest of several siblings. The Context of the answer covers all
-// of them: a write that carries it drops the others.
+// Newest returns only the newest sibling. The returned Context still covers all siblings, so a write that
+// carries it discards the others.
 func Newest() GetOption { return newestOption{} }
 
 type afterOption Context
 
 func (t afterOption) applyGet(c *call) { c.req.after = Context(t) }
 
-// ReadAfter wants an answer that includes what t names, or ErrStale. Sessions do it
-// by themselves.
+// ReadAfter requires the result to include the writes that t covers; otherwise the read fails with
+// ErrStale. A Session sets it automatically.
 func ReadAfter(t Context) GetOption { return afterOption(t) }
 
 type noneMatchOption ETag
 
 func (t noneMatchOption) applyGet(c *call) { c.req.noneMatch = ETag(t) }
 
-// IfNoneMatch answers ErrNotModified while the value still has this ETag.
+// IfNoneMatch makes a read fail with ErrNotModified if the value still has this ETag.
 func IfNoneMatch(etag ETag) GetOption { return noneMatchOption(etag) }
 
 type noHedgeOption struct{}
 
 func (noHedgeOption) applyGet(c *call) { c.noHedge = true }
 
-// NoHedge sends a read to one node only, however late it is.
+// NoHedge prevents a slow read from also being sent to a second node.
 func NoHedge() GetOption { return noHedgeOption{} }
 
 type withOption Context
@@ -118,20 +117,20 @@ type withOption Context
 func (t withOption) applyPut(c *call)    { c.req.context = Context(t) }
 func (t withOption) applyDelete(c *call) { c.req.context = Context(t) }
 
-// With names what the write replaces: the Context of the read that it follows, be it a
-// Value's or that of an *Error with ErrNotFound. A write without one, or with "", replaces
-// what its coordinating node holds.
+// With makes a write replace exactly the values that an earlier read saw. Pass the Context of the Value,
+// or of the *Error after ErrNotFound. A write with no context, or an empty one, replaces whatever its
+// coordinating node holds.
 func With(t Context) WriteOption { return withOption(t) }
 
 type ttlOption time.Duration
 
 func (d ttlOption) applyPut(c *call) { c.req.ttl = time.Duration(d) }
 
-// Forever is the TTL of a value that never expires, whatever its bucket's default is. Nodes of
-// older builds keep it for the hundred years that this says.
+// Forever is the TTL of a value that never expires, regardless of the bucket's default. Older nodes take
+// it literally, as 100 years.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// TTL lets the value expire after d, from 1 ms to 100 years. 0 is Forever.
+// TTL makes the value expire after d, from 1 ms to 100 years. 0 means Forever.
 func TTL(d time.Duration) PutOption {
 	if d == 0 {
 		d = Forever
@@ -139,15 +138,14 @@ func TTL(d time.Duration) PutOption {
 	return ttlOption(d)
 }
 
-// ttlMS is a time to live in milliseconds; less than one does not become 0, which is for ever.
+// ttlMS converts a TTL to milliseconds. It never rounds to 0, which would disable expiry.
 func ttlMS(d time.Duration) int64 { return cmp.Or(d.Milliseconds(), int64(cmp.Compare(d, 0))) }
 
 type typeOption string
 
 func (t typeOption) applyPut(c *call) { c.req.contentType = string(t) }
 
-// ContentType is kept with the value, at most 256 bytes; application/octet-stream
-// without it.
+// ContentType sets the value's media type, at most 256 bytes. The default is application/octet-stream.
 func ContentType(t string) PutOption { return typeOption(t) }
 
 type keyOption string
@@ -155,8 +153,8 @@ type keyOption string
 func (k keyOption) applyPut(c *call)    { c.req.idempotency = string(k) }
 func (k keyOption) applyDelete(c *call) { c.req.idempotency = string(k) }
 
-// IdempotencyKey names the write, as <unix_ms>-<random>, so that a later call can
-// repeat it: the IdempotencyKey of an *Error whose Outcome is Unknown.
+// IdempotencyKey sets the write's idempotency key, in the form <unix_ms>-<random>. To retry after an
+// unknown outcome, pass the IdempotencyKey of the *Error.
 func IdempotencyKey(k string) WriteOption { return keyOption(k) }
 
 type onceOption struct{}
@@ -164,6 +162,6 @@ type onceOption struct{}
 func (onceOption) applyPut(c *call)    { c.once = true }
 func (onceOption) applyDelete(c *call) { c.once = true }
 
-// Once never sends a write again that may have been applied: the call fails with
-// ErrOutcomeUnknown instead.
+// Once disables retries of a write that may have been applied. The call fails with ErrOutcomeUnknown
+// instead.
 func Once() WriteOption { return onceOption{} }

@@ -6,14 +6,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// pickMax bounds the nodes that one choice looks at: more owners than any bucket
-// has, and enough of a large cluster to find one that works.
+// pickMax bounds the candidates for one attempt. It exceeds any bucket's N and is enough to find a working
+// node in a large cluster.
 const pickMax = 16
 
-// triedMax is how many nodes a call remembers; more attempts are not made.
+// triedMax bounds the nodes a call remembers, and therefore its attempts.
 const triedMax = 8
 
-// choice is the nodes a call may still go to.
+// choice holds the candidate nodes for an attempt.
 type choice struct {
 	n    int
 	list [pickMax]*node
@@ -26,15 +26,14 @@ func (h *choice) add(n *node) {
 	}
 }
 
-// partitionOf places a key as the nodes do: with hashring's own function.
+// partitionOf returns a key's partition, using the same hash as the nodes.
 func partitionOf(v *view, bucket, key string) uint32 {
-	var room [128]byte
-	return hashring.PartitionOf(hashring.Hash(bucket, append(room[:0], key...)), len(v.owners))
+	var buf [128]byte
+	return hashring.PartitionOf(hashring.Hash(bucket, append(buf[:0], key...)), len(v.owners))
 }
 
-// pick chooses the node for the next attempt: an owner of the key that is not down
-// and was not tried, else another node of the ring, else an endpoint, else the one
-// of them all whose penalty ends first. It never returns nil.
+// pick returns the node for the next attempt, never nil. Among usable, untried nodes it prefers the
+// primary if the call needs it, then an owner, then any node in the ring, then an endpoint.
 func (c *Client) pick(k *call) *node {
 	now := c.clock()
 	if k.prefer != nil && k.attempts == 0 && k.prefer.usable(now) {
@@ -54,9 +53,8 @@ func (c *Client) pick(k *call) *node {
 				}
 			}
 			if h.n > 0 {
-				// A write without a context replaces what its coordinator holds. If such
-				// writes of one key went through one node now and another then, each would
-				// make siblings of the other's; so they go to the first owner there is.
+				// A write without a context replaces what its coordinator holds, so such writes create
+				// siblings if they use different coordinators. Always send them to the first usable owner.
 				if k.req.op.write() && k.req.context == "" {
 					return h.list[0]
 				}
@@ -75,7 +73,7 @@ func (c *Client) pick(k *call) *node {
 	return c.lastResort(k, v)
 }
 
-// others adds untried nodes that are not down, beginning anywhere.
+// others adds the usable, untried nodes in list to h, starting at a random offset.
 func (c *Client) others(k *call, list []*node, now int64, h *choice) {
 	if len(list) == 0 {
 		return
@@ -88,8 +86,8 @@ func (c *Client) others(k *call, list []*node, now int64, h *choice) {
 	}
 }
 
-// lastResort is asked when everything is down or was tried: then one of them is
-// tried anyway, those that are only busy first, and the tried ones last.
+// lastResort picks a node when all are unusable or already tried. It prefers nodes that are not down, then
+// untried ones.
 func (c *Client) lastResort(k *call, v *view) *node {
 	list := c.seeds
 	if v != nil && !c.cfg.NoOwnerRouting {
@@ -98,7 +96,7 @@ func (c *Client) lastResort(k *call, v *view) *node {
 			list = v.ownersOf(k)
 		}
 		if len(list) == 0 || k.nTried%2 == 1 {
-			list = c.seeds // addresses in the ring may be of no use from here
+			list = c.seeds // the ring's addresses may be unreachable from here
 		}
 	}
 	best, rank := list[0], 1<<30
@@ -119,8 +117,8 @@ func (c *Client) lastResort(k *call, v *view) *node {
 	return best
 }
 
-// best takes the cheaper one of two at random: enough to keep nodes even, and
-// without the stampede to the cheapest of all (Mitzenmacher 2001).
+// best returns the cheaper of two random candidates. This balances load without a stampede to the cheapest
+// node (Mitzenmacher 2001).
 func (h *choice) best(now int64) *node {
 	if h.n == 1 {
 		return h.list[0]
@@ -137,7 +135,7 @@ func (h *choice) best(now int64) *node {
 	return a
 }
 
-// spare is another owner for a hedge, nil if there is none that is usable.
+// spare returns another usable owner for a hedge, or nil.
 func (c *Client) spare(k *call, not *node) *node {
 	v := c.ring.Load()
 	if v == nil || c.cfg.NoOwnerRouting || !k.keyed {

@@ -11,7 +11,7 @@ import (
 
 func msDuration(ms int64) time.Duration { return time.Duration(max(ms, 0)) * time.Millisecond }
 
-// problemJSON is an error body, as the contract has it.
+// problemJSON is the API's error body.
 type problemJSON struct {
 	Status       int    `json:"status"`
 	Detail       string `json:"detail"`
@@ -38,15 +38,15 @@ type problemJSON struct {
 	ETag        string   `json:"etag"`
 }
 
-// detailMax bounds what of a text that is no problem document is shown.
+// detailMax bounds the length of Error.Detail.
 const detailMax = 200
 
-// parseProblem makes an error of a status and a body, whatever the body is.
+// parseProblem converts an error response to an *Error, even if the body is malformed.
 func parseProblem(status int, body []byte) *Error {
 	var p problemJSON
 	if len(body) == 0 || json.Unmarshal(body, &p) != nil || p.Code == "" {
 		f := faultOf(status)
-		f.Detail = "the answer has no problem document"
+		f.Detail = "the response has no problem document"
 		if len(body) == 0 {
 			f.Detail = ""
 		}
@@ -78,17 +78,17 @@ type siblingJSON struct {
 	HLC         string `json:"hlc"`
 }
 
-// parseSiblings reads the body of an answer that has several values.
+// parseSiblings parses a response body that holds several values.
 func (p *response) parseSiblings(body []byte) error {
 	var s struct {
 		Siblings []siblingJSON `json:"siblings"`
 		Context  Context       `json:"context"`
 	}
 	if err := json.Unmarshal(body, &s); err != nil {
-		return badAnswer("its siblings are not the JSON they should be: %v", err)
+		return badAnswer("invalid siblings JSON: %v", err)
 	}
 	if len(s.Siblings) < 2 {
-		return badAnswer("it has %d siblings where there should be two or more", len(s.Siblings))
+		return badAnswer("got %d siblings, expected at least two", len(s.Siblings))
 	}
 	p.siblings, p.count, p.contentType = siblingList(s.Siblings), len(s.Siblings), ""
 	if s.Context != "" {
@@ -100,7 +100,7 @@ func (p *response) parseSiblings(body []byte) error {
 func siblingList(from []siblingJSON) []Sibling {
 	out := make([]Sibling, len(from))
 	for i, s := range from {
-		stamp, _ := strconv.ParseUint(s.HLC, 10, 64) // 0, the oldest, if it is none
+		stamp, _ := strconv.ParseUint(s.HLC, 10, 64) // an invalid stamp sorts as the oldest
 		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(s.ETag), Stamp: stamp}
 		if out[i].Data == nil {
 			out[i].Data = []byte{}

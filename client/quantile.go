@@ -6,35 +6,35 @@ import (
 	"time"
 )
 
-// quantile follows the 95th percentile of latencies: a histogram with four steps to
-// each doubling, so that what it says is at most 19 % too high, whose counts are
-// halved again and again, so that it forgets. Adding is one atomic increment.
+// quantile estimates the 95th latency percentile with a histogram of four steps per doubling, and
+// overestimates by at most one step. Counts are halved periodically so that old samples fade. It is
+// lock-free.
 type quantile struct {
 	counts [quantileSteps]atomic.Uint32
-	n      atomic.Uint32 // since the last look
-	p95    atomic.Int64  // nanoseconds; 0: not enough seen yet
+	n      atomic.Uint32 // samples added
+	p95    atomic.Int64  // nanoseconds; 0 until there are enough samples
 }
 
 const (
 	quantileSteps = 128 // 2^32 microseconds
-	// quantileLook is how many latencies pass between two looks: often enough to
-	// follow a change within a second of light load.
-	quantileLook = 64
-	// quantileKeep is the weight at which counts are halved.
+	// quantileInterval is the number of samples between updates. It is small enough to follow a change
+	// within a second under light load.
+	quantileInterval = 64
+	// quantileKeep is the total at which the counts are halved.
 	quantileKeep = 4096
 )
 
-// step of a latency: four to each doubling of microseconds.
+// step returns the histogram index of a latency.
 func step(d time.Duration) int {
 	us := uint64(max(d, 0)) / 1000
 	if us < 4 {
 		return int(us)
 	}
-	top := bits.Len64(us) - 1 // 2 and above
+	top := bits.Len64(us) - 1 // at least 2
 	return min(4*(top-1)+int(us>>(top-2)&3), quantileSteps-1)
 }
 
-// upper is the end of a step.
+// upper returns the upper bound of a step.
 func upper(step int) time.Duration {
 	if step < 4 {
 		return time.Duration(step+1) * time.Microsecond
@@ -45,13 +45,13 @@ func upper(step int) time.Duration {
 
 func (q *quantile) add(d time.Duration) {
 	q.counts[step(d)].Add(1)
-	if q.n.Add(1)%quantileLook == 0 {
-		q.look()
+	if q.n.Add(1)%quantileInterval == 0 {
+		q.update()
 	}
 }
 
-// look computes the percentile anew. Two at once do no harm.
-func (q *quantile) look() {
+// update recomputes the percentile. Concurrent calls are harmless.
+func (q *quantile) update() {
 	total := uint32(0)
 	for i := range q.counts {
 		total += q.counts[i].Load()
@@ -73,5 +73,5 @@ func (q *quantile) look() {
 	}
 }
 
-// get gives the percentile; 0 while too little was seen.
+// get returns the percentile, or 0 if there are too few samples.
 func (q *quantile) get() time.Duration { return time.Duration(q.p95.Load()) }

@@ -7,28 +7,26 @@ import (
 )
 
 const (
-	// backoffFirst and backoffMost bound the wait before a retry, doubled each time
-	// and jittered.
-	backoffFirst = 10 * time.Millisecond
-	backoffMost  = time.Second
-	// swapFirst and swapMost bound the wait before a Swap that lost begins again: about
-	// the time that a write takes.
-	swapFirst = time.Millisecond
-	swapMost  = 50 * time.Millisecond
+	// minBackoff and maxBackoff bound the jittered, exponential delay before a retry.
+	minBackoff = 10 * time.Millisecond
+	maxBackoff = time.Second
+	// minSwapBackoff and maxSwapBackoff bound the delay before Swap retries after a conflict. They
+	// approximate the duration of a write.
+	minSwapBackoff = time.Millisecond
+	maxSwapBackoff = 50 * time.Millisecond
 )
 
-// decision is what to do after an attempt that failed.
+// decision says how to proceed after a failed attempt.
 type decision struct {
-	again   bool // make another attempt
-	now     bool // at once: it is this node's trouble and another one can be asked
-	refresh bool // after a fetch of the ring
-	costs   bool // it takes from the budget of retries
-	heed    bool // Retry-After speaks of the cluster, not of this node
+	again      bool // make another attempt
+	now        bool // skip the backoff: only this node is affected
+	refresh    bool // fetch the ring first
+	costs      bool // charge the retry budget
+	retryAfter bool // honor Retry-After: it applies to the whole cluster
 }
 
-// decide is the table of retries. A read may always be repeated; a write only if it
-// was not applied, or if a repeat is the same write: that is what its idempotency
-// key is for.
+// decide is the retry policy. Reads are always safe to retry. A write is safe to retry only if it was not
+// applied or its idempotency key identifies the retry as the same write.
 func decide(o op, once bool, f *Error) decision {
 	if o.write() && f.Outcome != NotApplied && (once || o == opAdmin) {
 		return decision{}
@@ -39,38 +37,36 @@ func decide(o op, once bool, f *Error) decision {
 	case codeDraining, codeStarting:
 		return decision{again: true, now: true, costs: true}
 	case codePrimaryUnavailable, codePrimaryChanged:
-		// The node has waited for a primary already; by now there may be another one.
+		// The node has already waited for a primary, and there may be a new one by now.
 		return decision{again: f.Retryable, refresh: true, costs: true}
 	case codeOverloaded, codeStaleReplica:
 		return decision{again: f.Retryable, costs: true}
 	case codeUnreachable:
-		// A refused connection costs the cluster nothing; a closed one is not its fault.
+		// Refused and stale connections put no load on the cluster.
 		var ne *netError
 		free := errors.As(f.Err, &ne) && (!ne.sent || ne.stale)
 		return decision{again: true, now: true, costs: !free}
 	case codeInternal, codeBadAnswer:
-		// What one node cannot do, or show, another one may. A write is not tried again:
-		// nobody knows what went wrong.
+		// Another node may be able to serve a read. Writes are not retried, because the cause is unknown.
 		return decision{again: !o.write(), costs: true}
 	}
-	return decision{again: f.Retryable, costs: true, heed: true}
+	return decision{again: f.Retryable, costs: true, retryAfter: true}
 }
 
-// ready waits until the next attempt may be made; false says that there is no time
-// for it.
-func (c *Client) ready(ctx context.Context, k *call, n *node, d decision, f *Error) bool {
+// awaitRetry waits until the next attempt is due. It returns false if the call ends first.
+func (c *Client) awaitRetry(ctx context.Context, k *call, n *node, d decision, f *Error) bool {
 	if d.refresh {
 		within, cancel := context.WithDeadline(ctx, k.deadline)
-		_ = c.refresh(within, n, f.Ring) // without a newer ring the next node forwards
+		_ = c.refresh(within, n, f.Ring) // if this fails, the next node forwards the request
 		cancel()
 		c.allow(k, f.Owners)
 		c.allowPrimary(k, n)
 	}
 	wait := time.Duration(0)
 	if !d.now || k.nTried >= c.reachable(k) {
-		wait = jitter(min(backoffFirst<<min(k.attempts-1, 10), backoffMost))
+		wait = jitter(min(minBackoff<<min(k.attempts-1, 10), maxBackoff))
 	}
-	if d.heed || k.nTried >= c.reachable(k) {
+	if d.retryAfter || k.nTried >= c.reachable(k) {
 		wait = max(wait, f.RetryAfter)
 	}
 	if wait >= time.Until(k.deadline) {
@@ -79,7 +75,7 @@ func (c *Client) ready(ctx context.Context, k *call, n *node, d decision, f *Err
 	return c.pause(ctx, wait)
 }
 
-// allow forgets that the named nodes were tried: an answer has named them as owners.
+// allow makes the named nodes eligible again even if the call has tried them.
 func (c *Client) allow(k *call, names []string) {
 	v := c.ring.Load()
 	if v == nil {
@@ -96,7 +92,7 @@ func (c *Client) allow(k *call, names []string) {
 	}
 }
 
-// reachable is how many nodes a call may go to.
+// reachable returns the number of nodes that a call can use.
 func (c *Client) reachable(k *call) int {
 	if v := c.ring.Load(); v != nil && !c.cfg.NoOwnerRouting && len(v.nodes) > 0 {
 		return len(v.nodes)

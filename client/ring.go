@@ -12,28 +12,27 @@ import (
 )
 
 const (
-	// ringEvery is the least time between two fetches that answers ask for: a node
-	// that has seen a newer ring than those that are asked must not cause a storm.
+	// ringEvery is the minimum interval between background ring fetches. It prevents a storm of fetches
+	// while one node's ring is ahead of the others'.
 	ringEvery = 100 * time.Millisecond
-	// ringTimeout bounds one fetch, ringTries the nodes it asks.
+	// ringTimeout bounds one fetch, and ringTries the number of nodes it asks.
 	ringTimeout = 2 * time.Second
 	ringTries   = 3
-	// ringMax bounds the ring's text: 16,384 partitions of five replicas fit.
+	// ringMax bounds the ring's JSON. It fits 16,384 partitions with five replicas each.
 	ringMax = 16 << 20
 )
 
-// view is a ring as requests need it. It never changes.
+// view is an immutable routing table built from a ring.
 type view struct {
 	version uint64
 	cluster string
-	owners  [][]*node // of each partition, in the order of its replica list
-	primary []*node   // of each partition; nil: none
-	nodes   []*node   // all that may coordinate
+	owners  [][]*node // per partition, in replica order
+	primary []*node   // per partition; nil if there is none
+	nodes   []*node   // all possible coordinators
 	byName  map[string]*node
 }
 
-// ownersOf are the owners of a call's key: as many as its bucket has, where that is
-// known from a receipt.
+// ownersOf returns the owners of a call's key, limited to the bucket's N if that is known.
 func (v *view) ownersOf(k *call) []*node {
 	if len(v.owners) == 0 {
 		return nil
@@ -47,7 +46,7 @@ func (v *view) ownersOf(k *call) []*node {
 	return list
 }
 
-// Ring is the state of the ring: who owns what.
+// Ring describes which nodes own which partitions.
 type Ring struct {
 	Version    uint64          `json:"ring_version"`
 	Cluster    string          `json:"cluster"`
@@ -56,11 +55,11 @@ type Ring struct {
 	Nodes      []RingNode      `json:"nodes"`
 }
 
-// RingPartition is one arc of the ring.
+// RingPartition is a partition and its owners.
 type RingPartition struct {
 	ID       int      `json:"id"`
 	Epoch    uint64   `json:"epoch"`
-	Primary  string   `json:"primary"` // of its strong buckets; "" until there is one
+	Primary  string   `json:"primary"` // for strong buckets; "" until one is chosen
 	Replicas []string `json:"replicas"`
 }
 
@@ -72,12 +71,11 @@ type RingNode struct {
 	State  string `json:"state"`
 	API    string `json:"api"`
 	Peer   string `json:"peer"`
-	Frames string `json:"frames"` // where the node takes frames; "": nowhere
+	Frames string `json:"frames"` // frames address; "" if disabled
 }
 
-// noted hears which ring version a node has shown, and fetches the ring if it is a
-// newer one.
-func (c *Client) noted(n *node, version uint64) {
+// noteRingVersion records the version a node reported and fetches the ring if it is newer.
+func (c *Client) noteRingVersion(n *node, version uint64) {
 	if version == 0 {
 		return
 	}
@@ -91,8 +89,7 @@ func (c *Client) noted(n *node, version uint64) {
 	c.refreshSoon(n, version)
 }
 
-// refreshSoon fetches the ring beside the call that found out, unless somebody does
-// already.
+// refreshSoon fetches the ring in the background, at most once per ringEvery.
 func (c *Client) refreshSoon(from *node, want uint64) {
 	now := c.clock()
 	last := c.asked.Load()
@@ -104,9 +101,9 @@ func (c *Client) refreshSoon(from *node, want uint64) {
 		defer cancel()
 		for range ringTries {
 			if err := c.refresh(ctx, from, want); err != nil {
-				c.log.Debug("the ring could not be fetched", "error", err)
+				c.log.Debug("failed to fetch the ring", "error", err)
 			}
-			// It may have joined a fetch that began before the newer ring was there.
+			// refresh may have joined a fetch that started before the wanted version existed.
 			if v := c.ring.Load(); v != nil && v.version >= want || !c.pause(ctx, ringEvery) {
 				return
 			}
@@ -114,13 +111,13 @@ func (c *Client) refreshSoon(from *node, want uint64) {
 	})
 }
 
-// refresh fetches the ring and takes it over if it is newer. However many callers
-// want it, one fetch runs at a time. from, if not nil, is asked first.
+// refresh fetches the ring and installs it if it is newer. Concurrent callers share one fetch. If from is
+// not nil, it is asked first.
 func (c *Client) refresh(ctx context.Context, from *node, want uint64) error {
 	done := make(chan error, 1)
 	started := c.spawn(func() {
 		_, err, _ := c.flight.Do("ring", func() (any, error) {
-			ctx, cancel := context.WithTimeout(c.ctx, ringTimeout) // not one caller's alone
+			ctx, cancel := context.WithTimeout(c.ctx, ringTimeout) // shared, so independent of the caller's context
 			defer cancel()
 			return nil, c.fetchRing(ctx, from, want)
 		})
@@ -161,7 +158,7 @@ func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err er
 	return err
 }
 
-// askRing asks one node; nil without an error says that nothing has changed.
+// askRing fetches the ring from one node. It returns nil, nil if the ring is unchanged.
 func (c *Client) askRing(ctx context.Context, from *node, want uint64) (*Ring, error) {
 	h := map[string]string{}
 	v := c.ring.Load()
@@ -182,12 +179,12 @@ func (c *Client) askRing(ctx context.Context, from *node, want uint64) (*Ring, e
 	}
 	r := new(Ring)
 	if err := json.Unmarshal(body, r); err != nil {
-		return nil, fmt.Errorf("the ring is not the JSON it should be: %w", err)
+		return nil, fmt.Errorf("invalid ring JSON: %w", err)
 	}
 	return r, nil
 }
 
-// install takes a newer ring over; nodes that are in both keep what is known of them.
+// install switches routing to r if it is newer. Unchanged nodes keep their statistics.
 func (c *Client) install(r *Ring) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,7 +193,7 @@ func (c *Client) install(r *Ring) {
 		return
 	}
 	if old != nil && old.cluster != r.Cluster {
-		c.log.Warn("the endpoints lead to another cluster now", "old", old.cluster, "new", r.Cluster)
+		c.log.Warn("the endpoints now belong to a different cluster", "old", old.cluster, "new", r.Cluster)
 	}
 	v := &view{version: r.Version, cluster: r.Cluster, byName: map[string]*node{}}
 	for _, x := range r.Nodes {
@@ -221,14 +218,14 @@ func (c *Client) install(r *Ring) {
 	c.log.Debug("ring", "version", v.version, "nodes", len(v.nodes))
 }
 
-// ringNode finds or makes the node of a ring's row; nil if it cannot be asked.
+// ringNode returns the node for a ring entry, or nil if it is retired or has no usable address.
 func (c *Client) ringNode(old *view, x *RingNode) *node {
 	host, _, err := net.SplitHostPort(x.API)
 	if err != nil || x.State == "retired" {
 		return nil
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return nil // it is not known under which address others reach it
+		return nil // a wildcard address cannot be dialed
 	}
 	if old != nil {
 		if n := old.byName[x.Name]; n != nil && n.addr == x.API && n.peer == x.Peer && n.frames == x.Frames {
@@ -238,8 +235,8 @@ func (c *Client) ringNode(old *view, x *RingNode) *node {
 	return &node{target: target{name: x.Name, base: c.scheme + "://" + x.API, tls: c.scheme == "https", addr: x.API, peer: x.Peer, frames: x.Frames}}
 }
 
-// dropOthers closes connections to nodes that the new ring does not have, and those
-// to the endpoints: they are dialed again when they are needed.
+// dropOthers closes connections to nodes that left the ring or, for the first ring, to the endpoints. They
+// are dialed again if needed.
 func (c *Client) dropOthers(old, v *view) {
 	if old == nil {
 		if !c.cfg.NoOwnerRouting {

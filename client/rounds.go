@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// chunkMax is the contract's bound of keys or operations in one request.
+	// chunkMax is the API's limit on keys or operations per request.
 	chunkMax = 1000
-	// chunkBytes bounds the values of one request; the nodes take 24 MiB.
+	// chunkBytes bounds the value bytes per request. Nodes accept bodies of 24 MiB.
 	chunkBytes = 16 << 20
-	// chunksAtOnce bounds the requests of one GetMany or Batch at a time.
+	// chunksAtOnce bounds the concurrent requests of one GetMany or Batch.
 	chunksAtOnce = 8
-	// singlesAtOnce is the same where each key is a request of its own.
+	// singlesAtOnce bounds them when each key is a separate request.
 	singlesAtOnce = 32
-	// manyMax bounds the answer of one request: 32 MiB of values as base64, and some.
+	// manyMax bounds a response: 32 MiB of values in base64, plus overhead.
 	manyMax = 64 << 20
 )
 
-// chunk is the part of many keys that goes to one node in one request.
+// chunk is a group of keys sent to one node in one request.
 type chunk struct {
 	to    *node
 	items []int // positions in the caller's list
 	bytes int
 }
 
-// chunks deals keys out to nodes that own them. size is the bytes of an item's value.
+// chunks splits keys among their owners. size returns the length of an item's value.
 func (b *Bucket) chunks(o op, items []int, key func(int) string, size func(int) int) []*chunk {
 	var out []*chunk
 	open := map[*node]*chunk{}
@@ -45,7 +45,7 @@ func (b *Bucket) chunks(o op, items []int, key func(int) string, size func(int) 
 	return out
 }
 
-// upTo are the numbers below n.
+// upTo returns 0, 1, ..., n-1.
 func upTo(n int) []int {
 	items := make([]int, n)
 	for i := range items {
@@ -54,16 +54,16 @@ func upTo(n int) []int {
 	return items
 }
 
-// rounds runs chunks until no item of them wants another try. send gives the items
-// to try again and the error that made them so.
-func (b *Bucket) rounds(ctx context.Context, items []int, deal func([]int) []*chunk, send func(context.Context, *chunk) ([]int, *Error)) {
+// rounds sends chunks until no item needs a retry or the retries run out. send returns the items to retry
+// and the error that caused it.
+func (b *Bucket) rounds(ctx context.Context, items []int, split func([]int) []*chunk, send func(context.Context, *chunk) ([]int, *Error)) {
 	k := &call{req: request{op: opMulti}}
 	k.deadline, _ = ctx.Deadline()
 	for len(items) > 0 {
 		var mu sync.Mutex
 		var again []int
 		var why *Error
-		inParallel(deal(items), chunksAtOnce, func(c *chunk) {
+		inParallel(split(items), chunksAtOnce, func(c *chunk) {
 			left, f := send(ctx, c)
 			mu.Lock()
 			defer mu.Unlock()
@@ -76,14 +76,14 @@ func (b *Bucket) rounds(ctx context.Context, items []int, deal func([]int) []*ch
 		if k.attempts++; len(items) == 0 || k.attempts >= b.c.cfg.MaxAttempts || !b.c.retries.take() {
 			return
 		}
-		k.nTried = triedMax // every node may have had a part in it: heed Retry-After
-		if !b.c.ready(ctx, k, nil, decision{again: true, heed: true}, why) {
+		k.nTried = triedMax // any node may have been involved, so honor Retry-After
+		if !b.c.awaitRetry(ctx, k, nil, decision{again: true, retryAfter: true}, why) {
 			return
 		}
 	}
 }
 
-// inParallel runs f for each of list, at most width at a time.
+// inParallel calls f for each element of list, at most width at a time.
 func inParallel[T any](list []T, width int, f func(T)) {
 	if len(list) == 1 {
 		f(list[0])
@@ -101,7 +101,7 @@ func inParallel[T any](list []T, width int, f func(T)) {
 	wg.Wait()
 }
 
-// asText tells that a key can stand in JSON as it is.
+// asText reports whether a key can be sent as a JSON string.
 func asText(key string) bool {
 	if !utf8.ValidString(key) {
 		return false
@@ -114,9 +114,9 @@ func asText(key string) bool {
 	return true
 }
 
-var errShortAnswer = errors.New("it has fewer results than were asked for")
+var errShortAnswer = errors.New("wrong number of results")
 
-// resultJSON is the fate of one key of a batch.
+// resultJSON is the result for one key of a batch.
 type resultJSON struct {
 	Status      int           `json:"status"`
 	ETag        string        `json:"etag"`
@@ -133,7 +133,7 @@ type resultsJSON struct {
 	Results []resultJSON `json:"results"`
 }
 
-// fault is why a key failed, nil when it did not.
+// fault returns the key's error, or nil if it succeeded.
 func (r *resultJSON) fault(o op, bucket string) *Error {
 	if r.Status < 400 || len(r.Siblings) > 1 {
 		return nil

@@ -202,7 +202,7 @@ func TestHedge(t *testing.T) {
 	c := f.client(func(c *Config) { c.Timeout = 20 * time.Second })
 	ctx := context.Background()
 	b := c.Bucket("b")
-	for range 2 * quantileLook {
+	for range 2 * quantileInterval {
 		if _, err := b.Get(ctx, "k", NoHedge()); err != nil {
 			t.Fatal(err)
 		}

@@ -7,18 +7,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// SessionKeys is how many keys a session remembers, the ones used last.
+// SessionKeys is the number of most recently used keys that a session remembers.
 const SessionKeys = 10_000
 
-// Session gives its holder read-your-writes and monotonic reads, key by key: a read
-// sees at least what this session has written and read before, or fails with
-// ErrStale. Others are not affected. It remembers the SessionKeys keys used last; of
-// one that it has forgotten it promises nothing. Safe for any number of goroutines.
+// Session provides read-your-writes and monotonic reads per key: a read sees at least what the session has
+// written or read before, or fails with ErrStale. The guarantee covers only this session and its
+// SessionKeys most recently used keys. A Session is safe for concurrent use.
 type Session struct {
 	c    *Client
 	mu   sync.Mutex
 	keys map[sessionKey]*list.Element
-	used *list.List // of *seenKey, the last used first
+	used *list.List // of *seenKey, most recent first
 }
 
 type sessionKey struct{ bucket, key string }
@@ -28,24 +27,24 @@ type seenKey struct {
 	token Context
 }
 
-// Session begins a session.
+// Session starts a new session.
 func (c *Client) Session() *Session {
 	return &Session{c: c, keys: map[sessionKey]*list.Element{}, used: list.New()}
 }
 
-// Bucket is a bucket whose calls belong to the session.
+// Bucket returns a handle whose calls belong to the session.
 func (s *Session) Bucket(name string) *Bucket {
 	b := s.c.Bucket(name)
 	b.session = s
 	return b
 }
 
-// In gives the same bucket with its calls in a session.
+// In returns a handle for the same bucket whose calls belong to s.
 func (b *Bucket) In(s *Session) *Bucket {
 	return &Bucket{c: b.c, name: b.name, known: b.known, session: s}
 }
 
-// token is what a read of the key must include.
+// token returns the context that a read of the key must include.
 func (s *Session) token(bucket, key string) Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,9 +56,8 @@ func (s *Session) token(bucket, key string) Context {
 	return e.Value.(*seenKey).token
 }
 
-// saw adds a token of an answer to what the session has seen of the key. A write
-// without a context gives one of its own alone, so the tokens are joined. Who has seen
-// nothing asks for nothing.
+// saw joins t with the session's context for the key. Replacing it would be wrong, because a write without
+// a context returns one that covers only itself. Empty contexts are ignored.
 func (s *Session) saw(bucket, key string, t Context) {
 	if c, err := version.ParseContext(string(t)); err == nil && len(c.Seen) == 0 {
 		return
@@ -81,8 +79,8 @@ func (s *Session) saw(bucket, key string, t Context) {
 	}
 }
 
-// join covers what two tokens of one key cover. Where they are of two buckets of one
-// name, the newer bucket counts; a token that cannot be read gives way.
+// join merges two contexts of one key. If the bucket was recreated in between, the newer bucket's context
+// wins. An unparsable context is ignored.
 func join(a, b Context) Context {
 	if a == b {
 		return a

@@ -13,38 +13,38 @@ type counters struct {
 	ringFetches, ringChanges, downs    atomic.Uint64
 }
 
-// Stats are counts since the client was made, and its view of the nodes.
+// Stats holds the client's counters since New and its view of the nodes.
 type Stats struct {
-	Calls     uint64 // of the caller
-	Attempts  uint64 // requests sent, hedges included
+	Calls     uint64 // API calls
+	Attempts  uint64 // requests sent, including hedges
 	Retries   uint64 // attempts after the first
-	NoBudget  uint64 // retries not made for want of budget
-	Hedges    uint64 // second requests of late reads
-	HedgeWins uint64 // that answered first
+	NoBudget  uint64 // retries denied by the retry budget
+	Hedges    uint64 // slow reads sent to a second node
+	HedgeWins uint64 // hedges that won
 
-	RingVersion uint64 // 0: not known yet
+	RingVersion uint64 // 0 until the ring is known
 	RingFetches uint64
 	RingChanges uint64
-	NodesDown   uint64        // times a node was found down
-	HedgeAfter  time.Duration // observed 95th percentile of gets, and some; 0: too few seen
+	NodesDown   uint64        // times a node was marked down
+	HedgeAfter  time.Duration // current hedge delay for Get; 0 until there are enough samples
 	Nodes       []NodeStats
 }
 
-// NodeStats is what the client has seen of one node of the ring.
+// NodeStats is the client's view of one node in the ring.
 type NodeStats struct {
 	Name     string
 	API      string
 	InFlight int64
-	Latency  time.Duration // moving mean
+	Latency  time.Duration // moving average
 	Down     bool
 }
 
-// Stats gives counts and the client's view of the nodes, by name.
+// Stats returns the current statistics, with nodes sorted by name.
 func (c *Client) Stats() Stats {
 	s := Stats{Calls: c.stats.calls.Load(), Attempts: c.stats.attempts.Load(), Retries: c.stats.retries.Load(),
 		NoBudget: c.stats.noBudget.Load(), Hedges: c.stats.hedges.Load(), HedgeWins: c.stats.hedgeWins.Load(),
 		RingFetches: c.stats.ringFetches.Load(), RingChanges: c.stats.ringChanges.Load(), NodesDown: c.stats.downs.Load(),
-		HedgeAfter: c.slow[opGet].get() * time.Duration(c.patience.Load()) / 1000}
+		HedgeAfter: c.slow[opGet].get() * time.Duration(c.hedgeFactor.Load()) / 1000}
 	v := c.ring.Load()
 	if v == nil {
 		return s

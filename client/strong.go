@@ -10,17 +10,17 @@ import (
 	"sync/atomic"
 )
 
-// ETag is a version as HTTP has it, quotes included; "" is none.
+// ETag identifies a version of a value in HTTP form, including the quotes. "" means none.
 type ETag string
 
-// Version of a value in a strong bucket. It grows with every write of the key and is
-// never used again, so it serves as a fencing token: whoever guards a resource keeps the
-// greatest one that it has seen and refuses what comes with a smaller one.
+// Version is the version of a value in a strong bucket. It increases with every write to the key and is
+// never reused, so it can serve as a fencing token: a resource remembers the highest version it has seen
+// and rejects requests with a lower one.
 type Version struct {
 	Incarnation, Epoch, Index uint64
 }
 
-// Compare orders versions of one key.
+// Compare returns -1, 0 or 1 as v is older than, equal to or newer than o, a version of the same key.
 func (v Version) Compare(o Version) int {
 	for _, x := range [...][2]uint64{{v.Incarnation, o.Incarnation}, {v.Epoch, o.Epoch}, {v.Index, o.Index}} {
 		if x[0] != x[1] {
@@ -33,7 +33,7 @@ func (v Version) Compare(o Version) int {
 	return 0
 }
 
-// Version reads the ETag of a strong bucket; false: it is none.
+// Version parses an ETag from a strong bucket. For any other ETag, ok is false.
 func (e ETag) Version() (v Version, ok bool) {
 	text, found := strings.CutPrefix(string(e), `"`)
 	text, closed := strings.CutSuffix(text, `"`)
@@ -51,22 +51,21 @@ func (e ETag) Version() (v Version, ok bool) {
 	return v, true
 }
 
-// ReadLevel is how a read of a strong bucket is done.
+// ReadLevel selects how a strong bucket serves a read.
 type ReadLevel uint8
 
-// The levels. All but Stale are linearizable.
+// The read levels. All except Stale are linearizable.
 const (
-	// Leader asks the primary, which makes sure that it still is one. The default.
+	// Leader, the default, reads from the primary, which confirms its role with a majority.
 	Leader ReadLevel = iota
-	// Quorum asks a majority and no primary.
+	// Quorum reads from a majority and does not need the primary.
 	Quorum
-	// Replica asks any replica, which the primary has told how much there is to see.
+	// Replica reads from any replica, at a log index that the primary has confirmed.
 	Replica
-	// Stale is what a replica has: some committed past state. Value.Applied says which.
+	// Stale reads a committed but possibly old state from any replica; see Value.Applied.
 	Stale
-	// Lease asks the primary, which asks nobody if it holds a lease: nodes with strong-lease
-	// set grant them. Else it is Leader. Linearizable as long as clocks drift apart by less
-	// than a tenth.
+	// Lease is like Leader, but a primary that holds a lease skips the confirmation. Nodes grant leases if
+	// strong-lease is set. It is linearizable as long as clock rates differ by less than 10%.
 	Lease
 )
 
@@ -79,7 +78,7 @@ func (l ReadLevel) applyGet(c *call) {
 	c.strong = true
 }
 
-// Consistency chooses how a read of a strong bucket is done.
+// Consistency sets the level of a read in a strong bucket.
 func Consistency(l ReadLevel) GetOption { return l }
 
 type matchOption ETag
@@ -87,32 +86,29 @@ type matchOption ETag
 func (t matchOption) applyPut(c *call)    { c.req.match, c.strong = ETag(t), true }
 func (t matchOption) applyDelete(c *call) { c.req.match, c.strong = ETag(t), true }
 
-// IfMatch writes only if the key still holds what this ETag names, and fails with
-// ErrPreconditionFailed otherwise; IfMatch("*") only if it holds something. In strong
-// buckets.
+// IfMatch makes a write to a strong bucket fail with ErrPreconditionFailed unless the key has this ETag.
+// IfMatch("*") requires only that the key has a value.
 func IfMatch(etag ETag) WriteOption { return matchOption(etag) }
 
 type absentOption struct{}
 
 func (absentOption) applyPut(c *call) { c.req.noneMatch, c.strong = "*", true }
 
-// IfAbsent writes only if the key holds nothing, and fails with ErrPreconditionFailed
-// otherwise. In strong buckets.
+// IfAbsent makes a write to a strong bucket fail with ErrPreconditionFailed if the key has a value.
 func IfAbsent() PutOption { return absentOption{} }
 
 type noKeyOption struct{}
 
-func (noKeyOption) applyPut(c *call)    { c.unnamed, c.once = true, true }
-func (noKeyOption) applyDelete(c *call) { c.unnamed, c.once = true, true }
+func (noKeyOption) applyPut(c *call)    { c.noIdempotency, c.once = true, true }
+func (noKeyOption) applyDelete(c *call) { c.noIdempotency, c.once = true, true }
 
-// NoIdempotencyKey sends a write without one. The cluster then keeps no record of its
-// outcome, which saves some work; it is never sent again once it may have been applied.
+// NoIdempotencyKey sends a write without an idempotency key, which saves the cluster from recording its
+// outcome. It implies Once.
 func NoIdempotencyKey() WriteOption { return noKeyOption{} }
 
-// PutIf writes a key of a strong bucket if it still is as etag names it: the version
-// that a read or a write has told, or "" for a key that holds nothing. Otherwise it fails
-// with ErrPreconditionFailed, and the *Error has the current ETag. Of any number of
-// callers with one etag, one succeeds.
+// PutIf writes a key in a strong bucket if its current ETag is etag, or if etag is "" and the key has no
+// value. Otherwise it fails with ErrPreconditionFailed, and the *Error carries the current ETag. Of
+// concurrent callers with the same etag, only one succeeds.
 func (b *Bucket) PutIf(ctx context.Context, key string, data []byte, etag ETag, opts ...PutOption) (*Result, error) {
 	k := b.call(opPut, key)
 	k.req.value, k.strong = data, true
@@ -125,7 +121,7 @@ func (b *Bucket) PutIf(ctx context.Context, key string, data []byte, etag ETag, 
 	return b.write(ctx, k)
 }
 
-// DeleteIf removes a key of a strong bucket if it still holds what etag names.
+// DeleteIf removes a key from a strong bucket if its current ETag is etag.
 func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...DeleteOption) (*Result, error) {
 	k := b.call(opDelete, key)
 	for _, o := range opts {
@@ -133,15 +129,15 @@ func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...De
 	}
 	k.req.match, k.strong = etag, true
 	if etag == "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "DeleteIf without an ETag; Delete removes whatever is there"})
+		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "DeleteIf requires an ETag; use Delete to delete unconditionally"})
 	}
 	return b.write(ctx, k)
 }
 
-// Swap reads a key of a strong bucket, gives change what is there, and writes what that
-// returns in its place if nobody else has written meanwhile; else it begins again, until
-// ctx or the client's timeout ends. A key that is not there is a Value without Data and
-// ETag. change may be called several times. Nothing is written when it fails.
+// Swap atomically updates a key in a strong bucket. It reads the key, passes the value to change, and
+// writes the result with PutIf. After a conflict it starts over, until the deadline, so change may run
+// several times. A missing key is passed as a Value without Data or ETag. If change fails, nothing is
+// written.
 func (b *Bucket) Swap(ctx context.Context, key string, change func(*Value) ([]byte, error), opts ...PutOption) (*Result, error) {
 	ctx, cancel := b.c.within(ctx)
 	defer cancel()
@@ -165,39 +161,37 @@ func (b *Bucket) Swap(ctx context.Context, key string, change func(*Value) ([]by
 		if !errors.Is(err, ErrPreconditionFailed) {
 			return r, err
 		}
-		// Whoever loses again and again waits longer and longer for the others.
-		if !b.c.pause(ctx, jitter(min(swapFirst<<min(attempts, 10), swapMost))) {
+		if !b.c.pause(ctx, jitter(min(minSwapBackoff<<min(attempts, 10), maxSwapBackoff))) {
 			return r, err
 		}
 	}
 }
 
-// Counter is a counter of a strong bucket.
+// Counter is the state of a counter in a strong bucket.
 type Counter struct {
 	Value    int64
 	ETag     ETag
 	Receipt  Receipt
-	Node     string // that coordinated
+	Node     string // the coordinating node
 	Attempts int
-	Stale    bool // an answer to Consistency(Stale)
+	Stale    bool // read with Consistency(Stale)
 	Applied  uint64
 }
 
-// Increment adds delta to a counter of a strong bucket; one that is not there is 0.
-// The idempotency key makes it act once however often it is sent. It fails with
-// ErrConflict if the key holds something else than a counter, or if the counter would
-// leave 64 bits.
+// Increment adds delta to a counter in a strong bucket. A missing counter starts at 0. Retries share an
+// idempotency key, so delta is added once. Increment fails with ErrConflict if the key holds another kind
+// of value or the counter would overflow.
 func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ...WriteOption) (*Counter, error) {
 	k := b.call(opIncrement, key)
 	k.req.delta, k.strong = delta, true
 	for _, o := range opts {
 		o.applyPut(k)
 	}
-	k.name()
+	k.ensureIdempotencyKey()
 	return b.count(ctx, k)
 }
 
-// Counter reads a counter. It fails with ErrNotFound where there is none.
+// Counter reads a counter. It fails with ErrNotFound if the counter does not exist.
 func (b *Bucket) Counter(ctx context.Context, key string, opts ...GetOption) (*Counter, error) {
 	k := b.call(opCount, key)
 	k.strong = true
@@ -221,14 +215,14 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 	return &Counter{Value: p.counted, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied}, nil
 }
 
-// knowledge is what answers have told of a bucket.
-type knowledge struct {
-	owners atomic.Int32 // of a key; 0: not known
+// bucketInfo caches what responses have revealed about a bucket.
+type bucketInfo struct {
+	owners atomic.Int32 // the bucket's N; 0 if unknown
 	strong atomic.Bool
 }
 
-// learn takes an answer in. ETags of strong buckets have dots, others have none.
-func (k *knowledge) learn(p *response) {
+// learn updates k from a response. Only ETags from strong buckets contain periods.
+func (k *bucketInfo) learn(p *response) {
 	if k == nil {
 		return
 	}
@@ -243,7 +237,7 @@ func (k *knowledge) learn(p *response) {
 	}
 }
 
-// primaryOnly: nobody but the primary can answer the call; others forward it.
+// primaryOnly reports whether only the primary can serve the call; other nodes forward it.
 func (k *call) primaryOnly() bool {
 	if !k.keyed || !k.strong && (k.known == nil || !k.known.strong.Load()) {
 		return false
@@ -251,8 +245,7 @@ func (k *call) primaryOnly() bool {
 	return k.req.op.write() || k.req.level == 0 || k.req.level == levelLeader || k.req.level == levelLease
 }
 
-// primaryOf is the node to ask for what only a primary can answer, nil if there is no
-// such node or no need.
+// primaryOf returns the primary for the call, or nil if there is none or none is needed.
 func (v *view) primaryOf(k *call) *node {
 	if len(v.primary) == 0 || !k.primaryOnly() {
 		return nil
@@ -260,8 +253,7 @@ func (v *view) primaryOf(k *call) *node {
 	return v.primary[partitionOf(v, k.req.bucket, k.req.key)]
 }
 
-// allowPrimary lets the primary be asked again, unless it is the one that has just
-// failed.
+// allowPrimary makes the primary eligible again, unless it is the node that just failed.
 func (c *Client) allowPrimary(k *call, failed *node) {
 	v := c.ring.Load()
 	if v == nil {
@@ -272,9 +264,8 @@ func (c *Client) allowPrimary(k *call, failed *node) {
 	}
 }
 
-// settled tells that a refusal speaks for every copy of the write that was sent before:
-// the primary that compared has put its refusal, with the write's idempotency key, into
-// the log, where no copy had been.
+// settled reports whether f proves that no earlier attempt was or will be applied: the primary found no
+// earlier attempt in its log and logged the rejection under the write's idempotency key.
 func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
@@ -284,19 +275,19 @@ func (k *call) settled(f *Error) bool {
 
 const deltaHead = `{"delta":`
 
-// deltaBody is the length of the body of an increment.
+// deltaBody returns the length of an increment's request body.
 func deltaBody(delta int64) int {
-	var room [24]byte
-	return len(deltaHead) + len(strconv.AppendInt(room[:0], delta, 10)) + 1
+	var buf [24]byte
+	return len(deltaHead) + len(strconv.AppendInt(buf[:0], delta, 10)) + 1
 }
 
-// parseCounter reads the body of a counter's answer.
+// parseCounter parses the body of a counter response.
 func (p *response) parseCounter(body []byte) error {
 	var c struct {
 		Value *int64 `json:"value"`
 	}
 	if err := json.Unmarshal(bytes.TrimSpace(body), &c); err != nil || c.Value == nil {
-		return badAnswer("it is no counter")
+		return badAnswer("invalid counter JSON")
 	}
 	p.counted = *c.Value
 	return nil

@@ -5,37 +5,35 @@ import (
 	"time"
 )
 
-// transport carries requests for single keys to one node. It knows nothing of rings
-// and retries; it is safe for any number of goroutines.
+// transport sends single-key requests to a given node, without routing or retries. It is safe for
+// concurrent use.
 type transport interface {
-	// roundTrip sends q to a node and fills p with the node's verdict, whatever it is:
-	// a 404 or a 503 is a verdict, with p.fault set. An error means that there is none;
-	// it is a *netError where that matters (was anything sent?), or ctx's error.
+	// roundTrip sends q and fills p with the response. An error status such as 404 or 503 is a response
+	// and sets p.fault. If there is no response, roundTrip returns ctx's error or a *netError that says
+	// whether anything was sent.
 	//
-	// ctx always has a deadline. roundTrip returns soon after ctx ends, and from then
-	// on touches neither q nor q.value: they are the caller's again. p.value is a slice
-	// that nobody else uses.
+	// ctx always has a deadline, and roundTrip returns soon after it ends. It keeps no reference to q,
+	// q.value or p.value.
 	roundTrip(ctx context.Context, to *target, q *request, p *response) error
-	// probe asks whether a node may be given requests; nil says so.
+	// probe returns nil if the node is ready for requests.
 	probe(ctx context.Context, to *target) error
-	// forget closes what is open to a node that is not used any more.
+	// forget closes the connections to a node that is no longer used.
 	forget(to *target)
-	// close ends everything; no roundTrip is running or will be started.
+	// close closes all connections. Running and later round trips fail.
 	close()
 }
 
-// target is one node as a transport sees it. Its fields never change; a node that
-// gets another address is another target.
+// target holds a node's addresses. It is immutable: a node that moves gets a new target.
 type target struct {
-	name   string // node name; "" for an endpoint whose name is not known
+	name   string // node name; "" for an endpoint
 	base   string // URL of the HTTP API without a path, "http://127.0.0.1:7400"
-	tls    bool   // of base
+	tls    bool   // base is https
 	addr   string // host:port of base
-	peer   string // host:port of the peer port as the ring has it; "" for an endpoint
-	frames string // host:port of the frames port as the ring has it; "": none
+	peer   string // peer address from the ring; "" for an endpoint
+	frames string // frames address from the ring; "" if disabled
 }
 
-// op is what a request asks for.
+// op is the kind of a request.
 type op uint8
 
 const (
@@ -43,11 +41,11 @@ const (
 	opHead
 	opPut
 	opDelete
-	opIncrement // of a counter of a strong bucket
-	opCount     // reads one
-	// The others do not go through a transport: they are JSON over HTTP.
-	opMulti // reads of many keys, lists, control reads
-	opBatch // writes of many keys
+	opIncrement // increments a counter
+	opCount     // reads a counter
+	// The remaining kinds bypass the transport and use JSON over HTTP.
+	opMulti // multi-key reads, listings, control reads
+	opBatch // multi-key writes
 	opAdmin // control writes
 )
 
@@ -59,17 +57,17 @@ func (o op) write() bool {
 	return o == opPut || o == opDelete || o == opIncrement || o == opBatch || o == opAdmin
 }
 
-// counter tells that the key is a counter, on the route of counters.
+// counter reports whether o uses the counter route.
 func (o op) counter() bool { return o == opIncrement || o == opCount }
 
-// consistency is a level by name; 0 takes r or w, or the bucket's default.
+// consistency is a named level. 0 defers to r or w, or to the bucket's default.
 type consistency uint8
 
 const (
 	levelOne consistency = iota + 1
 	levelQuorum
 	levelAll
-	// Those below are of strong buckets alone; levelQuorum is of both.
+	// The remaining levels are for strong buckets only. levelQuorum is valid in both modes.
 	levelLeader
 	levelReplica
 	levelStale
@@ -78,7 +76,7 @@ const (
 
 var levelNames = [...]string{"", "one", "quorum", "all", "leader", "replica", "stale", "lease"}
 
-// tri is an optional yes or no.
+// tri is an optional boolean.
 type tri uint8
 
 const (
@@ -87,71 +85,71 @@ const (
 	yes
 )
 
-// request is one attempt at one key. The retry loop sets timeout, ring and
-// ownerOnly anew for each attempt; the rest is the same in all of them.
+// request is a request for one key. Only timeout and ring change between attempts. Optional fields are
+// zero when unset.
 type request struct {
 	op     op
 	bucket string
-	key    string // 1 to 1,024 bytes, any bytes
+	key    string // 1 to 1,024 arbitrary bytes
 	value  []byte // opPut
-	// contentType of a put, "" for application/octet-stream.
+	// contentType applies to opPut; "" means application/octet-stream.
 	contentType string
 
-	r, w, pw  int8        // 0: not given
-	level     consistency // 0: not given
+	r, w, pw  int8
+	level     consistency
 	sloppy    tri
 	newest    bool          // resolve=newest
-	ttl       time.Duration // 0: the bucket's default
-	context   Context       // of a write: what the client saw; "": none
-	after     Context       // of a read: what the answer must include; "": none
-	noneMatch ETag          // of a read; of a write it is * and wants the key to hold nothing; "": none
-	match     ETag          // of a write: what the key must hold; "": anything
+	ttl       time.Duration // 0 means the bucket's default
+	context   Context       // writes: the values to replace
+	after     Context       // reads: the writes that the result must include
+	noneMatch ETag          // If-None-Match; writes allow only *
+	match     ETag          // If-Match, for writes
 	delta     int64         // opIncrement
 
 	// idempotency is <unix_ms>-<random>, the same in all attempts of one write.
 	idempotency string
-	// timeout is the node's time for this attempt, above 0 and at most 60 s; a little
-	// less than ctx's, so that the node's verdict still arrives.
+	// timeout is the node's time limit for this attempt, in (0, 60 s]. It is slightly shorter than ctx's,
+	// so that the node's response arrives in time.
 	timeout time.Duration
-	// ring is the ring version that the node should have before it serves; 0: any.
+	// ring is the ring version that the node should reach before it serves the request.
 	ring      uint64
-	ownerOnly bool // the node is to refuse (not_owner) rather than forward
+	ownerOnly bool // fail with not_owner instead of forwarding
 }
 
-// response is a node's verdict. A transport fills the fields the answer has.
+// response is a node's response. Fields that the node did not send are zero.
 type response struct {
-	status int    // as HTTP has it: 200, 201, 204, 300 or 409 with siblings, 304, or 400 and above
-	fault  *Error // with status 400 and above: what the problem document says
+	status int    // HTTP status: 200, 201, 204, 304, 300 or 409 for siblings, or an error
+	fault  *Error // set for an error status
 
-	value       []byte    // status 200, not of opHead
+	value       []byte    // status 200, except for opHead
 	contentType string    // status 200
-	size        int64     // status 200: bytes of the value, of opHead too
+	size        int64     // status 200: value length, also for opHead
 	siblings    []Sibling // newest first, when there are several
-	count       int       // siblings there are; 0 and 1 are the same
+	count       int       // number of siblings; 0 is the same as 1
 
-	counted int64  // status 200 of a counter
-	stale   bool   // Quorate-Stale was there
+	counted int64  // status 200: a counter's value
+	stale   bool   // Quorate-Stale was present
 	applied uint64 // with stale: the log index
 
-	context Context // "": none was given
+	context Context
 	etag    ETag
 	receipt Receipt
 
-	ring         uint64 // 0: the node did not say
+	ring         uint64
 	epoch        uint64
 	partition    uint32
 	hasPartition bool
-	servedBy     string // node that coordinated
-	requestID    string // set with faults only
+	servedBy     string // the coordinating node
+	requestID    string // set only with fault
 }
 
-// netError says that there is no verdict.
+// netError is the error for a request that got no response.
 type netError struct {
-	// sent is false when certainly nothing of the request reached a node: it may be
-	// sent elsewhere, whatever it is.
+	// sent is false only if no part of the request can have reached a node, which makes any request safe
+	// to retry.
 	sent bool
-	// stale marks a kept connection that had been closed under us before the first
-	// byte of an answer: the node is not to blame.
+	// stale means that a reused connection was closed before the response began. It does not count against
+	// the node.
 	stale bool
 	err   error
 }

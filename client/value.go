@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// Context is an opaque token: what a client has seen of one key. A write that
-// carries it replaces exactly that. It may be stored and passed on as text; it is of
-// use for its own bucket and key only.
+// Context is an opaque token for the versions of a key that a client has seen. A write that carries it
+// replaces exactly those versions. It can be stored and passed around as text, but is valid only for its
+// own bucket and key.
 type Context string
 
-// Receipt is what really happened to a request, counted by store.
+// Receipt counts the stores that took part in a request.
 type Receipt struct {
-	N         int // owners the key has
-	Need      int // W or R that was asked for
-	Acks      int // distinct stores that counted
-	Owners    int // of which owners
-	Fallbacks int // of which stand-ins
+	N         int // owners of the key
+	Need      int // the requested W or R
+	Acks      int // distinct stores that counted toward the quorum
+	Owners    int // owners among Acks
+	Fallbacks int // fallbacks among Acks
 	Synced    int // writes: stores that had fsynced before they acknowledged
 }
 
@@ -34,32 +34,31 @@ func (r Receipt) String() string {
 	return string(b)
 }
 
-// Value is what a read saw.
+// Value is the result of a read.
 type Value struct {
-	// Data of the value; nil when there are several (see Siblings).
+	// Data is the value, or nil if there are Siblings.
 	Data        []byte
 	ContentType string
-	Size        int64 // bytes of the value; of Head too
+	Size        int64 // value length in bytes; Head sets it too
 
-	// Siblings are the values of concurrent writes, newest first, when there are two or
-	// more and Newest was not asked for. Merge them, or choose, and write the result
-	// with Context: that write replaces all of them.
+	// Siblings holds the values of concurrent writes, newest first, if there are several and the read did
+	// not use Newest. To replace them all, write a merged value with Context.
 	Siblings []Sibling
-	// Count of siblings there are; above 1 with Newest too.
+	// Count is the number of siblings, including those that Newest omits.
 	Count int
 
-	Context Context // to write with
+	Context Context // pass it to With
 	ETag    ETag    // the version
 	Receipt Receipt
-	Node    string // that coordinated
+	Node    string // the coordinating node
 
-	// Stale marks an answer to Consistency(Stale): some committed past state, as it was
-	// when the node had applied its partition's log up to Applied.
+	// Stale is set by Consistency(Stale). The value is then the committed state at log index Applied of
+	// its partition.
 	Stale   bool
 	Applied uint64
 }
 
-// Conflicting tells that there are several values and Data is none of them.
+// Conflicting reports whether the read returned Siblings instead of Data.
 func (v *Value) Conflicting() bool { return len(v.Siblings) > 1 }
 
 // Sibling is one of several concurrent values.
@@ -67,26 +66,25 @@ type Sibling struct {
 	Data        []byte
 	ContentType string
 	ETag        ETag
-	// Stamp is the hybrid clock of its write: a unix time in milliseconds and a counter
-	// below. It orders siblings for people; it decides nothing.
+	// Stamp is the write's hybrid clock value: Unix milliseconds in the high bits and a counter in the low
+	// bits. It orders siblings for display, not causally.
 	Stamp uint64
 }
 
-// Time of the write by its coordinator's clock.
+// Time returns the time of the write by its coordinator's clock.
 func (s *Sibling) Time() time.Time { return time.UnixMilli(int64(s.Stamp >> stampShift)) }
 
-// stampShift is where the milliseconds of a stamp begin.
+// stampShift is the number of counter bits in a stamp.
 const stampShift = 16
 
-// Result is an applied write.
+// Result describes a successful write.
 type Result struct {
-	Context Context // covers what the write carried and itself, nothing else
-	ETag    ETag    // of what was written; of a strong bucket, its version and a fencing token
+	Context Context // covers only this write and the context it carried
+	ETag    ETag    // the new value's ETag; in a strong bucket, also a fencing token
 	Receipt Receipt
-	Node    string // that coordinated
-	// Created: the key held nothing before. Only IfAbsent tells.
+	Node    string // the coordinating node
+	// Created reports that the key had no value before. It is set only with IfAbsent.
 	Created bool
-	// Attempts it took; above 1 the write may have been sent twice, under one
-	// idempotency key.
+	// Attempts is the number of attempts. All of them used the same idempotency key.
 	Attempts int
 }

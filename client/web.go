@@ -11,13 +11,13 @@ import (
 	"github.com/quoratedb/quorate/internal/httpsent"
 )
 
-// web carries what is not a single key: JSON over net/http. None of it is hot.
+// web sends all but single-key requests, as JSON over net/http. It is not on the hot path.
 type web struct {
 	client *http.Client
 	trip   *http.Transport
 }
 
-// webConns bounds connections to one node for requests of this kind.
+// webConns bounds web's connections per node.
 const webConns = 32
 
 func newWeb(cfg *Config) *web {
@@ -28,7 +28,7 @@ func newWeb(cfg *Config) *web {
 		MaxConnsPerHost:       webConns,
 		MaxIdleConnsPerHost:   webConns,
 		IdleConnTimeout:       idleTimeout,
-		ResponseHeaderTimeout: nodeTimeoutMost,
+		ResponseHeaderTimeout: maxNodeTimeout,
 		DisableCompression:    true,
 	}
 	return &web{trip: t, client: &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
@@ -36,17 +36,16 @@ func newWeb(cfg *Config) *web {
 
 func (w *web) close() { w.trip.CloseIdleConnections() }
 
-// webRequest is one request of web.
 type webRequest struct {
-	method, path string // path with its query, escaped
+	method, path string // path is escaped and includes the query
 	header       map[string]string
-	body         []byte // JSON; nil: none
-	most         int    // bytes of the answer
+	body         []byte // JSON, or nil
+	limit        int    // maximum response size in bytes
 }
 
-// get is do for a GET whose headers do not matter.
-func (w *web) get(ctx context.Context, to *node, path string, header map[string]string, most int) (status int, body []byte, err error) {
-	res, body, err := w.do(ctx, &to.target, &webRequest{method: http.MethodGet, path: path, header: header, most: most})
+// get sends a GET and returns the status and body.
+func (w *web) get(ctx context.Context, to *node, path string, header map[string]string, limit int) (status int, body []byte, err error) {
+	res, body, err := w.do(ctx, &to.target, &webRequest{method: http.MethodGet, path: path, header: header, limit: limit})
 	return res, body, err
 }
 
@@ -58,7 +57,7 @@ func (w *web) do(ctx context.Context, to *target, q *webRequest) (status int, bo
 	return res.StatusCode, body, nil
 }
 
-// send makes the request and reads the whole answer.
+// send makes the request and reads the whole response.
 func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Response, []byte, error) {
 	var from io.Reader
 	if q.body != nil {
@@ -78,12 +77,12 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 	if err != nil {
 		return nil, nil, &netError{sent: !httpsent.NotSent(err), err: cause(ctx, err)}
 	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, int64(q.most)+1))
+	body, err := io.ReadAll(io.LimitReader(res.Body, int64(q.limit)+1))
 	if cerr := res.Body.Close(); err == nil {
 		err = cerr
 	}
-	if err == nil && len(body) > q.most {
-		err = badAnswer("its body has more than %d bytes", q.most)
+	if err == nil && len(body) > q.limit {
+		err = badAnswer("body exceeds %d bytes", q.limit)
 	}
 	if err != nil {
 		return nil, nil, &netError{sent: true, err: cause(ctx, err)}
@@ -91,7 +90,7 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 	return res, body, nil
 }
 
-// exchange is call.exchange for JSON: a verdict as response, a good body to accept.
+// exchange returns a call.exchange that sends q and passes a successful body to accept.
 func (w *web) exchange(q *webRequest, accept func(body []byte) error) func(context.Context, *target, *request, *response) error {
 	return func(ctx context.Context, to *target, r *request, p *response) error {
 		mine := *q
@@ -116,7 +115,7 @@ func (w *web) exchange(q *webRequest, accept func(body []byte) error) func(conte
 				p.fault.RetryAfter = time.Duration(s) * time.Second
 			}
 		case p.status >= 300:
-			return badAnswer("its status is %d", p.status)
+			return badAnswer("unexpected status %d", p.status)
 		case accept != nil:
 			if err := accept(body); err != nil {
 				return badAnswer("%v", err)

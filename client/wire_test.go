@@ -180,7 +180,7 @@ func TestRequestsAsAServerReadsThem(t *testing.T) {
 		if r.Method != x.method || r.URL.EscapedPath() != x.path || r.URL.RawQuery != x.query || !strings.HasPrefix(r.Host, "10.0.0.1:") {
 			t.Errorf("%s: %s %s ? %s, host %s", name, r.Method, r.URL.EscapedPath(), r.URL.RawQuery, r.Host)
 		}
-		if d, err := time.ParseDuration(r.Header.Get("Quorate-Timeout")); err != nil || d < enough*9/10 || d > enough {
+		if d, err := time.ParseDuration(r.Header.Get("Quorate-Timeout")); err != nil || d < keyTimeout*9/10 || d > keyTimeout {
 			t.Errorf("%s: timeout %q", name, r.Header.Get("Quorate-Timeout"))
 		}
 		for h, v := range x.header {
