@@ -1,12 +1,11 @@
-// Package assert holds the invariants that stay on in production: a store that
-// has left its rules must stop before it answers, not after.
+// Package assert checks invariants in production: a node that has violated one must stop before it
+// replies.
 package assert
 
 import "fmt"
 
-// That stops the process with the rule's name and the values in play when an
-// invariant of PROTOCOLS.md does not hold. The rule comes first in the message,
-// so that a log line alone tells which promise was about to be broken.
+// That panics with a Violation unless ok. rule names the invariant in PROTOCOLS.md, and comes first in the
+// message.
 func That(ok bool, rule, format string, args ...any) {
 	if !ok {
 		Fail(rule, format, args...)
@@ -18,8 +17,8 @@ func Fail(rule, format string, args ...any) {
 	panic(Violation{Rule: rule, Detail: fmt.Sprintf(format, args...)})
 }
 
-// Violation is the panic value of a broken invariant. The simulator recovers
-// it and reports the seed; a real process dies of it.
+// Violation is the panic value of a failed assertion. The simulator recovers it and reports the seed; a
+// real process crashes.
 type Violation struct {
 	Rule   string // name in PROTOCOLS.md, such as "E1"
 	Detail string

@@ -1,4 +1,4 @@
-// Package buildinfo says which quorate this is.
+// Package buildinfo reports the version and revision of the binary.
 package buildinfo
 
 import "runtime/debug"
@@ -6,8 +6,8 @@ import "runtime/debug"
 // Version is the semantic version of this source tree.
 const Version = "0.1.0-dev"
 
-// Revision is the commit the binary was built from, with "+dirty" behind it when the
-// tree had changes; "unknown" when the build carried no version control data.
+// Revision returns the commit that the binary was built from, with the suffix "+dirty" if the tree had
+// changes, or "unknown" if the build has no version control data.
 func Revision() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

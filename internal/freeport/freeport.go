@@ -1,7 +1,6 @@
-// Package freeport finds ports for tests whose servers stop and start again. A port
-// that the system hands out to clients (":0") may be taken by any connection while its
-// server is down; these lie below that range, no call gives one twice, and no two test
-// binaries that run side by side try the same ones.
+// Package freeport finds ports for tests that restart their servers. An ephemeral port (":0") may be taken
+// by an outgoing connection while its server is down, so these ports lie below the ephemeral range. No
+// port is returned twice, even by concurrent test binaries.
 package freeport
 
 import (
@@ -17,9 +16,8 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// The range starts above what servers are usually given and ends below Linux's and
-// Windows's ports for clients. A process takes regions of it, each by a lock file that
-// it holds until it ends.
+// The range lies above common server ports and below the ephemeral ports of Linux and Windows. A process
+// reserves regions of it with lock files, which it holds until it exits.
 const (
 	first, last = 15_000, 32_000
 	region      = 200
@@ -28,17 +26,17 @@ const (
 
 var (
 	mu      sync.Mutex
-	held    []*flock.Flock // never closed: the end of the process lets them go
-	at, end int            // what is left of the newest region
+	held    []*flock.Flock // released only when the process exits
+	at, end int            // the unused part of the newest region
 )
 
-// Addr is a loopback address that is free for TCP and UDP.
+// Addr returns a loopback address that is free for TCP and UDP.
 func Addr() (string, error) {
 	port, err := Block(1)
 	return "127.0.0.1:" + strconv.Itoa(port), err
 }
 
-// Block is the first of count free ports in a row, at most a region.
+// Block returns the first of count consecutive free ports. count must not exceed a region's size.
 func Block(count int) (int, error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -64,7 +62,7 @@ func Block(count int) (int, error) {
 	}
 }
 
-// claim takes a region that no other process has.
+// claim reserves a free region.
 func claim() error {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("quorate-test-ports-%d", os.Getuid())) // one for each user
 	if err := os.MkdirAll(dir, 0o700); err != nil {

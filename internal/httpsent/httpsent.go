@@ -1,11 +1,9 @@
-// Package httpsent tells whether a request that an http.Client could not have answered
-// ever left. A write that did not is certain not to have happened, and one that may have
-// is not.
+// Package httpsent determines whether a failed HTTP request may have been sent. Only a write that was
+// never sent is certain to have had no effect.
 //
-// The error alone does not tell. An http.Transport whose kept connection ends under a
-// request sends it again by itself if it may, as it may all that has an Idempotency-Key and
-// a body that can be had once more, or none; when then nobody listens any more, the error
-// is that of the second try, which got no connection.
+// The error alone is not enough. When a reused connection breaks, http.Transport retries any request that
+// has an Idempotency-Key and a replayable or empty body. If the server is down by then, the caller sees
+// only the dial error of the retry.
 package httpsent
 
 import (
@@ -16,12 +14,12 @@ import (
 	"sync/atomic"
 )
 
-// Transport is an http.Transport whose errors say whether a try before the last one left.
+// Transport is an http.Transport whose errors record whether any attempt was sent.
 type Transport struct{ *http.Transport }
 
-// RoundTrip is http.RoundTripper.
+// RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	var left atomic.Bool // until the head is written nobody can act on it
+	var left atomic.Bool // a server cannot act before the headers are written
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { left.Store(true) }}
 	res, err := t.Transport.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if err != nil && left.Load() {
@@ -30,13 +28,13 @@ func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// leftError is that of a request that may have arrived.
+// leftError wraps the error of a request that may have reached the server.
 type leftError struct{ error }
 
 func (e *leftError) Unwrap() error { return e.error }
 
-// NotSent tells that err, of a client with a Transport, came before the request left: no
-// connection was made.
+// NotSent reports whether err is a dial error of a request that was never sent. The client must use a
+// Transport.
 func NotSent(err error) bool {
 	var op *net.OpError
 	var left *leftError

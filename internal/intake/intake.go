@@ -1,27 +1,26 @@
-// Package intake bounds the memory that clients and peers make a node hold. All ways
-// in follow the same four rules:
+// Package intake limits the memory that clients and peers can make a node hold. All listeners follow four
+// rules:
 //
-//   - Memory is charged as bytes come in, never because they were announced.
-//   - A place among the requests being served is held only while the node works, not
-//     while a client sends its request or takes its answer.
-//   - Every phase of a connection ends after a time that fits its size.
-//   - A slow or silent client loses its own connection, and nobody else's.
+//   - Memory is charged as bytes arrive, never for an announced size.
+//   - A request occupies a concurrency slot only while the node works on it, not while the client sends it
+//     or reads the response.
+//   - Every phase of a connection has a timeout that depends on its size.
+//   - A slow or silent client loses only its own connection.
 //
-// A Budget is a number of bytes, shared by any number of connections. Each message that
-// is being received, or answer that is being taken, has an Account in it. While the budget
-// is full, those that move slowest give way to those that move faster: otherwise a
-// budget full of half-received bodies would let none of them finish.
+// A Budget is a number of bytes shared by many connections. Each message being received or sent has an
+// Account in it. When the budget is full, faster accounts evict the slowest; otherwise half-received
+// bodies could fill it and none would finish.
 //
-// What every connection has anyway, such as its read buffer, needs no account: the
-// number of connections bounds it. So a small request costs nothing here. HTTP bodies
-// use accounts, and so do large messages in chunks, from clients and from peers:
+// Fixed per-connection memory, such as the read buffer, needs no account, because the connection limit
+// bounds it. So small requests cost nothing here. HTTP bodies and chunked messages from clients and peers
+// use accounts like this:
 //
 //	a := budget.Open(cut)
 //	defer a.Close()
 //	for len(buf) < total {
 //		if len(buf) == cap(buf) {
 //			if buf, err = a.Extend(buf, total); err != nil {
-//				return err // refuse the message: nothing of it was applied
+//				return err // refuse the message; it was not applied
 //			}
 //		}
 //		n, err := conn.Read(buf[len(buf):cap(buf)])
@@ -41,27 +40,25 @@ import (
 	"time"
 )
 
-// ErrFull refuses more memory: the budget is full and those that are much slower do not
-// hold enough, or this account has given way itself. What the account is for has to
-// end, not applied; trying again later may help.
+// ErrFull means that evicting slower accounts cannot free enough memory, or that this account was evicted.
+// The caller must abandon the message without applying it. A later retry may succeed.
 var ErrFull = errors.New("the node holds as many bytes of unfinished requests and answers as it may")
 
 const (
-	// halfLife is how fast past movement counts less. Somebody who sent a megabyte at once
-	// and then stands still gives way to newcomers after a second.
+	// halfLife is the decay of an account's speed. A client that sends a megabyte and then stalls can be
+	// evicted by new accounts after a second.
 	halfLife = 250 * time.Millisecond
-	// credit is the movement that a new account starts with. It displaces those that
-	// stand still, but nobody who moves at 100 KB/s or more.
+	// credit is the initial speed of an account. It is enough to evict stalled accounts, but not those
+	// that transfer 100 KB/s or more.
 	credit = 64 << 10
-	// slower is how many times slower somebody is who gives way. Accounts that are about
-	// as fast do not displace each other: else none of them would finish.
+	// slower is how many times slower an account must be to be evicted. If accounts of similar speed
+	// evicted each other, none would finish.
 	slower = 2
-	// spare is the part of the budget that is made free at once, one in so many, so that
-	// accounts need not be compared again for every few bytes.
+	// An eviction frees an extra 1/spare of the budget, so that it is not repeated every few bytes.
 	spare = 64
-	// firstRoom is the smallest capacity that Extend gives, unless less is to come.
+	// firstRoom is the smallest capacity that Extend allocates, unless the message is smaller.
 	firstRoom = 64 << 10
-	// ahead is how many times what has come Extend gives room for.
+	// ahead is the growth factor of Extend.
 	ahead = 4
 )
 
@@ -73,12 +70,12 @@ type Budget struct {
 
 	mu       sync.Mutex
 	used     int64
-	open     []*Account // those that may have to give way
+	open     []*Account // the evictable accounts
 	gaveWay  uint64
 	refusals uint64
 }
 
-// New makes a budget of limit bytes; now is time.Now where it is nil.
+// New returns a budget of limit bytes. A nil now means time.Now.
 func New(limit int64, now func() time.Time) *Budget {
 	if now == nil {
 		now = time.Now
@@ -86,37 +83,36 @@ func New(limit int64, now func() time.Time) *Budget {
 	return &Budget{limit: limit, now: now}
 }
 
-// Stats of a budget.
+// Stats holds a budget's counters.
 type Stats struct {
 	Limit, Used int64  // bytes
-	GaveWay     uint64 // accounts that had to give way to faster ones
+	GaveWay     uint64 // accounts evicted by faster ones
 	Refused     uint64 // requests for more memory that were refused
 }
 
-// Stats gives the state of this moment.
+// Stats returns the current counters.
 func (b *Budget) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return Stats{b.limit, b.used, b.gaveWay, b.refusals}
 }
 
-// Account is what one message or answer holds of a budget.
+// Account tracks the memory of one message.
 type Account struct {
 	b       *Budget
 	giveWay func()
 	held    int64
-	place   int // in b.open, -1: not there
+	place   int // index in b.open, or -1
 	ended   bool
-	moved   float64 // bytes, each counting half after halfLife
+	moved   float64 // bytes transferred, decaying with halfLife
 	at      time.Time
 }
 
-// Open begins an account that holds nothing yet. Its owner calls Close, whatever happens.
+// Open returns an empty account, which the caller must close.
 //
-// giveWay is called at most once, from any goroutine, when the account has to give way:
-// it makes the owner stop waiting for its client, usually by a deadline in the past on
-// the connection. It must return at once and not use the budget. It is not called any
-// more once Complete or Close has returned, unless Await follows.
+// giveWay is called at most once, from any goroutine, if the account is evicted. It must interrupt the
+// owner's I/O, usually by setting a past deadline on the connection, and must not block or use the budget.
+// It is not called after Close, or between Complete and Await.
 func (b *Budget) Open(giveWay func()) *Account {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -125,8 +121,7 @@ func (b *Budget) Open(giveWay func()) *Account {
 	return a
 }
 
-// Grow charges n bytes, before they are allocated. Errors: ErrFull; the account then
-// holds nothing any more.
+// Grow charges n bytes that the caller is about to allocate. If it returns ErrFull, the account is closed.
 func (a *Account) Grow(n int) error {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -137,7 +132,7 @@ func (a *Account) Grow(n int) error {
 	return ErrFull
 }
 
-// TryGrow is Grow for an account that goes on with what it holds if there is no more.
+// TryGrow is like Grow, but on failure it returns false and leaves the account unchanged.
 func (a *Account) TryGrow(n int) bool {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -155,9 +150,8 @@ func (a *Account) grow(n int64) bool {
 	return true
 }
 
-// Extend gives buf more capacity and charges it: several times what has come, at most
-// most bytes. It is for when buf is full, or the first bytes are there. Errors are
-// those of Grow.
+// Extend returns a copy of buf with several times the capacity, up to most bytes, and charges the
+// difference. Call it when the first bytes arrive and whenever buf is full. It fails like Grow.
 func (a *Account) Extend(buf []byte, most int) ([]byte, error) {
 	room := min(most, max(firstRoom, ahead*len(buf)))
 	if err := a.Grow(room - cap(buf)); err != nil {
@@ -166,7 +160,7 @@ func (a *Account) Extend(buf []byte, most int) ([]byte, error) {
 	return append(make([]byte, 0, room), buf...), nil
 }
 
-// Shrink gives n bytes back: a part of an answer has been taken.
+// Shrink releases n bytes after part of a response has been sent.
 func (a *Account) Shrink(n int) {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -176,8 +170,7 @@ func (a *Account) Shrink(n int) {
 	}
 }
 
-// Moved tells that the client has sent or taken n bytes. Who is told to move more
-// slowly than others gives way first.
+// Moved records that the client has sent or received n bytes. The slowest accounts are evicted first.
 func (a *Account) Moved(n int) {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -185,7 +178,8 @@ func (a *Account) Moved(n int) {
 	a.moved, a.at = a.speed(now)+float64(n), now
 }
 
-// speed is what the account moved lately. It stands still while the node works.
+// speed returns the account's recent transfer volume. It does not decay while the node works on the
+// request.
 func (a *Account) speed(now time.Time) float64 {
 	if a.place < 0 {
 		return a.moved
@@ -193,8 +187,8 @@ func (a *Account) speed(now time.Time) float64 {
 	return a.moved * math.Exp2(-float64(now.Sub(a.at))/float64(halfLife))
 }
 
-// Complete tells that the node does not wait for the client any more: the account
-// keeps its bytes and does not have to give way. It is false where it has already.
+// Complete records that the node no longer waits for the client. The account keeps its bytes and cannot be
+// evicted. Complete returns false if it already was.
 func (a *Account) Complete() bool {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -203,15 +197,14 @@ func (a *Account) Complete() bool {
 	return !a.ended
 }
 
-// Ended tells that the account has given way, or is closed.
+// Ended reports whether the account was evicted or closed.
 func (a *Account) Ended() bool {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
 	return a.ended
 }
 
-// Await is the opposite of Complete: from now on the node waits for the client again,
-// and the account may have to give way.
+// Await undoes Complete: the node waits for the client again, and the account can be evicted.
 func (a *Account) Await() {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
@@ -221,21 +214,21 @@ func (a *Account) Await() {
 	}
 }
 
-// Close gives everything back. It may be called again.
+// Close releases the account's memory. It is idempotent.
 func (a *Account) Close() {
 	a.b.mu.Lock()
 	defer a.b.mu.Unlock()
 	a.end()
 }
 
-// end takes the account out of the budget, which is locked.
+// end closes the account. The caller holds the budget's lock.
 func (a *Account) end() {
 	a.leave()
 	a.b.used -= a.held
 	a.held, a.ended = 0, true
 }
 
-// leave takes it off the list of those that may have to give way.
+// leave removes the account from the evictable ones.
 func (a *Account) leave() {
 	if a.place < 0 {
 		return
@@ -248,8 +241,7 @@ func (a *Account) leave() {
 	a.b.open, a.place = open[:last], -1
 }
 
-// makeRoom has much slower accounts give way until n more bytes fit. Where they would not
-// suffice nobody gives way.
+// makeRoom evicts much slower accounts until n more bytes fit. If they hold too little, it evicts none.
 func (b *Budget) makeRoom(a *Account, n int64) bool {
 	now := b.now()
 	type candidate struct {

@@ -6,34 +6,33 @@ import (
 )
 
 const (
-	// grace is the time that a message has before its speed counts.
+	// grace is the time allowed for a message regardless of its size.
 	grace = 10 * time.Second
-	// leastSpeed of what comes in, in bytes a second.
+	// leastSpeed is the minimum receive rate, in bytes per second.
 	leastSpeed = 100 << 10
 )
 
-// Pace tells whether what a connection has begun to send goes on. The connection's own
-// goroutine calls all methods but Late, which is for a janitor that looks now and then.
-// Times are durations since any fixed moment.
+// Pace detects a connection that sends a message too slowly. The connection's goroutine calls all methods
+// except Late, which another goroutine polls. Times are durations since an arbitrary fixed instant.
 type Pace struct {
-	due  atomic.Int64  // 0: nothing is on its way, or the node does not read
-	left time.Duration // while the node does not read
+	due  atomic.Int64  // the deadline; 0 if idle or paused
+	left time.Duration // the remaining time while paused
 }
 
-// Begin starts the time of a message.
+// Begin starts the timer for a message.
 func (p *Pace) Begin(now time.Duration) { p.due.Store(int64(now + grace)) }
 
-// Moved gives time for n bytes more, as many as have come.
+// Moved extends the deadline after n bytes have arrived.
 func (p *Pace) Moved(n int) { p.due.Add(int64(n) * int64(time.Second) / leastSpeed) }
 
-// Pause stops the time while the node itself does not read.
+// Pause stops the timer while the node is not reading.
 func (p *Pace) Pause(now time.Duration) {
 	if due := p.due.Swap(0); due != 0 {
 		p.left = max(1, time.Duration(due)-now)
 	}
 }
 
-// Resume follows Pause.
+// Resume restarts the timer after Pause.
 func (p *Pace) Resume(now time.Duration) {
 	if p.left != 0 {
 		p.due.Store(int64(now + p.left))
@@ -41,10 +40,10 @@ func (p *Pace) Resume(now time.Duration) {
 	}
 }
 
-// End says that nothing is on its way any more.
+// End stops the timer when no message is in progress.
 func (p *Pace) End() { p.due.Store(0) }
 
-// Late tells that too little has come: the connection is to be ended.
+// Late reports whether the deadline has passed, in which case the caller should close the connection.
 func (p *Pace) Late(now time.Duration) bool {
 	due := p.due.Load()
 	return due != 0 && int64(now) > due

@@ -30,7 +30,7 @@ func newShrinker() *shrinker {
 	return s
 }
 
-// shrinkable is an open file that has no name any more. Errors do not matter: Close frees the rest.
+// shrinkable is an open, unlinked file. Errors are ignored, because Close frees the rest.
 type shrinkable interface {
 	Truncate(size int64) error
 	Close() error

@@ -8,7 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 )
 
-// Remove takes the name away at once, and leaves the space of a large file to the shrinker.
+// Remove unlinks a file immediately. The shrinker frees the space of a large one.
 func (d dirBase) Remove(fd storage.FileDesc) error {
 	f, err := os.OpenFile(filepath.Join(d.dir, fd.String()), os.O_WRONLY, 0)
 	if err != nil {

@@ -10,24 +10,23 @@ import (
 	"syscall"
 )
 
-// sparePiece is what one lack of space frees. Of the last one a killed process may leave most
-// unused, so that each start on a full disk costs about as much.
+// sparePiece is the space freed after each disk-full error. A killed process may waste most of its last
+// piece, so each start on a full disk costs about one.
 const sparePiece = 1 << 20
 
-// Spare is a file of real bytes for the moment when another program has filled the disk
-// (D3). A store must write even then: to start at all, to take deletes, to compact. What
-// finds no space gets a piece of the file and is tried again. Nil keeps none. Its methods
-// may be called from any goroutine.
+// Spare is a ballast file that reserves space in case another program fills the disk (D3). Even then a
+// store must write in order to start, accept deletes and compact. An operation that runs out of space
+// shrinks the file by one piece and retries. A nil Spare reserves nothing. It is safe for concurrent use.
 type Spare struct {
 	path string
-	cut  func(path string, size int64) error // os.Truncate, but in tests
+	cut  func(path string, size int64) error // os.Truncate, except in tests
 
 	mu   sync.Mutex
 	held int64 // size of the file
 }
 
-// OpenSpare finds what an earlier process has kept at path. A copy with holes, as cp makes
-// them, holds nothing.
+// OpenSpare opens the spare file at path, which need not exist. A sparse file, such as a copy made by cp,
+// counts as empty.
 func OpenSpare(path string) *Spare {
 	s := &Spare{path: path, cut: os.Truncate}
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && allocated(info) {
@@ -36,7 +35,7 @@ func OpenSpare(path string) *Spare {
 	return s
 }
 
-// Held is how many bytes are kept now.
+// Held returns the number of reserved bytes.
 func (s *Spare) Held() int64 {
 	if s == nil {
 		return 0
@@ -46,8 +45,8 @@ func (s *Spare) Held() int64 {
 	return s.held
 }
 
-// Keep makes the file as large as size says, in whole pieces, and of the room that is free
-// it takes no more than there is. On an error it is as it was.
+// Keep resizes the file to size, rounded down to whole pieces, but grows it by at most free bytes. On
+// error the size is unchanged.
 func (s *Spare) Keep(size, free int64) error {
 	if s == nil {
 		return nil
@@ -66,7 +65,7 @@ func (s *Spare) Keep(size, free int64) error {
 	if err != nil {
 		return err
 	}
-	err = f.Truncate(min(s.held, size)) // longer only where it has holes
+	err = f.Truncate(min(s.held, size)) // only a sparse file is longer than held
 	if err == nil && size > s.held {
 		err = allocate(f, s.held, size-s.held)
 	}
@@ -80,8 +79,8 @@ func (s *Spare) Keep(size, free int64) error {
 	return errors.Join(f.Close(), SyncDir(filepath.Dir(s.path)))
 }
 
-// fill takes the bytes where the file system cannot set them apart. They are random, because
-// some store zeros in no space.
+// fill allocates space by writing, for file systems without fallocate. It writes random bytes, because
+// some store zeros without using space.
 func fill(f *os.File, from, n int64) error {
 	some := make([]byte, min(n, 1<<20))
 	for end := from + n; from < end; from += int64(len(some)) {
@@ -96,8 +95,8 @@ func fill(f *os.File, from, n int64) error {
 	return nil
 }
 
-// Try calls f, and again as long as it fails for want of space and there is a piece to free.
-// Not for syncs: a failed one is never repeated (D2).
+// Try calls f. While f fails for lack of space, Try frees a piece and retries, until none is left. Do not
+// use it for syncs, which must never be retried (D2).
 func (s *Spare) Try(f func() error) error {
 	err := f()
 	for s.freed(err) {
@@ -106,7 +105,7 @@ func (s *Spare) Try(f func() error) error {
 	return err
 }
 
-// freed tells whether err is a lack of space and a piece has been given for it.
+// freed frees a piece if err means a full disk, and reports whether it did.
 func (s *Spare) freed(err error) bool {
 	if s == nil || !noSpace(err) {
 		return false

@@ -9,16 +9,17 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 )
 
-// keepSize sets space apart behind the end of a file (FALLOC_FL_KEEP_SIZE).
+// keepSize is FALLOC_FL_KEEP_SIZE, which allocates space beyond the end of a file.
 const keepSize = 1
 
-// allocated tells whether a file has no holes.
+// allocated reports whether a file has no holes.
 func allocated(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return !ok || st.Blocks*512 >= info.Size()
 }
 
-// allocate gives f real bytes. ZFS says that it does and does not.
+// allocate allocates disk blocks for f. It checks the result, because ZFS reports success without
+// allocating.
 func allocate(f *os.File, from, n int64) error {
 	if err := fallocate(f, 0, from, n); noSpace(err) {
 		return err
@@ -30,15 +31,15 @@ func allocate(f *os.File, from, n int64) error {
 	return fill(f, from, n)
 }
 
-// claim takes n bytes for w behind its end, before whoever has filled the disk does.
+// claim allocates n bytes beyond the end of w, before the program that filled the disk takes them.
 func claim(w storage.Writer, end, n int64) bool {
 	f, ok := w.(osFile)
 	return ok && fallocate(f, keepSize, end, n) == nil
 }
 
-// unclaim gives back what w has not used of them.
+// unclaim releases the claimed bytes that w has not used.
 func unclaim(w storage.Writer, end int64) {
-	_ = w.(osFile).Truncate(end) // only space is lost
+	_ = w.(osFile).Truncate(end) // a failure only wastes space
 }
 
 func fallocate(f interface {

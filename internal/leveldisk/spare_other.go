@@ -11,10 +11,10 @@ import (
 
 func allocated(fs.FileInfo) bool { return true }
 
-// allocate gives f real bytes.
+// allocate allocates disk blocks for f.
 func allocate(f *os.File, from, n int64) error { return fill(f, from, n) }
 
-// claim takes nothing: only Linux sets space apart behind the end of a file.
+// claim does nothing: allocating beyond the end of a file is implemented only for Linux.
 func claim(storage.Writer, int64, int64) bool { return false }
 
 func unclaim(storage.Writer, int64) {}

@@ -1,5 +1,5 @@
-// Package limitlog logs what others can cause at will, such as stray connections, at a
-// bounded rate: one line for each topic in half a minute, with the number left out.
+// Package limitlog rate-limits log lines that remote parties can trigger, such as those about stray
+// connections. It logs one line per topic every 30 seconds, with a count of the suppressed ones.
 package limitlog
 
 import (
@@ -11,8 +11,8 @@ import (
 const (
 	// every is how often one topic is logged.
 	every = 30 * time.Second
-	// maxTopics bounds the table. Topics may hold names that strangers choose: those that
-	// find it full share one topic for each message.
+	// maxTopics limits the table, because topics may contain untrusted names. When it is full, new topics
+	// share one entry per message.
 	maxTopics = 512
 )
 
@@ -28,7 +28,7 @@ type topic struct {
 	left int // lines not logged since the last one
 }
 
-// New logs to l.
+// New returns a Logger that writes to l.
 func New(l *slog.Logger) *Logger { return &Logger{to: l, topics: map[string]*topic{}} }
 
 // Warn logs a warning unless the topic has been logged lately.
@@ -38,7 +38,7 @@ func (l *Logger) Warn(topic, msg string, args ...any) {
 	}
 }
 
-// Info is Warn on the level of information.
+// Info is like Warn at the info level.
 func (l *Logger) Info(topic, msg string, args ...any) {
 	if more, ok := l.due(topic, msg); ok {
 		l.to.Info(msg, append(args, more...)...)

@@ -44,7 +44,7 @@ func (e entries) key(r ref) []byte {
 	return e[r+entryHeader:][:size:size]
 }
 
-// row is nil for a deletion.
+// row returns nil for a deletion.
 func (e entries) row(r ref) []byte {
 	size := binary.LittleEndian.Uint32(e[r+8:])
 	if size == none {
@@ -57,7 +57,7 @@ func newBuffer(limit int) *buffer {
 	return &buffer{limit: limit, seed: maphash.MakeSeed(), newest: map[uint32]ref{}, groups: map[uint64]*group{}}
 }
 
-// successor is an empty buffer with room for as much as b holds.
+// successor returns an empty buffer with enough capacity for b's contents.
 func (b *buffer) successor() *buffer {
 	next := newBuffer(b.limit)
 	next.entries = make(entries, 0, min(len(b.entries), b.limit)+b.limit/16)
@@ -99,7 +99,7 @@ func (b *buffer) put(key, row []byte) {
 	}
 }
 
-// view is a buffer as it was at one moment. The zero view is empty.
+// view is a snapshot of a buffer. The zero view is empty.
 type view struct {
 	buffer *buffer
 	end    ref

@@ -13,7 +13,7 @@ import (
 // compactBytes is about how much of the tree one call of goleveldb compacts. Close waits for it.
 const compactBytes = 32 << 20
 
-// idlePerByte is how long the next compaction waits for each byte of the tree: about 2 s a MiB.
+// idlePerByte is the pause between compactions per byte of the tree: about 2 s per MiB.
 const idlePerByte = 2 * time.Microsecond
 
 // deletedSize estimates what a deletion leaves in the tree: its marker and the old row.

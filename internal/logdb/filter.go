@@ -12,7 +12,7 @@ import (
 type filter struct {
 	seed  maphash.Seed
 	words []atomic.Uint64
-	keys  atomic.Int64 // about how many were added, including those deleted since
+	keys  atomic.Int64 // approximate number added, including keys deleted since
 }
 
 const (

@@ -28,7 +28,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// segmentID is what the headers of a segment are checked against.
+// segmentID seeds the checksums of a segment's frame headers.
 type segmentID struct {
 	number uint64
 	salt   uint32 // random for each database, so that no client can forge a header
@@ -51,7 +51,7 @@ func (id segmentID) frameSize(b []byte, offset int64) int64 {
 type frameBuilder struct {
 	separable  func(prefix uint64) bool
 	head, rows []byte // head is header and values
-	ambiguous  bool   // a value could be taken for a pointer
+	ambiguous  bool   // a value could be mistaken for a pointer
 }
 
 // keepBytes is the largest buffer kept for the next frame.
@@ -96,7 +96,7 @@ func (f *frameBuilder) finish(id segmentID, offset int64) frame {
 	return frame{id.number, f.head}
 }
 
-// frame has a valid header and as many bytes as that says.
+// frame is a complete frame with a valid header.
 type frame struct {
 	segment uint64
 	bytes   []byte

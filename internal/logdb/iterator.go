@@ -62,7 +62,7 @@ func (it *Iterator) Seek(key []byte) bool {
 	return it.settle()
 }
 
-// Next moves to the next key, or at first to the first one. After false, see Error.
+// Next moves to the next key; the first call moves to the first key. If it returns false, check Error.
 func (it *Iterator) Next() bool {
 	if !it.started {
 		return it.Seek(it.start)
@@ -86,7 +86,7 @@ func (it *Iterator) skip() {
 	}
 }
 
-// settle finds the least key that is not deleted. Of equal keys the newest counts.
+// settle finds the smallest key that is not deleted. For equal keys the newest source wins.
 func (it *Iterator) settle() bool {
 	for ; it.tree.Error() == nil; it.skip() {
 		it.key, it.row = it.tree.Key(), it.tree.Value()
@@ -107,7 +107,7 @@ func (it *Iterator) settle() bool {
 	return false
 }
 
-// Key is the current key. It is read-only and valid until the iterator moves.
+// Key returns the current key. It is read-only and valid until the iterator moves.
 func (it *Iterator) Key() []byte { return it.key }
 
 // Value returns a copy of the current value. Errors are those of DB.Get, and do not end the iteration.
@@ -126,7 +126,7 @@ func (it *Iterator) Brief() ([]byte, error) {
 	return it.db.values.read(p)
 }
 
-// Error is what ended the iteration early, or nil.
+// Error returns the error that ended the iteration, or nil.
 func (it *Iterator) Error() error { return it.tree.Error() }
 
 // Release must be called once.

@@ -20,7 +20,7 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
-// Options of Open. All are required; sizes are in bytes.
+// Options configures Open. All fields are required; sizes are in bytes.
 type Options struct {
 	// Tree configures goleveldb. Its OnFatal and Spare also apply to the log.
 	Tree leveldisk.Options
@@ -41,14 +41,14 @@ type Options struct {
 	// Reserve is the free space below which the caller refuses new values. Reclaiming may
 	// borrow from it, and works to keep more than that free.
 	Reserve int64
-	// OnDamage is told of damaged tables that the reclaimer finds. It must not block.
+	// OnDamage is called when the reclaimer finds a damaged table. It must not block.
 	OnDamage func(error)
 }
 
 var (
-	// ErrDamagedValue is a value in the log that fails its checksum. Other rows are not affected.
+	// ErrDamagedValue means that a value in the log fails its checksum. Other rows are not affected.
 	ErrDamagedValue = errors.New("a value in the log is damaged")
-	// ErrClosed ends what was waiting when the database was closed.
+	// ErrClosed is returned by operations that Close interrupts.
 	ErrClosed = errors.New("the database is closed")
 )
 
@@ -69,11 +69,11 @@ type DB struct {
 	active   *buffer          // replaced only with writing held too
 	frozen   *buffer          // being checkpointed, or nil
 	readers  *sync.WaitGroup  // reads that began since segments were last removed
-	segments map[uint64]usage // the covered segments, by number
+	segments map[uint64]usage // the covered (checkpointed) segments, by number
 
 	filter    atomic.Pointer[filter] // nil until the first walk has ended
 	written   atomic.Int64           // bytes that Write has appended since the last walk began
-	inserted  atomic.Int64           // the part of them that is values of new keys
+	inserted  atomic.Int64           // how many of those bytes are values of new keys
 	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
 	logging   atomic.Bool            // recovery is over, and writes go to the log
 	waiters   atomic.Int32           // goroutines that wait for a checkpoint
@@ -85,8 +85,8 @@ type DB struct {
 	stopErr    error
 }
 
-// Open opens the tree and replays the log. The two directories stay the caller's to close if
-// it fails. Errors: those of leveldisk.OpenOn, and *leveldisk.ErrDamaged for the log.
+// Open opens the tree and replays the log. It fails like leveldisk.OpenOn, or with *leveldisk.ErrDamaged
+// for the log. On failure the caller must close both directories.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
 	o.Tree.OnFatal, o.Tree.Pace = db.fail, db.pace
@@ -143,7 +143,7 @@ func (db *DB) stop(err error) (first bool) {
 	return first
 }
 
-// err is why the database has stopped, or nil.
+// err returns the error that stopped the database, or nil.
 func (db *DB) err() error {
 	select {
 	case <-db.stopped:

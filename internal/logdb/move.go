@@ -10,7 +10,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// mover writes values again, at the end of the log.
+// mover rewrites values at the end of the log.
 type mover struct {
 	db      *DB
 	touched *filter // keys that others have written since newMover
@@ -24,7 +24,7 @@ type mover struct {
 // comes without its summary.
 type move struct{ key, row, value []byte }
 
-// newMover begins to note which keys are written, until close.
+// newMover returns a mover that tracks written keys until it is closed.
 func (db *DB) newMover() *mover {
 	m := &mover{db: db, touched: newFilter(int64(db.o.BufferSize / 16))}
 	db.writing.Lock()
@@ -39,7 +39,7 @@ func (m *mover) close() {
 	m.db.log.touched = nil
 }
 
-// add keeps row and value.
+// add queues a move. It retains row and value.
 func (m *mover) add(key, row, value []byte) {
 	m.moves, m.pending = append(m.moves, move{bytes.Clone(key), row, value}), m.pending+len(key)+len(value)
 }
@@ -77,8 +77,8 @@ func (m *mover) flush() error {
 	return db.append(&m.batch)
 }
 
-// evacuate moves the values at these offsets, which a walk has found live, and removes the
-// segment. A value that is damaged, or whose frame is, keeps it until its key is written again.
+// evacuate moves the live values at these offsets and removes the segment. If a value or its frame is
+// damaged, the segment stays until that key is overwritten.
 func (m *mover) evacuate(id segmentID, offsets []uint32) error {
 	slices.Sort(offsets)
 	left, size, before := len(offsets), int64(0), m.moved
@@ -103,7 +103,7 @@ func (m *mover) copyFrom(in *bufio.Reader, id segmentID, offsets []uint32) (left
 	left = len(offsets)
 	f, began := frame{segment: id.number}, time.Now()
 	for offset, rested := int64(0), int64(0); left > 0 && err == nil; {
-		header, _ := in.Peek(headerSize) // without one, the values are left
+		header, _ := in.Peek(headerSize) // without a header, the remaining values stay
 		n := id.frameSize(header, offset)
 		f.bytes = slices.Grow(f.bytes[:0], int(n))[:n]
 		if _, err := io.ReadFull(in, f.bytes); n == 0 || err != nil {

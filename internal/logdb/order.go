@@ -12,7 +12,7 @@ import (
 // group by group, so iterating is cheap when there are many groups.
 const PrefixSize = 5
 
-// prefixOf is the key's group as a number that sorts like the key.
+// prefixOf returns the key's prefix as a number that sorts like the key.
 func prefixOf(key []byte) uint64 {
 	var b [8]byte
 	copy(b[8-PrefixSize:], key)
@@ -24,7 +24,7 @@ func prefixKey(prefix uint64) []byte {
 	return binary.BigEndian.AppendUint64(nil, prefix)[8-PrefixSize:]
 }
 
-// group is the keys of a buffer that share a prefix, each by its first entry.
+// group holds the first entry of each key in a buffer that has a given prefix.
 type group struct {
 	prefix uint64
 	keys   []ref // in order of arrival; guarded by the buffer's lock
@@ -33,7 +33,7 @@ type group struct {
 	sorted  []ref // the first len(sorted) of keys; replaced, never changed
 }
 
-// groupIndex is the index of the first group at or after prefix. The caller holds mu.
+// groupIndex returns the index of the first group at or after prefix. The caller holds mu.
 func (b *buffer) groupIndex(prefix uint64) int {
 	i, _ := slices.BinarySearchFunc(b.ordered, prefix, func(g *group, p uint64) int { return cmp.Compare(g.prefix, p) })
 	return i
@@ -50,7 +50,7 @@ func (b *buffer) groupOf(key []byte) *group {
 	return g
 }
 
-// groupFrom is the first group at or after prefix, or nil.
+// groupFrom returns the first group at or after prefix, or nil.
 func (b *buffer) groupFrom(prefix uint64) *group {
 	if b == nil {
 		return nil
@@ -84,7 +84,7 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 	return g.sorted, e
 }
 
-// search is the index of the first of the sorted entries at or after key.
+// search returns the index of the first sorted entry at or after key.
 func (e entries) search(sorted []ref, key []byte) int {
 	i, _ := slices.BinarySearchFunc(sorted, key, func(r ref, key []byte) int { return bytes.Compare(e.key(r), key) })
 	return i

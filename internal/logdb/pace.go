@@ -6,8 +6,8 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// treeRest is how many times as long as they work checkpoints and compactions rest. Replicas
-// fill at the same rate, so at full speed all of them would slow their clients down at once.
+// treeRest is the ratio of pause to work in checkpoints and compactions. Replicas fill at the same rate,
+// so without pauses they would all slow down at once.
 const treeRest = 4
 
 // pace is called between the slices of a checkpoint or a compaction.
@@ -17,8 +17,8 @@ func (db *DB) pace(worked time.Duration) {
 	}
 }
 
-// hurried reports whether somebody waits for the tree, or writes may soon have to. The
-// reclaimer frees no segment while it compacts, so that must end before the disk fills.
+// hurried reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
+// no segment while it compacts, so compaction must finish before the disk fills.
 func (db *DB) hurried() bool {
 	if !db.logging.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.room()/4 {
 		return true
@@ -37,7 +37,7 @@ func (db *DB) hurried() bool {
 // maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
 const maxRest = 100 * time.Millisecond
 
-// rest leaves the processor and the disk to clients for a while.
+// rest pauses background work to leave CPU and disk to clients.
 func (db *DB) rest(d time.Duration) {
 	select {
 	case <-time.After(min(d, maxRest)):

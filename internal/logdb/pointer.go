@@ -13,8 +13,8 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
-// pointer is the place and checksum of a value in the log. As a row it is pointerTag, three
-// uvarints, the checksum, and the summary of the value.
+// pointer is the location and checksum of a value in the log. It is encoded as pointerTag, three uvarints,
+// the checksum, and the value's summary.
 type pointer struct {
 	segment, offset, size uint64
 	sum                   uint32
@@ -35,7 +35,7 @@ func appendUvarints(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// footprint is about what the value and its row take in a segment. Without the key, a segment
+// footprint estimates the space of the value and its row in a segment. It includes the key, or a segment
 // of long keys would look half dead however often it was rewritten.
 func (p pointer) footprint(key []byte) int64 { return int64(p.size) + int64(len(key)) + 8 }
 

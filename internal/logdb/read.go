@@ -8,7 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// Snapshot is the database at one moment. No segment is removed until it is released.
+// Snapshot is a consistent view of the database. No segment is removed until it is released.
 type Snapshot struct {
 	db      *DB
 	buffers [2]view // the newer one first
@@ -16,8 +16,8 @@ type Snapshot struct {
 	readers *sync.WaitGroup
 }
 
-// current reads the buffers as they are and the tree as it will be, which is enough for a
-// single key. The caller holds mu.
+// current returns a snapshot of the buffers with the live tree, which is enough to read a single key. The
+// caller holds mu.
 func (db *DB) current() Snapshot {
 	db.readers.Add(1)
 	return Snapshot{db, [2]view{db.active.view(), db.frozen.view()}, db.tree, db.readers}
@@ -48,8 +48,8 @@ func (s *Snapshot) Release() {
 // goleveldb's for a damaged table, and those of the disk.
 func (db *DB) Get(key []byte) ([]byte, error) { return db.Brief(key, nil) }
 
-// Brief is like Get, but does not read the log if the value has a summary that accept takes.
-// It then returns that summary. A nil accept takes none.
+// Brief is like Get, but returns the value's summary without reading the log if it has one and accept
+// returns true for it. A nil accept rejects all summaries.
 func (db *DB) Brief(key []byte, accept func(summary []byte) bool) ([]byte, error) {
 	if db.o.Separable(prefixOf(key)) && db.filter.Load().excludes(key) {
 		return nil, nil

@@ -18,25 +18,25 @@ const (
 	// over them then takes about 2 % of a processor.
 	minIdle    = 10 * time.Second
 	idlePerKey = 30 * time.Microsecond
-	// reclaimRest is how many times as long as it works a pass rests, unless it falls behind.
+	// reclaimRest is the ratio of pause to work in a pass, unless it falls behind.
 	reclaimRest = 7
 	// maxMoves is about how many offsets of live values one walk collects: 16 MiB.
 	maxMoves = 4 << 20
 )
 
-// reclaimer gives the space of dead rows back (D9).
+// reclaimer frees the space of dead rows (D9).
 type reclaimer struct {
 	busy      atomic.Bool
 	reclaimed atomic.Int64
 
 	mu        sync.Mutex // one pass at a time; guards the rest
-	keys      int64      // separable ones, as the last walk counted
-	live      int64      // bytes in the log, likewise
-	inTree    int64      // bytes of large values in the tree, likewise
+	keys      int64      // separable keys at the last walk
+	live      int64      // live bytes in the log at the last walk
+	inTree    int64      // bytes of large values in the tree at the last walk
 	ended     time.Time
 	migrated  bool      // the tree has no large values
 	done      bool      // nothing is left to do until the next write
-	compactAt time.Time // the tree is not compacted before
+	compactAt time.Time // earliest time of the next compaction
 }
 
 func (db *DB) reclaimLoop() {
@@ -72,13 +72,13 @@ func (db *DB) reclaimDue() bool {
 	case idle >= max(minIdle, wait):
 		return true
 	case idle >= max(minIdle, wait/8) && db.room() < r.live/16:
-		return true // on a nearly full disk somebody is waiting for deletes to take effect
+		return true // on a nearly full disk, deletes must free space soon
 	}
 	return db.behind()
 }
 
-// behind reports whether so much may have died since the last walk began that the next one is
-// due, and that one in progress must not rest. New keys replace nothing, but may soon be deleted.
+// behind reports whether so much garbage may have accumulated since the last walk began that the next walk
+// is due and a running one must not pause. Inserts create no garbage, but may soon be deleted.
 func (db *DB) behind() bool {
 	written := db.written.Load()
 	if written < int64(db.o.SegmentSize) {
@@ -88,7 +88,7 @@ func (db *DB) behind() bool {
 	return written-db.inserted.Load() >= size/4 || written >= min(size, db.room()/4)
 }
 
-// room is the free space that new values may take.
+// room returns the free space available to new values.
 func (db *DB) room() int64 { return max(0, db.o.Free()-db.o.Reserve) }
 
 // Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
@@ -116,7 +116,7 @@ func (db *DB) Reclaim() error {
 		valueSize := max(int64(db.o.LargeValue), r.live/max(1, r.keys))
 		victims = chooseVictims(db.usage(), db.room(), maxMoves*valueSize)
 		if first && len(victims) > 0 {
-			continue // segments give more back than the tree, and sooner
+			continue // segments free more space than the tree, and sooner
 		}
 		if err := db.compactIfStale(); err != nil {
 			return err
@@ -128,7 +128,7 @@ func (db *DB) Reclaim() error {
 	}
 }
 
-// restReclaiming follows a slice of work that started at began.
+// restReclaiming pauses after a slice of work that started at began.
 func (db *DB) restReclaiming(began time.Time) {
 	if !db.behind() {
 		db.rest(reclaimRest * time.Since(began))

@@ -151,7 +151,7 @@ func (r *replay) segment(id segmentID, file io.ReaderAt, size int64) error {
 	return err
 }
 
-// applyLast is called when a later frame has been found.
+// applyLast applies the pending frame once a later frame proves that it was synced.
 func (r *replay) applyLast() error {
 	f := r.last
 	if r.cutOff != nil || len(f.bytes) == 0 {

@@ -19,7 +19,7 @@ const (
 	keySegment = reserved + "s" // followed by the number (8 bytes): size, live
 )
 
-// usage of a covered segment, in bytes. Live is an upper bound, exact when it was counted.
+// usage is the size of a covered segment and an upper bound of its live bytes, exact at the last count.
 type usage struct{ size, live int64 }
 
 // count adds a live value to its segment, if that is one of those being counted.
@@ -30,7 +30,7 @@ func count(segments map[uint64]usage, key []byte, p pointer) {
 	}
 }
 
-// loadState reads these rows; started is false if the log was never started.
+// loadState reads the reserved rows. started is false if the log was never started.
 func (db *DB) loadState() (covered segmentID, started bool, err error) {
 	it := db.tree.NewIterator(&util.Range{Start: []byte(reserved)}, nil)
 	defer it.Release()

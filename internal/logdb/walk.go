@@ -15,12 +15,12 @@ const (
 	sliceBytes = 128 << 10
 )
 
-// migrateFrom is the room, in segments, below which large values are left in the tree:
-// moving them takes space until the tree is compacted.
+// migrateFrom is the free space, in segments, below which large values stay in the tree: moving them takes
+// extra space until the tree is compacted.
 const migrateFrom = 16
 
-// walker visits all separable keys, each slice in a snapshot of its own. No new pointer
-// into a covered segment ever appears, so what it does not find there is dead for good.
+// walker visits all separable keys, with a new snapshot for each slice. Writes never add pointers into a
+// covered segment, so a value there that the walk does not reach is permanently dead.
 type walker struct {
 	*mover
 	filter  *filter // to be filled, or nil
@@ -28,9 +28,9 @@ type walker struct {
 	counted map[uint64]usage
 	offsets map[uint64][]uint32 // of the live values of victims
 
-	budget int64 // for large values that are in the tree
-	taken  int64 // bytes of those that fitted
-	left   int64 // and of the others
+	budget int64 // bytes of large values that may be moved out of the tree
+	taken  int64 // bytes moved within the budget
+	left   int64 // bytes left in the tree
 }
 
 // walk counts the live bytes of covered segments, and moves large values from the tree to the
@@ -65,7 +65,7 @@ func (db *DB) walk(victims []uint64) (progress bool, err error) {
 	return w.moved > 0, nil
 }
 
-// migrateBudget is how many bytes one walk may move out of the tree.
+// migrateBudget returns how many bytes one walk may move out of the tree.
 func (db *DB) migrateBudget() int64 {
 	room, segment := db.room(), int64(db.o.SegmentSize)
 	if room < migrateFrom*segment {
@@ -90,7 +90,7 @@ func (w *walker) visitAll() (err error) {
 	}
 }
 
-// slice returns the key at which the next one begins, or nil at the end.
+// slice visits one slice of keys and returns the start of the next, or nil at the end.
 func (w *walker) slice(from []byte) (next []byte, err error) {
 	it := w.db.NewIterator(&util.Range{Start: from})
 	defer it.Release()

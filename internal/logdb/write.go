@@ -22,7 +22,7 @@ type logWriter struct {
 	row          []byte        // scratch space for pointers
 	nextFilter   *filter       // the newest filter, which a walk may still be filling
 	touched      *filter       // of the mover, or nil
-	checkpointed chan struct{} // closed when the previous segment is covered; nil: it is
+	checkpointed chan struct{} // closed, or nil, once the previous segment is covered
 }
 
 // commit appends the frame that was built, and syncs it.
@@ -113,7 +113,7 @@ func (db *DB) append(b *leveldb.Batch) error {
 	return db.apply(db.active, f, false)
 }
 
-// fill is how full a buffer or its segment is, from 0 to about 1.
+// fill returns how full a buffer or its segment is, from 0 to about 1.
 func (db *DB) fill(b *buffer) float64 {
 	return max(float64(b.view().end)/float64(db.o.BufferSize), float64(b.logged.Load())/float64(db.o.SegmentSize))
 }

@@ -1,15 +1,15 @@
 package plant
 
-// Bugs of the bootstrap (PROTOCOLS.md, 1.1). Each lets one start make two clusters; its
-// own model finds them.
+// Bugs in the bootstrap (PROTOCOLS.md, 1.1). Each can split one start into two clusters. The model test of
+// hashring/bootstrap finds them.
 const (
-	BootstrapCount Bug = "bootstrap-count" // B3: promises are counted, whoever gave them
-	BootstrapTwice Bug = "bootstrap-twice" // B4: a store gives its promise to the next who asks
+	BootstrapCount Bug = "bootstrap-count" // B3: promises count regardless of which stores gave them
+	BootstrapTwice Bug = "bootstrap-twice" // B4: a store promises to a second initiator
 	BootstrapLate  Bug = "bootstrap-late"  // B5: an initiator founds a set that it has given up
-	BootstrapOld   Bug = "bootstrap-old"   // B8: an initiator of an older build is promised to as any other
+	BootstrapOld   Bug = "bootstrap-old"   // B8: a store promises to an older build without the extra check
 )
 
-// Bootstrap lists them.
+// Bootstrap lists the bootstrap bugs.
 func Bootstrap() []Bug {
 	return []Bug{BootstrapCount, BootstrapTwice, BootstrapLate, BootstrapOld}
 }

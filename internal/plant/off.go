@@ -2,8 +2,8 @@
 
 package plant
 
-// On tells whether this build can plant bugs.
+// On reports whether this build can plant bugs.
 const On = false
 
-// Is tells whether b is planted: never, in this build.
+// Is reports whether b is planted: never, in this build.
 func Is(Bug) bool { return false }

@@ -1,5 +1,4 @@
-// Package tidy is the house rules as a test: which package may import which, what
-// the pure levels must not touch, and a few rules of style. It parses the module's
-// source and nothing else. A finding says where, what, and what to do instead;
-// where a rule may be broken for a reason, the line carries a comment that gives it.
+// Package tidy tests the project's conventions: the import order, the restrictions on pure packages, and a
+// few style rules. It only parses the source. Each finding gives the location, the problem and the fix.
+// Some rules allow an exception if a comment on the line gives the reason.
 package tidy

@@ -38,7 +38,7 @@ func (f *source) at(pos token.Pos, format string, args ...any) finding {
 
 func (f *source) line(pos token.Pos) int { return f.fset.Position(pos).Line }
 
-// excused tells whether the line of pos carries a comment "// word: reason".
+// excused reports whether the line of pos carries a comment "// word: reason".
 func (f *source) excused(pos token.Pos, word string) bool {
 	_, reason, found := strings.Cut(f.lines[f.line(pos)-1], "// "+word+":")
 	return found && strings.TrimSpace(reason) != ""
@@ -156,6 +156,6 @@ func (f *source) uses(path string, do func(sel *ast.SelectorExpr)) {
 	})
 }
 
-// shadowed tells whether an identifier names something declared in the file rather
+// shadowed reports whether an identifier names something declared in the file rather
 // than an import.
 func shadowed(id *ast.Ident) bool { return id.Obj != nil }
