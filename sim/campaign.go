@@ -7,15 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// Campaign plays seeds o.Seed, o.Seed+1, ... on all processors, one world a
-// goroutine, and hands the results to each in the order of the seeds. It stops early
-// when ctx ends or each returns false. The error is a *UsageError.
+// Campaign runs seeds o.Seed, o.Seed+1, ... in parallel and passes the results to each in seed order. It
+// stops early when ctx ends or each returns false. Any error is a *UsageError.
 func Campaign(ctx context.Context, o Options, seeds int, each func(Result) bool) error {
 	if err := o.fill(); err != nil {
 		return err
 	}
 	if o.Story != nil && seeds > 1 {
-		return usage("a story is told of one seed, not of %d", seeds)
+		return usage("--story needs a single seed, not %d", seeds)
 	}
 	results := make([]chan Result, seeds)
 	for i := range results {

@@ -8,22 +8,21 @@ import (
 // epochMS is the wall clock at virtual time 0, in unix milliseconds.
 const epochMS = 1_700_000_000_000
 
-// clock is a machine's idea of time. The monotonic clock runs at rate and stands
-// still while the machine is suspended; the wall clock follows it, off by a step that
-// faults change.
+// clock models a machine's clocks. The monotonic clock runs at rate and stops while the machine is
+// suspended. The wall clock follows it at an offset that faults change.
 type clock struct {
 	rate    float64
 	true0   time.Duration // virtual time of the last change
-	mono0   time.Duration // monotonic time then
+	mono0   time.Duration // monotonic time at true0
 	boot    time.Duration // monotonic time at virtual time 0
-	offMS   int64         // of the wall clock
-	aheadMS int64         // the most that the wall clock was ahead when it was read
+	offMS   int64         // wall clock offset
+	aheadMS int64         // furthest that a wall clock reading has been ahead
 	halted  bool
-	stood   time.Duration // virtual time at which it was last halted
-	slept   time.Duration // in all suspensions, as bootTime counts
+	stood   time.Duration // virtual time at which the last suspension ended
+	slept   time.Duration // total time suspended, which bootTime includes
 }
 
-// newClock is right, on a machine that was started long ago.
+// newClock returns an accurate clock for a machine that booted ago before the run.
 func newClock(ago time.Duration) clock { return clock{rate: 1, mono0: ago, boot: ago} }
 
 func (c *clock) mono(now time.Duration) time.Duration {
@@ -36,7 +35,7 @@ func (c *clock) mono(now time.Duration) time.Duration {
 	return c.mono0 + time.Duration(float64(now-c.true0)*c.rate)
 }
 
-// bootTime runs while the machine is suspended too.
+// bootTime returns the time since boot, including suspensions.
 func (c *clock) bootTime(now time.Duration) time.Duration {
 	at := c.mono(now) + c.slept
 	if c.halted {
@@ -51,7 +50,7 @@ func (c *clock) wallMS(now time.Duration) int64 {
 	return wall
 }
 
-// when is the virtual time at which the monotonic clock reaches mono.
+// when returns the virtual time at which the monotonic clock reaches mono.
 func (c *clock) when(mono time.Duration) time.Duration {
 	if c.rate == 1 {
 		return c.true0 + mono - c.mono0
@@ -64,7 +63,7 @@ func (c *clock) setRate(now time.Duration, rate float64) {
 	c.mono0, c.true0, c.rate = c.mono(now), now, rate
 }
 
-// setHalted stops the clocks, as the suspension of a machine does, or lets them go on.
+// setHalted stops or resumes the clocks, as suspending a machine does.
 func (c *clock) setHalted(now time.Duration, halted bool) {
 	if c.halted {
 		c.stood = now
@@ -73,8 +72,7 @@ func (c *clock) setHalted(now time.Duration, halted bool) {
 	c.mono0, c.true0, c.halted = c.mono(now), now, halted
 }
 
-// legalRate is the rate of a clock that drifts. Where promises are lent two clocks drift
-// apart by less than a tenth: each by a twentieth.
+// legalRate halves the drift when leases are on: they assume that rates differ by less than 10%.
 func (w *World) legalRate(rate float64) float64 {
 	if w.draw.Strong.Lease > 0 {
 		return 1 + (rate-1)/2

@@ -6,29 +6,27 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The cluster's time, as each node measures it on its connections (node/clock.go), and the
-// promise that hangs on it: values expire when they should as long as most clocks are
-// right (E8).
+// This file models the cluster time that each node measures on its connections (node/clock.go), and checks
+// that values expire on time as long as most clocks are accurate (E8).
 
 const (
-	// clockEvery is how often a node hears what the clocks of the others show.
+	// clockEvery is how often a node samples its peers' clocks.
 	clockEvery = 2 * time.Second
-	// clockRight is how far off a clock may be that counts as right.
+	// clockRight is the largest error of a clock that counts as accurate.
 	clockRight = 500 * time.Millisecond
-	// expirySlack is how much sooner or later than its ttl a value may go: both ends by a
-	// clock that counts as right, and the time that an answer takes.
+	// expirySlack is how early or late a value may expire: one clock error each for the write and the
+	// read, plus the latency of the reply.
 	expirySlack = 2*clockRight + time.Second
 )
 
-// farClock is the clock of another node as it was heard last: how far it is ahead of the
-// own monotonic one.
+// farClock is the last sample of a peer's clock, as an offset from the local monotonic clock.
 type farClock struct {
 	known   bool
 	at      time.Duration
 	aheadMS int64
 }
 
-// clusterMS is the median of the clocks that the node knows; of fewer than three its own.
+// clusterMS returns the median of the clocks that n knows, or its own if it knows fewer than three.
 func (n *node) clusterMS() int64 {
 	w := n.w
 	mono, truth := n.clock.mono(w.now).Milliseconds(), epochMS+w.now.Milliseconds()
@@ -57,8 +55,8 @@ func (n *node) clusterMS() int64 {
 	return version.Median(clocks)
 }
 
-// expiry holds what a read shows against the times at which its values were written: no
-// node has been misled about the time since then.
+// expiry checks that the values a read returned expire on time. It skips a value if some node has seen
+// mostly wrong clocks since it was written.
 func (t *truth) expiry(kt *keyTruth, c *call, o *version.Object, atMS int64) {
 	if o == nil {
 		return
@@ -71,7 +69,7 @@ func (t *truth) expiry(kt *keyTruth, c *call, o *version.Object, atMS int64) {
 		}
 		age, gone := t.w.now-m.born, s.Tombstone || s.ExpiryMS <= atMS
 		if gone && age < m.by.ttl-expirySlack || !gone && age > m.by.ttl+expirySlack {
-			t.w.violate(t.wrong(kt, "reads", "E8", "%s, written %v ago with a ttl of %v, is expired at %s: %v", m.by.value, age, m.by.ttl, c.node.name, gone).by(c.op, m.by.op))
+			t.w.violate(t.wrong(kt, "reads", "E8", "%s was written %v ago with a ttl of %v, but %s reports expired=%v", m.by.value, age, m.by.ttl, c.node.name, gone).by(c.op, m.by.op))
 		}
 	}
 }

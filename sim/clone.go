@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// cloneFault: a machine is copied while it is off, and later the copy comes up in its
-// place for a while. It is off by default: what a copy acks before it is found out goes
-// with it.
-var cloneFault = class{name: "clone", about: "a copy of a store is started in its place: it must not answer as an owner", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+// cloneFault copies a store while its machine is off, and later runs the copy in its place for a while.
+// Writes that the copy acks before it is detected are lost with it.
+var cloneFault = class{name: "clone", about: "a copy of a store starts instead of the original; it must not answer as an owner", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 	f.nodes, f.For = some(r, d, 1), between(r, 5*time.Second, 30*time.Second)
 }, begin: func(w *World, f *Fault) {
 	n := w.nodes[f.nodes[0]]
@@ -20,15 +19,14 @@ var cloneFault = class{name: "clone", about: "a copy of a store is started in it
 	copied, store := n.eng.clone(), n.store
 	n.start()
 	f.undone(func() {
-		if w.canLose(n) { // what it acks before it is found out goes with it
+		if w.canLose(n) {
 			n.startCopy(copied, store)
 		}
 	})
 }}
 
-// startCopy has a copy of the store run instead of it, if the store has been
-// registered since the copy was made: only then can anybody tell them apart (D6). The
-// copy ends with its first process, and then the store comes back.
+// startCopy runs a copy instead of the store, provided the store has registered a start since the copy was
+// made: only then can they be told apart (D6). The original returns when the copy's process exits.
 func (n *node) startCopy(copied *engine, store int) {
 	w := n.w
 	ring := w.auth.ringAt(w.auth.state.Version)
@@ -43,7 +41,7 @@ func (n *node) startCopy(copied *engine, store int) {
 	inc := n.inc
 	w.do(copyRuns, func() {
 		if n.inc == inc && n.confirmed {
-			w.violate(Violation{Check: "owner", Kind: "D6", Detail: n.name + ": a copy of the store is let in as an owner"})
+			w.violate(Violation{Check: "owner", Kind: "D6", Detail: n.name + ": a copy of the store was confirmed as an owner"})
 		}
 		if n.inc == inc {
 			n.kill(true)
@@ -55,7 +53,7 @@ func (n *node) startCopy(copied *engine, store int) {
 // copyRuns is how long a copy is up.
 const copyRuns = 2 * time.Second
 
-// copyEnds puts the store back in the place of its copy, which has died.
+// copyEnds restores the original store after its copy has exited.
 func (n *node) copyEnds() {
 	if n.original != nil {
 		copied := n.eng

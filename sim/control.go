@@ -10,31 +10,31 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// authority is the Raft group's place: it commits ring commands while it has a
-// quorum, and its states reach each node when they do.
+// authority models the Raft group. It commits ring commands while it has a quorum, and each node learns
+// the new states after a delay.
 type authority struct {
 	w       *World
 	state   *hashring.State
 	rings   map[uint64]*hashring.Ring
-	newest  *hashring.Ring // of rings
-	outage  int            // >0: nothing is committed and nobody hears of it
-	moved   int            // epochs
-	late    []string       // buckets made while the run goes on
-	staged  time.Duration  // when an owner was last replaced or filled
+	newest  *hashring.Ring
+	outage  int           // >0: no state is committed or distributed
+	moved   int           // number of epochs advanced by faults
+	late    []string      // buckets created during the run
+	staged  time.Duration // when an owner was last replaced or filled
 	leaders leaders
-	tame    bool               // judges only activate
-	planned bool               // the planner has had a turn in this run
-	shaky   int                // >0: stages of places begin with the loss of the leader, at times
-	gives   map[uint32]given   // by partition with a shared place
-	purges  map[uint32]purgeOf // by partition: the newest clock, as contexts are
+	tame    bool               // failover controllers may only activate epochs
+	planned bool               // the planner has run
+	shaky   int                // >0: the leader may be lost when a stage of a move begins
+	gives   map[uint32]given   // by partition, for moves in the joint stage
+	purges  map[uint32]purgeOf // latest purge, by partition
 }
 
-// feature is the level of all nodes.
+// feature is the feature level of all nodes.
 const feature = max(wire.ProtocolMax, hashring.FeatureBuilding)
 
 const (
-	bootPoll   = 250 * time.Millisecond // a start asks so often to be confirmed
-	learnPoll  = 500 * time.Millisecond // a node that cannot hear the authority asks again
+	bootPoll   = 250 * time.Millisecond // how often a starting node asks to be confirmed
+	learnPoll  = 500 * time.Millisecond // how often a node retries an unreachable authority
 	gossipTick = time.Second
 )
 
@@ -64,7 +64,7 @@ func (a *authority) init(w *World) {
 	}
 }
 
-// buckets are there from the start; their N is the ring's.
+// buckets exist from the start and use the ring's N.
 var buckets = []hashring.Bucket{
 	{Name: "sloppy", Sloppy: true},
 	{Name: "strict"},
@@ -79,7 +79,7 @@ func (n *node) registration() hashring.Store {
 		Boot: max(1, n.eng.boots), Nonce: n.nonce, State: hashring.StoreUp, FeatureMax: feature}
 }
 
-// must applies a command of the set-up.
+// must applies a setup command that cannot fail.
 func (a *authority) must(c hashring.Command) {
 	if err := a.apply(c); err != nil {
 		a.w.violate(Violation{Check: "authority", Kind: "SETUP", Detail: err.Error()})
@@ -103,27 +103,27 @@ func (a *authority) apply(c hashring.Command) error {
 
 func (a *authority) publish(s *hashring.State) {
 	a.state = s
-	a.rings[s.Version] = nil // computed when somebody asks
+	a.rings[s.Version] = nil // computed on demand
 	a.w.strong.published(s)
 	for _, n := range a.w.nodes {
 		n.learnSoon()
 	}
 }
 
-// ringAt is a committed state with its lookups; nil: there is none.
+// ringAt returns the ring of a committed state, or nil if there is none.
 func (a *authority) ringAt(version uint64) *hashring.Ring {
 	if version == 0 {
 		return nil
 	}
 	r := a.rings[version]
 	if r == nil && version == a.state.Version {
-		r = a.newest.Next(a.state) // as nodes follow it
+		r = a.newest.Next(a.state) // incrementally, as real nodes do
 		a.newest, a.rings[version] = r, r
 	}
 	return r
 }
 
-// serves tells whether n reaches a quorum of the group, and the group has one.
+// serves reports whether the group has a quorum and n can reach it.
 func (a *authority) serves(n *node) bool {
 	if a.outage > 0 || n.deaf > 0 {
 		return false
@@ -131,7 +131,7 @@ func (a *authority) serves(n *node) bool {
 	return a.reachable(n)
 }
 
-// reachable is serves for what a machine does without its shards.
+// reachable is like serves, for a machine that runs only its control plane.
 func (a *authority) reachable(n *node) bool {
 	if a.outage > 0 || n.deaf > 0 || n.gone || n.paused > 0 {
 		return false
@@ -145,15 +145,15 @@ func (a *authority) reachable(n *node) bool {
 	return reached >= hashring.Majority(len(a.w.nodes))
 }
 
-// learnSoon has the node hear of the newest state after a while.
+// learnSoon delivers the newest state to n after a short delay.
 func (n *node) learnSoon() {
 	if n.up {
 		n.later(evLearn, between(n.w.ctlRand, time.Millisecond, 50*time.Millisecond))
 	}
 }
 
-// learn takes the newest state, or a given one from a peer; a node that cannot hear
-// of it asks again.
+// learn installs the given ring version, fetched from a peer, or the newest one if version is 0. It
+// retries while the authority is unreachable.
 func (n *node) learn(version uint64) {
 	a := &n.w.auth
 	if version == 0 {
@@ -170,12 +170,12 @@ func (n *node) learn(version uint64) {
 	if r == nil {
 		return
 	}
-	if n.ring != nil && n.ring.Version >= version { // an answer that was overtaken: the core must not care
+	if n.ring != nil && n.ring.Version >= version { // out of order: the core must ignore it
 		n.w.probe.hit(pRingOvertaken)
 		n.tell(core.Event{Ring: r})
 		return
 	}
-	if old := n.ring; old != nil && n.w.ctlRand.IntN(5) == 0 { // it was asked for twice, and the older answer comes last
+	if old := n.ring; old != nil && n.w.ctlRand.IntN(5) == 0 { // deliver an older state after this one
 		n.w.after(between(n.w.ctlRand, 0, 500*time.Millisecond), event{kind: evLearn, n: n, inc: n.inc, x: uint32(old.Version)})
 	}
 	n.w.note("%s learns ring %d", n.name, version)
@@ -194,8 +194,7 @@ func (n *node) fetchRing(version uint64, from hashring.SID) {
 	n.w.after(between(n.w.ctlRand, time.Millisecond, 20*time.Millisecond), event{kind: evLearn, n: n, inc: n.inc, x: uint32(o.ring.Version)})
 }
 
-// boot has the start confirmed: registered through the authority, or accepted by a
-// majority of the other stores (D6).
+// boot schedules the confirmation of this start, by the authority or a majority of the other stores (D6).
 func (n *node) boot() {
 	n.later(evBoot, between(n.w.ctlRand, 5*time.Millisecond, bootPoll))
 }
@@ -215,7 +214,7 @@ func (n *node) tryConfirm() {
 		n.register(st)
 		return
 	}
-	if n.confirmed { // by its peers; it is registered as soon as that can be
+	if n.confirmed { // confirmed by peers; keep trying to register
 		n.later(evBoot, bootPoll)
 		return
 	}
@@ -235,18 +234,17 @@ func (n *node) tryConfirm() {
 	n.later(evBoot, bootPoll)
 }
 
-// register has the start registered, or learns that it is not this directory's start
-// that is (D6).
+// register registers this start, unless the registered one belongs to another directory (D6).
 func (n *node) register(st *hashring.Store) {
 	w, a := n.w, &n.w.auth
 	switch {
-	case st.Boot == n.eng.boots && (st.Nonce == n.nonce || st.Nonce == 0): // of the set-up, or its answer was lost
+	case st.Boot == n.eng.boots && (st.Nonce == n.nonce || st.Nonce == 0): // registered during setup, or the reply was lost
 		n.registered = true
 		n.confirm()
 	case n.eng.foreign(st):
-		w.note("%s: boot %d does not remember the registered %d", n.name, n.eng.boots, st.Boot)
+		w.note("%s: boot %d does not remember the registered boot %d", n.name, n.eng.boots, st.Boot)
 		w.probe.hit(pRolledBack)
-		if n.original != nil { // the copy of a store that lives elsewhere ends with a clear message
+		if n.original != nil { // a clone exits without marking the store as suspect
 			n.kill(false)
 			return
 		}
@@ -255,7 +253,7 @@ func (n *node) register(st *hashring.Store) {
 		if err := a.apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration(), Expects: st.Boot, ExpectsNonce: st.Nonce}}); err != nil {
 			w.violate(Violation{Check: "authority", Kind: "REGISTER", Detail: n.name + ": " + err.Error()})
 		}
-		if w.ctlRand.IntN(10) == 0 { // and the answer is lost
+		if w.ctlRand.IntN(10) == 0 { // the reply is lost
 			n.later(evBoot, bootPoll)
 			return
 		}
@@ -264,12 +262,12 @@ func (n *node) register(st *hashring.Store) {
 	}
 }
 
-// foreign tells whether a registered start was one of another directory.
+// foreign reports whether the registered start belongs to another directory.
 func (e *engine) foreign(st *hashring.Store) bool {
 	return st.Boot > e.boots || st.Nonce != 0 && !slices.Contains(e.starts, st.Nonce)
 }
 
-// introduced is a start as a process has heard of it.
+// introduced identifies a start that a peer has announced.
 type introduced struct{ boot, nonce uint64 }
 
 func (n *node) registeredHere() (*hashring.Store, bool) {
@@ -279,7 +277,7 @@ func (n *node) registeredHere() (*hashring.Store, bool) {
 	return n.ring.Store(n.sid)
 }
 
-// accepts tells whether n takes the start of another for one of the store it knows.
+// accepts reports whether n recognizes the start of node of as a start of the store it knows.
 func (n *node) accepts(of *node) bool {
 	st, ok := n.ring.Store(of.sid)
 	if !ok || of.ring.Version <= n.ring.Version && of.eng.foreign(st) {
@@ -301,19 +299,18 @@ func (n *node) confirm() {
 	n.tell(core.Event{Confirmed: true})
 }
 
-// viewOf is what gossip tells one node.
+// viewOf is one node's liveness view.
 type viewOf struct {
 	heard map[*node]time.Duration
 	alive map[hashring.SID]bool
 	lies  map[*node]bool // forced by a fault
 }
 
-// gossip looks at the members: dead is who has not been heard of, directly or through
-// another, for a while.
+// gossip updates n's liveness view. A member is dead after DeadAfter without direct or indirect contact.
 func (n *node) gossip() {
 	w := n.w
 	if n.paused > 0 {
-		return // resume looks again
+		return // resume reschedules this
 	}
 	v := &n.view
 	if v.heard == nil {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// flip damages one synced record of an owner, one that every other owner has: what is
-// damaged is lost until it is mended (D4).
+// flip corrupts one synced record of a key that has other owners. The copy counts as lost until it is
+// repaired (D4).
 func (n *node) flip(r *rand.Rand) {
 	w := n.w
 	for _, o := range w.nodes {
@@ -23,7 +23,7 @@ func (n *node) flip(r *rand.Rand) {
 	rows := &n.eng.parts[p]
 	ring := w.auth.ringAt(w.auth.state.Version)
 	var keys []recordKey
-	for _, k := range rows.keys() { // the only copy is nobody's to mend
+	for _, k := range rows.keys() { // a sole copy could not be repaired
 		if b, ok := ring.BucketByID(k.bucket); ok && ring.Counted(b, uint32(p)) > 1 {
 			keys = append(keys, k)
 		}
@@ -33,9 +33,8 @@ func (n *node) flip(r *rand.Rand) {
 	}
 }
 
-// flipLog damages one synced entry of a strong partition's log, or its hard row. It is met
-// when it is read, at the next start at the latest, and then the store is one that has
-// forgotten.
+// flipLog corrupts one synced log entry or the hard state of a strong partition. The store notices when it
+// reads the row, at the next start at the latest, and then counts as having lost its state.
 func (n *node) flipLog(r *rand.Rand) bool {
 	w := n.w
 	if !w.canLose(n) {
@@ -55,8 +54,8 @@ func (n *node) flipLog(r *rand.Rand) bool {
 	return true
 }
 
-// rotValue damages one applied value of a strong partition: what the log says of it may be
-// cut off already, so it is pulled anew from the others (D5).
+// rotValue corrupts one applied value of a strong partition. Its log entry may be gone already, so the
+// store must fetch the value from its peers (D5).
 func (n *node) rotValue(r *rand.Rand) {
 	w := n.w
 	if !w.canLose(n) {
@@ -108,8 +107,7 @@ func (k recordKey) compare(o recordKey) int {
 	return cmp.Or(cmp.Compare(k.bucket, o.bucket), cmp.Compare(k.key, o.key))
 }
 
-// damaged counts the records that fail their checksums, do not fit their leaf rows, or
-// are not what they were.
+// damaged counts the rows that fail their checksums, mismatch their leaf rows or have drifted.
 func (e *engine) damaged() (n int) {
 	if e.ill {
 		n++
@@ -129,8 +127,8 @@ func (e *engine) damaged() (n int) {
 	return n
 }
 
-// rot changes one row of the leaf index (D5). The record is quarantined until it is
-// mended from the others, so it is damage like another: what only it had is lost.
+// rot corrupts one row of the leaf index (D5). The record is quarantined until peers repair it, so as with
+// other damage, versions that only this copy held are lost.
 func (n *node) rot(r *rand.Rand) {
 	for _, o := range n.w.nodes {
 		if o.eng.damaged() > 0 {

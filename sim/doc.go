@@ -1,14 +1,11 @@
-// Package sim runs a whole cluster of production cores on one goroutine: network,
-// disks, clocks, liveness and ring authority are models that misbehave as real ones
-// do, all drawn from one seed, so that every run can be played again bit for bit.
+// Package sim is a deterministic simulator. It runs a cluster of production shards, with the production
+// codec, on one goroutine. The network, disks, clocks, gossip and the Raft group are models. One seed
+// decides everything, so every run can be replayed exactly.
 //
-// A run has two phases. In the first, clients read and write while a nemesis breaks
-// things; every step is held against the causal ground truth, which the world knows
-// because it sees each dot being minted. In the second all is healed, and the cluster
-// has to come to rest within a bound of virtual time: every request answered, every
-// hint delivered, every key read twice from all its owners, all replicas equal,
-// nothing acked lost, nothing overwritten back.
+// A run has two phases. In the first, clients read and write while a nemesis injects faults. The simulator
+// sees every dot being minted, and checks every step against this ground truth. In the second phase all
+// faults are healed and the cluster must settle within a bounded virtual time: every request answered,
+// every hint delivered, all replicas equal, no acked write lost and no overwritten value resurrected.
 //
-// What the core does is never modelled here: shards, messages and the codec are the
-// ones that serve. Only what surrounds them is.
+// See docs/SIMULATION.md and docs/DEBUGGING.md.
 package sim

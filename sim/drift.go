@@ -13,40 +13,39 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Silent divergence (D5): what one store has applied of a strong key is not what the log
-// says, every checksum fits, and the store does not know. Until the store or its peers
-// have found it, a read that is answered from those values may show what is there; from
-// then on nobody is shown it, and in the end it is gone.
+// Silent divergence (D5): one store's applied value of a strong key differs from the log, although all
+// checksums match. Reads may return the wrong value until the store or its peers detect it. After that no
+// read may return it, and it must eventually be repaired.
 
-// drift is one such value.
+// drift is one silently diverged value.
 type drift struct {
 	n     *node
-	eng   *engine // the store's: a new store has nothing of it
+	eng   *engine // the affected store; its replacement is unaffected
 	p     uint32
 	key   recordKey
-	wrong *strong.Value // what is there; nil: nothing
-	sums  bool          // the sum that its store keeps fits it
+	wrong *strong.Value // the stored value; nil: missing
+	sums  bool          // the store's running sum matches the wrong value
 	began time.Duration
-	found time.Duration // when the store began to say of itself that it is wrong; 0: not yet
+	found time.Duration // when the store marked itself as diverged; 0: not yet
 }
 
-// driftRest is how long nobody may have used a key before it drifts: what clients are
-// shown before it is found is wrong, so their workloads must not work with it any more.
+// driftRest is how long a key must be unused before it may drift, so that workloads never act on the wrong
+// value.
 const driftRest = 20 * time.Second
 
-// driftWatch is how often, at most, somebody reads the key until it is right again.
+// driftWatch is the longest interval between reads of a drifted key.
 const driftWatch = 3 * time.Second
 
-// driftEvery is how far apart two of them begin, at least: while one is there no store
-// may be lost, so that its peers can mend it, and other damage waits.
+// driftEvery is the minimum interval between drifts. While one is live, no store may be lost or otherwise
+// damaged, so that its peers can repair it.
 const driftEvery = 3 * time.Minute
 
-// longLog is a bound of logs that no member falls behind in while a drift is live. A store
-// whose sum fits its wrong values must not be the one that others take theirs from: they
-// would outvote what is right (docs/design/2026-11-22-strong-log.md).
+// longLog is a log length at which no member needs a snapshot during a drift. A store whose sum matches
+// its wrong values must not be the source of a snapshot, or the wrong values would outvote the right ones
+// (docs/design/2026-11-22-strong-log.md).
 const longLog = 1000
 
-// live tells that the value is still there.
+// live reports whether the wrong value is still stored.
 func (d *drift) live() bool {
 	if d == nil || d.n.ownDisk() != d.eng {
 		return false
@@ -58,8 +57,8 @@ func (d *drift) live() bool {
 	return !there || now == d.wrong
 }
 
-// drifts changes one value at n that every other member has right: if more than one were
-// wrong, those that are could outvote the others.
+// drifts changes one value at n that is correct at all members. Several wrong copies could outvote the
+// correct ones.
 func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 	w := t.w
 	if k := len(t.drifted); !n.running() || !w.canLose(n) || k > 0 && w.now < t.drifted[k-1].began+driftEvery {
@@ -74,11 +73,11 @@ func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 	if d.wrong = t.otherValue(p, key, r); sameValue(d.wrong, t.part(p).valueAt(key, rows.hard.Applied)) {
 		return
 	}
-	if d.sums = r.IntN(3) == 0 && w.draw.Strong.LogEntries > longLog; d.sums { // as a write that was lost would leave it
+	if d.sums = r.IntN(3) == 0 && w.draw.Strong.LogEntries > longLog; d.sums { // as after a lost disk write
 		n.kill(true)
 		w.do(between(r, 10*time.Millisecond, time.Second), n.start)
 	}
-	w.note("%s: %q of strong p%d becomes %s by itself", n.name, key, p, drawValue(d.wrong))
+	w.note("%s: %q of strong p%d silently becomes %s", n.name, key, p, drawValue(d.wrong))
 	w.probe.hit(pDrifted)
 	values := rows.values()
 	if d.sums {
@@ -91,10 +90,10 @@ func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 	t.watch(d, r)
 }
 
-// coldKey draws a key that workloads have done with; empty: there is none.
+// coldKey returns a random key that the workloads no longer use, or "" if there is none.
 func (t *strongTruth) coldKey(p uint32, r *rand.Rand) string {
 	var keys []string
-	for key, list := range t.part(p).effects { // order-free: they are sorted
+	for key, list := range t.part(p).effects { // order-free: sorted below
 		if len(key) > 1 && list[len(list)-1].Value.Live() {
 			at, _, _ := strings.Cut(key[1:], ".")
 			if n, err := strconv.Atoi(at); err == nil && time.Duration(n+1)*era+driftRest < t.w.now {
@@ -109,8 +108,8 @@ func (t *strongTruth) coldKey(p uint32, r *rand.Rand) string {
 	return keys[r.IntN(len(keys))]
 }
 
-// agreed tells that n is one of three members at least, and that all of them are well and
-// have on disk what the log says of the key.
+// agreed reports whether n is one of at least three members, all of which are healthy and have the key's
+// committed value on disk.
 func (t *strongTruth) agreed(p uint32, n *node, key string) bool {
 	c := t.w.auth.state.Partitions[p].Strong
 	if c == nil || len(c.Sets) != 1 || len(c.Sets[0]) < 3 || len(c.Learners) > 0 || !c.IsMember(n.sid) {
@@ -130,8 +129,8 @@ func (t *strongTruth) agreed(p uint32, n *node, key string) bool {
 	return true
 }
 
-// otherValue is what the key may have instead: what it had before, nothing, or the same
-// with a bit changed before its checksum was made.
+// otherValue returns a wrong value for the key: an earlier one, nil, or the current one with a flipped bit
+// and a matching checksum.
 func (t *strongTruth) otherValue(p uint32, key string, r *rand.Rand) *strong.Value {
 	list := t.part(p).effects[key]
 	switch k := r.IntN(4); {
@@ -150,8 +149,7 @@ func (t *strongTruth) otherValue(p uint32, key string, r *rand.Rand) *strong.Val
 	return &v
 }
 
-// watch has somebody read the key now and then, at its store or elsewhere and at every
-// level, until it is right again.
+// watch reads the key periodically, at random nodes and levels, until it is repaired.
 func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 	w := t.w
 	w.do(between(r, driftWatch/8, driftWatch), func() {
@@ -169,15 +167,15 @@ func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 	})
 }
 
-// excused tells that a read may show what it does: it is a value that drifted, its store
-// had not been found out when the read began, and that store may have answered.
+// excused reports whether a read may return v: v is a drifted value, the drift was undetected when the
+// read began, and the affected store may have served the read.
 func (t *strongTruth) excused(c *call, v *strong.Value) bool {
 	s := c.strong
 	for _, d := range t.drifted {
 		if s.partition != d.p || s.key != d.key.key || d.found > 0 && d.found < c.began || !sameValue(v, d.wrong) {
 			continue
 		}
-		led := t.part(d.p).configs[s.epoch] // of the whole read, and its primary has confirmed that it is
+		led := t.part(d.p).configs[s.epoch] // a leader read within one epoch is served by that epoch's primary
 		if s.level != core.LevelLeader || led == nil || led.primary == d.n.sid || s.epoch != t.part(d.p).epoch {
 			return true
 		}
@@ -185,12 +183,12 @@ func (t *strongTruth) excused(c *call, v *strong.Value) bool {
 	return false
 }
 
-// unsound tells that a store has wrong values and a sum that fits them.
+// hiddenDrift reports whether a store has wrong values and a sum that matches them.
 func (t *strongTruth) unsound(p uint32) bool {
 	return slices.ContainsFunc(t.drifted, func(d *drift) bool { return d.p == p && d.sums && d.live() })
 }
 
-// foundOut: a store says of itself that its values are wrong.
+// driftDetected records that n has marked its values as diverged.
 func (t *strongTruth) foundOut(n *node, p uint32) {
 	for _, d := range t.drifted {
 		if d.n == n && d.p == p && d.found == 0 && d.live() {

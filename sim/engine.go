@@ -12,29 +12,28 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// engine is one store: the rows that a crash leaves. What is not synced yet waits in
-// the shards' commits, and is lost or not when the process dies.
+// engine holds a store's durable rows. Unsynced batches wait in the shards and may be lost in a crash.
 type engine struct {
 	parts  []rows
 	bound  version.HLC   // greatest durable clock bound of all shards (E9)
 	boots  uint64        // durable boot count (D6)
-	starts []uint64      // the nonces that its starts have drawn
-	ring   uint64        // version of the last ring state it kept
-	ill    bool          // damage that only another store mends was met: it will be set aside (D4)
-	since  time.Duration // it was formatted, or put back, then
-	drift  *drift        // the last value of it that has changed by itself
+	starts []uint64      // nonces of its starts
+	ring   uint64        // version of the last saved ring state
+	ill    bool          // irreparable damage was found: the store will be set aside (D4)
+	since  time.Duration // when it was formatted or rolled back
+	drift  *drift        // its most recent drift
 }
 
-// rows are one partition's.
+// rows holds one partition's data.
 type rows struct {
 	records  map[recordKey]*version.Object
-	sorted   []recordKey // of records; nil: not known
+	sorted   []recordKey // cached keys of records; nil: out of date
 	leaves   map[recordKey]leafRow
 	hints    map[hintKey]storedHint
 	counters core.Counters
 	corrupt  map[recordKey]bool
-	rotted   map[recordKey]bool // their leaf rows do not fit
-	strong   *strongRows        // nil: it has never been in the partition's sets
+	rotted   map[recordKey]bool // records whose leaf rows do not match
+	strong   *strongRows        // nil: the store was never in the partition's sets
 }
 
 type recordKey struct {
@@ -42,7 +41,7 @@ type recordKey struct {
 	key    string
 }
 
-// leafRow is what the leaf index has of a record (D5).
+// leafRow is a record's entry in the leaf index (D5).
 type leafRow struct {
 	leaf    uint16
 	version uint64
@@ -67,7 +66,7 @@ func newEngine(partitions int) *engine {
 	return e
 }
 
-// Record, Hint and Counters are core.Engine: settled data only.
+// Record, Hint and Counters implement core.Engine. They return durable data only.
 func (e *engine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	r := &e.parts[p]
 	if r.corrupt != nil && r.corrupt[recordKey{b, string(key)}] {
@@ -138,7 +137,7 @@ func (e *engine) apply(b *core.Batch) {
 	e.bound = max(e.bound, b.HLCBound)
 }
 
-// clone is an image of the store, for rollback.
+// clone returns an image of the store.
 func (e *engine) clone() *engine {
 	out := *e
 	out.starts = slices.Clone(e.starts)
@@ -169,7 +168,7 @@ func (e *engine) hintsFor(target hashring.SID) (n int) {
 	return n
 }
 
-// recount holds the counters, which are written with every batch, against the rows.
+// recount verifies the counters, which every batch updates, against the rows.
 func (e *engine) recount() error {
 	for p := range e.parts {
 		r := &e.parts[p]
@@ -193,13 +192,13 @@ func (e *engine) recount() error {
 		}
 		got := r.counters
 		same := got.Keys == want.Keys && got.Tombstones == want.Tombstones && got.Bytes == want.Bytes && got.Expiring == want.Expiring
-		for _, h := range got.Hints { // their age is a bound, a mark is nothing that is there
+		for _, h := range got.Hints { // ages and marks cannot be derived from the rows
 			same = same && hints[h.Target].Hints == h.Hints && hints[h.Target].Bytes == h.Bytes
 			delete(hints, h.Target)
 		}
 		same = same && len(hints) == 0
 		if !same {
-			return fmt.Errorf("partition %d counts %+v, there are %+v and hints %v", p, got, want, hints)
+			return fmt.Errorf("partition %d has counters %+v, but its rows add up to %+v with hints %v", p, got, want, hints)
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// load walks a slice of durable rows, as node/store does.
+// load reads one slice of durable rows, as node/store does.
 func (e *engine) load(l *core.Load) core.Loaded {
 	r := &e.parts[l.Partition]
 	switch l.Kind {
@@ -35,7 +35,7 @@ func (e *engine) load(l *core.Load) core.Loaded {
 
 func (r *rows) loadRecords(l *core.Load) core.Loaded {
 	var found []core.Row
-	for k, o := range r.records { // order-free: they are sorted
+	for k, o := range r.records { // order-free: sorted below
 		if k.bucket != l.Bucket || !strings.HasPrefix(k.key, string(l.Prefix)) || k.key < string(l.Start) || l.After != nil && k.key <= string(l.After) {
 			continue
 		}
@@ -48,10 +48,10 @@ func (r *rows) loadRecords(l *core.Load) core.Loaded {
 	return cutSlice(l, found)
 }
 
-// loadHints: a hint's cursor is its bucket, then its key.
+// loadHints reads a slice of hints. A cursor is the bucket id followed by the key.
 func (r *rows) loadHints(l *core.Load) core.Loaded {
 	var found []core.Row
-	for k, h := range r.hints { // order-free: they are sorted
+	for k, h := range r.hints { // order-free: sorted below
 		if k.target != l.Target {
 			continue
 		}
@@ -64,7 +64,7 @@ func (r *rows) loadHints(l *core.Load) core.Loaded {
 	return cutSlice(l, found)
 }
 
-// cutSlice bounds the rows of one slice.
+// cutSlice applies the load's row and byte limits.
 func cutSlice(l *core.Load, found []core.Row) core.Loaded {
 	n, size := 0, 0
 	for n < len(found) && n < l.MaxRows && (n == 0 || size < l.MaxBytes) {
@@ -76,7 +76,7 @@ func cutSlice(l *core.Load, found []core.Row) core.Loaded {
 
 func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 	var places []antientropy.Pos
-	for k, leaf := range r.leaves { // order-free: they are sorted
+	for k, leaf := range r.leaves { // order-free: sorted below
 		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
 		if at.Compare(l.LeafAfter) <= 0 || l.LeafUpto.Compare(antientropy.Pos{}) != 0 && at.Compare(l.LeafUpto) > 0 {
 			continue
@@ -100,7 +100,7 @@ func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 	return out
 }
 
-// leafRowBytes is about what a leaf row takes beside its key.
+// leafRowBytes is the approximate size of a leaf row without its key.
 const leafRowBytes = 23
 
 func (r *rows) loadObjects(l *core.Load) core.Loaded {
@@ -134,8 +134,7 @@ func brief(o *version.Object) *version.Object {
 	return out
 }
 
-// purgeWalk is how many records a slice of what is purgeable walks over: few, so that
-// slices end without a row.
+// purgeWalk is the number of records that one purge slice scans. It is small so that some are empty.
 const purgeWalk = 16
 
 func (r *rows) loadPurgeable(l *core.Load) core.Loaded {
@@ -166,11 +165,11 @@ func (r *rows) loadPurgeable(l *core.Load) core.Loaded {
 	return out
 }
 
-// keys are those of the records, in order.
+// keys returns the sorted keys of the records.
 func (r *rows) keys() []recordKey {
 	if r.sorted == nil {
 		r.sorted = make([]recordKey, 0, len(r.records))
-		for k := range r.records { // order-free: they are sorted
+		for k := range r.records { // order-free: sorted below
 			r.sorted = append(r.sorted, k)
 		}
 		slices.SortFunc(r.sorted, recordKey.compare)
@@ -178,7 +177,7 @@ func (r *rows) keys() []recordKey {
 	return r.sorted
 }
 
-// concernsPurge: only tombstones, or something that had expired at atMS; 0: nothing had.
+// concernsPurge reports whether o has only tombstones, or a value expired at atMS (0: ignore expiry).
 func concernsPurge(o *version.Object, atMS int64) bool {
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; atMS != 0 && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= atMS {

@@ -8,12 +8,10 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// scrubWalkRows is how many rows a slice of a scrub looks at: few, so that scrubs have
-// several.
+// scrubWalkRows is the number of rows in a scrub slice. It is small so that scrubs take several.
 const scrubWalkRows = 64
 
-// loadScrub holds records against their leaf rows, or the other way round; only what
-// does not fit comes back.
+// loadScrub compares records with their leaf rows, or the reverse, and returns the mismatches.
 func (r *rows) loadScrub(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	names := map[hashring.BucketID]string{}
@@ -46,7 +44,7 @@ func (r *rows) loadScrub(l *core.Load) core.Loaded {
 	return out
 }
 
-// places are those of the rows behind l.LeafAfter, in the order of what it walks.
+// places returns the positions of the rows after l.LeafAfter, in scan order.
 func (r *rows) places(l *core.Load) (out []antientropy.Pos) {
 	if l.Kind == core.LoadScrubRecords {
 		for _, k := range r.keys() {
@@ -56,7 +54,7 @@ func (r *rows) places(l *core.Load) (out []antientropy.Pos) {
 		}
 		return out
 	}
-	for k, leaf := range r.leaves { // order-free: they are sorted
+	for k, leaf := range r.leaves { // order-free: sorted below
 		if at := (antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}); at.Compare(l.LeafAfter) > 0 {
 			out = append(out, at)
 		}

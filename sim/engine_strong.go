@@ -19,7 +19,7 @@ type strongRows struct {
 	entries map[uint64]*strong.Entry
 	gens    map[uint64]*strongState
 	damaged map[uint64]bool // entries that fail their checksums, by index
-	torn    bool            // the hard row fails its own
+	torn    bool            // the hard state fails its checksum
 }
 
 // strongState is one generation of applied state.
@@ -48,7 +48,7 @@ func (r *strongRows) rotten() int {
 	return len(r.gens[r.hard.Generation].rotten)
 }
 
-// values of the generation that counts.
+// values returns the values of the current generation.
 func (r *strongRows) values() map[recordKey]*strong.Value {
 	if r == nil || r.gens[r.hard.Generation] == nil {
 		return nil
@@ -76,15 +76,15 @@ func (r *strongRows) apply(w *strong.Write) {
 	case strong.PutCompletion:
 		r.gen(w.Generation).done[w.Row.Done.ID] = w.Row.Done
 	case strong.Expire:
-		maps.DeleteFunc(r.gen(w.Generation).done, func(id strong.RequestID, _ *strong.Completion) bool { return id.StampMS < w.StampMS }) // order-free: each by itself
+		maps.DeleteFunc(r.gen(w.Generation).done, func(id strong.RequestID, _ *strong.Completion) bool { return id.StampMS < w.StampMS }) // order-free: entries are independent
 	case strong.DropGeneration:
 		delete(r.gens, w.Generation)
 	}
 }
 
 func (r *strongRows) drop(gone func(i uint64) bool) {
-	maps.DeleteFunc(r.entries, func(i uint64, _ *strong.Entry) bool { return gone(i) }) // order-free: each by itself
-	maps.DeleteFunc(r.damaged, func(i uint64, _ bool) bool { return gone(i) })          // order-free: each by itself
+	maps.DeleteFunc(r.entries, func(i uint64, _ *strong.Entry) bool { return gone(i) }) // order-free: entries are independent
+	maps.DeleteFunc(r.damaged, func(i uint64, _ bool) bool { return gone(i) })          // order-free: entries are independent
 }
 
 func (r *strongRows) clone() *strongRows {
@@ -98,17 +98,17 @@ func (r *strongRows) clone() *strongRows {
 	return out
 }
 
-// errDamaged is a hard row or an entry of a log that fails its checksum.
+// errDamaged reports a corrupt hard state or log entry.
 var errDamaged = errors.New("the row fails its checksum")
 
-// StrongSaved and the next three are core.StrongEngine. Generations that do not count
-// are dropped at a start.
+// StrongSaved and the other Strong methods implement core.StrongEngine. StrongSaved runs at startup and
+// drops all generations but the current one.
 func (e *engine) StrongSaved(p uint32) (strong.Saved, error) {
 	r := e.parts[p].strong
 	if r == nil {
 		return strong.Saved{}, nil
 	}
-	maps.DeleteFunc(r.gens, func(g uint64, _ *strongState) bool { return g != r.hard.Generation }) // order-free: each by itself
+	maps.DeleteFunc(r.gens, func(g uint64, _ *strongState) bool { return g != r.hard.Generation }) // order-free: entries are independent
 	if r.torn || e.logsDamaged() {
 		return strong.Saved{}, errDamaged
 	}
@@ -120,8 +120,8 @@ func (e *engine) StrongSaved(p uint32) (strong.Saved, error) {
 	return out, nil
 }
 
-// logsDamaged: entries of all partitions share their rows, so where one of them cannot be
-// read at a start nobody can tell whose it was.
+// logsDamaged reports whether any log entry is corrupt. All partitions share packs, so an unreadable pack
+// at startup affects them all.
 func (e *engine) logsDamaged() bool {
 	return slices.ContainsFunc(e.parts, func(p rows) bool { return p.strong != nil && len(p.strong.damaged) > 0 })
 }
@@ -154,7 +154,7 @@ func (e *engine) StrongCompletion(p uint32, generation uint64, id strong.Request
 	return nil, nil
 }
 
-// loadStrong is a slice of a snapshot: values by bucket and key, completions by stamp.
+// loadStrong reads a slice of a snapshot: values by bucket and key, or completions by timestamp.
 func (r *rows) loadStrong(l *core.Load) core.Loaded {
 	type place struct {
 		at  []byte
@@ -167,12 +167,12 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 	s := r.strong.gens[l.Generation]
 	var all []place
 	if l.Part == strong.PartValues {
-		for k, v := range s.values { // order-free: they are sorted
+		for k, v := range s.values { // order-free: sorted below
 			at := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[8:], Value: v}})
 		}
 	} else {
-		for id, c := range s.done { // order-free: they are sorted
+		for id, c := range s.done { // order-free: sorted below
 			all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(id.StampMS)), id.Nonce[:]...), strong.Row{Done: c}})
 		}
 	}
@@ -198,14 +198,14 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 	return out
 }
 
-// loadStrongLive lists what is live of a bucket.
+// loadStrongLive lists the live values of a bucket.
 func (r *rows) loadStrongLive(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	if r.strong == nil || r.strong.gens[l.Generation] == nil {
 		return out
 	}
 	var found []core.Row
-	for k, v := range r.strong.gens[l.Generation].values { // order-free: they are sorted
+	for k, v := range r.strong.gens[l.Generation].values { // order-free: sorted below
 		if r.strong.gens[l.Generation].rotten[k] {
 			return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}
 		}

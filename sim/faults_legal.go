@@ -7,18 +7,17 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// legalFaults break nothing: they make the production code do what it may do, and
-// seldom does, all the time.
+// legalFaults break nothing. They make legal but rare behaviour common.
 var legalFaults = []class{
-	{name: "twice", about: "every message but a forward is sent twice", least: 2, draw: drawSpell, begin: func(w *World, f *Fault) {
+	{name: "twice", about: "every message except forwards is sent twice", least: 2, draw: drawSpell, begin: func(w *World, f *Fault) {
 		f.X, f.nodes = 1, nil
 		w.rates(f, func() []float64 { return w.wire.dup })
 	}},
-	{name: "sparse", about: "writes go to as few replicas as a quorum needs, the others are left to stand-ins and repair", least: 3, draw: drawSpell, begin: func(w *World, f *Fault) {
+	{name: "sparse", about: "writes reach only a bare quorum; fallbacks and repair must cover the other replicas", least: 3, draw: drawSpell, begin: func(w *World, f *Fault) {
 		w.wire.sparse++
 		f.undone(func() { w.wire.sparse = max(0, w.wire.sparse-1) })
 	}},
-	{name: "tiny_batches", about: "a step takes one event, a commit one batch", draw: drawSpell, begin: func(w *World, f *Fault) {
+	{name: "tiny_batches", about: "each step handles one event and each commit one batch", draw: drawSpell, begin: func(w *World, f *Fault) {
 		w.probe.hit(pTinyBatches)
 		for _, n := range w.nodes {
 			n.tiny = true
@@ -29,12 +28,12 @@ var legalFaults = []class{
 			}
 		})
 	}},
-	{name: "hasty", about: "clients give requests 1 to 50 ms", draw: drawSpell, begin: func(w *World, f *Fault) {
+	{name: "hasty", about: "clients use timeouts of 1 to 50 ms", draw: drawSpell, begin: func(w *World, f *Fault) {
 		w.probe.hit(pHasty)
 		w.load.hasty = true
 		f.undone(func() { w.load.hasty = false })
 	}},
-	{name: "late_word", about: "what a disk has synced its process hears of up to two seconds later", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "late_word", about: "a process learns of a completed sync up to two seconds late", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		drawSpell(f, r, d)
 		f.nodes, f.X = some(r, d, 1+r.IntN(2)), 2*r.Float64()
 	}, begin: func(w *World, f *Fault) {
@@ -49,7 +48,7 @@ var legalFaults = []class{
 
 func drawSpell(f *Fault, r *rand.Rand, _ *Draw) { f.For = lasting(r, 8*time.Second, 30*time.Second) }
 
-// thin drops one copy in three of the writes, mostly never two of one write.
+// thin reports whether to drop m. It drops a third of replicated writes, rarely two copies of one.
 func (w *World) thin(to *node, m *core.Message) bool {
 	if w.wire.sparse == 0 || m.Kind != core.MsgWrite || (m.ID+uint64(to.idx))%3 != 0 {
 		return false

@@ -9,10 +9,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// moveFaults concern who owns what (PROTOCOLS.md, 2.2). At every stage that a place comes
-// to meanwhile the Raft group may lose its leader.
+// moveFaults change ownership (PROTOCOLS.md, 2.2). The Raft group may lose its leader at any stage.
 var moveFaults = []class{
-	{name: "move", about: "places of replica lists move to other stores, several at a time, and some are given up midway", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "move", about: "several places move to other stores at once, and some moves are aborted", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = lasting(r, 20*time.Second, time.Minute), float64(1+r.IntN(10))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -24,7 +23,7 @@ var moveFaults = []class{
 		}
 		again()
 	}},
-	{name: "rebalance", about: "idle stores get their share, and mostly a store is drained and comes back", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "rebalance", about: "idle stores get their share of places; usually a store is also drained and later returns", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 30*time.Second, 2*time.Minute), float64(r.IntN(4))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
@@ -34,11 +33,11 @@ var moveFaults = []class{
 		}
 		w.auth.rebalance(f, nil)
 	}},
-	{name: "replicas", about: "partitions are to have more replicas, or fewer", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "replicas", about: "the number of replicas goes up or down", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
-		if f.X < survivingSet && w.draw.Strong.On && w.damaged() { // as canLoseStrong, in the other order
+		if f.X < survivingSet && w.draw.Strong.On && w.damaged() { // the rule of canLoseStrong, when the damage comes first
 			return
 		}
 		if err := w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: int(f.X)}}); err != nil {
@@ -46,7 +45,7 @@ var moveFaults = []class{
 		}
 		w.auth.rebalance(f, nil)
 	}},
-	{name: "resize", about: "an eventual bucket gets another n, also while it is on its way to one", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "resize", about: "an eventual bucket's n changes, even during an earlier change", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = lasting(r, 30*time.Second, 2*time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
@@ -54,10 +53,10 @@ var moveFaults = []class{
 		names, n := slices.Sorted(maps.Keys(s.Buckets)), 1+r.IntN(s.Replicas)
 		name := names[r.IntN(len(names))]
 		err := w.auth.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: name, N: &n}})
-		w.note("bucket %s is to have n=%d: %v", name, n, err)
+		w.note("bucket %s: set n=%d: %v", name, n, err)
 		w.auth.rebalance(f, nil)
 	}},
-	{name: "remove", about: "a store is removed for good, drained or not, and its machine joins as a new one", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "remove", about: "a store is removed, with or without draining, and its machine joins with a new store", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), between(r, 30*time.Second, 2*time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
@@ -69,7 +68,7 @@ var moveFaults = []class{
 		f.later(w, f.For/2, func() { w.auth.remove(n) })
 		w.auth.rebalance(f, nil)
 	}},
-	{name: "silent", about: "a machine dies or is cut off for so long that others take its places, and comes back with what it has", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "silent", about: "a machine is down or cut off until others take its places, then returns with its data", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), between(r, 10*time.Second, 2*time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
 		w.auth.shaken(f)
@@ -84,14 +83,13 @@ var moveFaults = []class{
 	}},
 }
 
-// shaken has the Raft group lose its leader now and then when a stage begins, while the
-// fault lasts.
+// loseLeaders enables maybeLoseLeader for the duration of f.
 func (a *authority) shaken(f *Fault) {
 	a.shaky++
 	f.undone(func() { a.shaky-- })
 }
 
-// shake: a stage of a place has just begun.
+// maybeLoseLeader sometimes deposes the Raft leader. It is called when a stage of a move begins.
 func (a *authority) shake() {
 	if a.shaky == 0 || a.w.ctlRand.IntN(5) > 0 {
 		return
@@ -102,7 +100,7 @@ func (a *authority) shake() {
 	a.w.do(between(a.w.ctlRand, 0, 5*time.Second), func() { a.outage-- })
 }
 
-// movePlace begins a move to any store, or gives one up.
+// movePlace starts a move to a random store, or aborts the current move.
 func (a *authority) movePlace(r *rand.Rand, p uint32) {
 	part := &a.state.Partitions[p]
 	c := hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceCopy, From: part.Replicas[r.IntN(len(part.Replicas))], To: a.w.nodes[r.IntN(len(a.w.nodes))].sid}
@@ -115,28 +113,28 @@ func (a *authority) movePlace(r *rand.Rand, p uint32) {
 	a.place(c)
 }
 
-// place applies changes, if the group has a leader. What the state refuses is left out.
+// place applies changes if the group has a leader. Refused changes are skipped.
 func (a *authority) place(changes ...hashring.PlaceChange) {
 	if a.outage > 0 || len(changes) == 0 {
 		return
 	}
 	slices.SortFunc(changes, func(x, y hashring.PlaceChange) int { return int(x.Partition) - int(y.Partition) })
 	if err := a.apply(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: changes}}); err != nil {
-		a.w.note("changes of places refused: %v", err)
+		a.w.note("place changes refused: %v", err)
 	}
 }
 
-// drain has a store give all its places away, or take part again.
+// drain starts or cancels the draining of n's store.
 func (a *authority) drain(n *node, from, to hashring.StoreState) {
 	if st, ok := a.ringAt(a.state.Version).Store(n.sid); ok && st.State == from {
 		err := a.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: to}})
-		a.w.probe.hitIf(err == nil && to == hashring.StoreDraining, pDrained) // else the others have no room
+		a.w.probe.hitIf(err == nil && to == hashring.StoreDraining, pDrained) // refused if the other stores cannot take its places
 	}
 }
 
-// remove retires a machine's store, where the fault model has room for its loss.
+// remove retires n's store if the fault model allows its loss.
 func (a *authority) remove(n *node) {
-	a.drain(n, hashring.StoreDraining, hashring.StoreUp) // canLose wants all stores up
+	a.drain(n, hashring.StoreDraining, hashring.StoreUp) // canLose requires all stores to be up
 	if a.outage > 0 || !a.w.canLose(n) {
 		return
 	}
@@ -147,8 +145,7 @@ func (a *authority) remove(n *node) {
 	}
 }
 
-// finishPlans carries on, after the healing, with what the planner has left undone. Only the
-// load may stay uneven.
+// finishPlans completes the planner's work after healing, except for evening out the load.
 func (a *authority) finishPlans() {
 	if !a.planned {
 		return
@@ -165,12 +162,12 @@ func (a *authority) grow(places []hashring.Place) {
 	}
 }
 
-// damaged tells whether some store has a record that fails its checksum.
+// damaged reports whether any store has damaged data.
 func (w *World) damaged() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.eng.damaged() > 0 })
 }
 
-// rebalance does what the planner says while the fault lasts, a few places at a time.
+// rebalance applies the planner's changes, a few at a time, for the duration of f.
 func (a *authority) rebalance(f *Fault, gone *node) {
 	r := f.rand()
 	a.planned = true
@@ -180,7 +177,7 @@ func (a *authority) rebalance(f *Fault, gone *node) {
 	}
 	var again func()
 	again = func() {
-		if gone == nil || !a.w.damaged() { // a copy less beside a damaged one may leave none
+		if gone == nil || !a.w.damaged() { // giving up one copy while another is damaged could leave none
 			plan := hashring.PlanBalance(a.state, aims)
 			a.place(plan.Changes[:min(len(plan.Changes), 1+r.IntN(4))]...)
 			a.grow(plan.Grow[:min(1, len(plan.Grow))])

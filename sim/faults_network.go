@@ -6,7 +6,7 @@ import (
 )
 
 var networkFaults = []class{
-	{name: "halves", about: "the nodes fall into two groups that hear nothing of each other", least: 2, draw: drawGroup, begin: func(w *World, f *Fault) {
+	{name: "halves", about: "the network splits into two groups of nodes", least: 2, draw: drawGroup, begin: func(w *World, f *Fault) {
 		w.probe.hit(pPartition)
 		in := f.members(w)
 		w.cutWhere(f, func(a, b *node) bool { return in[a.idx] != in[b.idx] })
@@ -18,7 +18,7 @@ var networkFaults = []class{
 		n := f.nodes[0]
 		w.cutWhere(f, func(a, b *node) bool { return a.idx == n || b.idx == n })
 	}},
-	{name: "one_way", about: "a node hears and is not heard, or the other way round", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "one_way", about: "a node can receive but not send, or the reverse", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 8*time.Second, time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pOneWay)
@@ -27,13 +27,13 @@ var networkFaults = []class{
 			return (f.X == 0 && a.idx == n || f.X == 1 && b.idx == n) && r.IntN(3) > 0
 		})
 	}},
-	{name: "bridge", about: "two halves with one node that sees both", least: 3, draw: drawGroup, begin: func(w *World, f *Fault) {
+	{name: "bridge", about: "the network splits in two, but one node reaches both sides", least: 3, draw: drawGroup, begin: func(w *World, f *Fault) {
 		w.probe.hit(pBridge)
 		in := f.members(w)
 		bridge := int(f.seed % uint64(len(w.nodes)))
 		w.cutWhere(f, func(a, b *node) bool { return in[a.idx] != in[b.idx] && a.idx != bridge && b.idx != bridge })
 	}},
-	{name: "majorities", about: "a ring in which every node sees another majority", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "majorities", about: "every node reaches a different majority", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, d.Nodes), lasting(r, 8*time.Second, time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pMajorities)
@@ -47,7 +47,7 @@ var networkFaults = []class{
 			return min(d, n-d) > (n/2)/2
 		})
 	}},
-	{name: "flap", about: "a link comes and goes", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "flap", about: "a link goes up and down repeatedly", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 2), lasting(r, 10*time.Second, 30*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		a, b := w.nodes[f.nodes[0]], w.nodes[f.nodes[1]]
@@ -68,14 +68,14 @@ var networkFaults = []class{
 			}
 		})
 	}},
-	{name: "clog", about: "a link takes everything and delivers it late", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "clog", about: "a link buffers all messages and delivers them late", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 2), between(r, 50*time.Millisecond, 2900*time.Millisecond)
 	}, begin: func(w *World, f *Fault) {
 		a, b := w.nodes[f.nodes[0]], w.nodes[f.nodes[1]]
 		w.cutLink(a, b, 1)
 		f.undone(func() { w.cutLink(a, b, -1) })
 	}},
-	{name: "reset", about: "connections break, with what was on its way", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "reset", about: "connections break and lose the messages in flight", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = between(r, time.Second, 10*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -90,21 +90,21 @@ var networkFaults = []class{
 		again()
 		f.undone(func() {})
 	}},
-	{name: "stragglers", about: "what was on its way in a broken connection may still arrive", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "stragglers", about: "messages in flight on a broken connection may still arrive", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = between(r, 10*time.Second, time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.wire.late++
 		f.undone(func() { w.wire.late = max(0, w.wire.late-1) })
 	}},
-	{name: "loss", about: "up to 30 % of messages vanish", least: 2, draw: drawRate(0.3), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.loss }) }},
-	{name: "duplicates", about: "up to 50 % of messages come twice", least: 2, draw: drawRate(0.5), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.dup }) }},
-	{name: "reorder", about: "up to 50 % of messages overtake each other", least: 2, draw: drawRate(0.5), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.reorder }) }},
-	{name: "ghosts", about: "up to 5 % of messages come once more, up to a minute later", least: 2, draw: drawRate(0.05), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.ghost }) }},
+	{name: "loss", about: "up to 30 % of messages are lost", least: 2, draw: drawRate(0.3), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.loss }) }},
+	{name: "duplicates", about: "up to 50 % of messages arrive twice", least: 2, draw: drawRate(0.5), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.dup }) }},
+	{name: "reorder", about: "up to 50 % of messages arrive out of order", least: 2, draw: drawRate(0.5), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.reorder }) }},
+	{name: "ghosts", about: "up to 5 % of messages arrive again, up to a minute later", least: 2, draw: drawRate(0.05), begin: func(w *World, f *Fault) { w.rates(f, func() []float64 { return w.wire.ghost }) }},
 	{name: "delay", about: "messages take up to 10 s", least: 2, draw: drawRate(0.3), begin: func(w *World, f *Fault) {
 		w.rates(f, func() []float64 { return w.wire.slow })
 		w.wire.slowBy = between(f.rand(), 50*time.Millisecond, 10*time.Second)
 	}},
-	{name: "client_links", about: "requests and replies of clients are lost", draw: drawRate(0.2), begin: func(w *World, f *Fault) {
+	{name: "client_links", about: "client requests and replies are lost", draw: drawRate(0.2), begin: func(w *World, f *Fault) {
 		w.load.requestLost, w.load.replyLost = f.X/2, f.X
 		f.undone(func() { w.load.requestLost, w.load.replyLost = 0, 0 })
 	}},
@@ -131,7 +131,7 @@ func (f *Fault) members(w *World) []bool {
 	return in
 }
 
-// cutWhere cuts the directed links that the fault names.
+// cutWhere cuts the directed links that cut selects, for the duration of f.
 func (w *World) cutWhere(f *Fault, cut func(a, b *node) bool) {
 	for _, a := range w.nodes {
 		for _, b := range w.nodes {
@@ -143,7 +143,7 @@ func (w *World) cutWhere(f *Fault, cut func(a, b *node) bool) {
 	}
 }
 
-// rates sets a chance for every link out of the fault's nodes, or of all.
+// rates adds the probability f.X to the links out of f's nodes, or to all links if it names none.
 func (w *World) rates(f *Fault, of func() []float64) {
 	n := len(w.nodes)
 	if w.wire.loss == nil {

@@ -11,30 +11,29 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// classes of faults. Those that lose what was synced are off until stores can be
-// refilled from their peers.
+// classes lists all fault classes. Changing the list changes what every seed does.
 var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults, moveFaults)
 
 var processFaults = []class{
-	{name: "kill", about: "a process or machine dies and comes back", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "kill", about: "a process or machine crashes and restarts", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 5*time.Second, time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
 		n.kill(f.X == 1)
 		f.undone(n.start)
 	}},
-	{name: "kill_owners", about: "several owners of a partition die", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "kill_owners", about: "several owners of a partition crash", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = lasting(r, 5*time.Second, 30*time.Second), float64(r.IntN(d.Partitions))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
 		owners := w.auth.state.Partitions[int(f.X)].Replicas
 		for _, i := range r.Perm(len(owners))[:1+r.IntN(len(owners))] {
-			n := w.bySID[owners[i]] // the machine, whatever store it has by now
+			n := w.bySID[owners[i]] // the machine, even if its store has been replaced
 			n.kill(r.IntN(2) == 0)
 			f.undone(n.start)
 		}
 	}},
-	{name: "kill_all", about: "all lose power at once", draw: func(f *Fault, r *rand.Rand, _ *Draw) {
+	{name: "kill_all", about: "all machines lose power at once", draw: func(f *Fault, r *rand.Rand, _ *Draw) {
 		f.For = between(r, 10*time.Millisecond, 3*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pKillAll)
@@ -48,7 +47,7 @@ var processFaults = []class{
 			f.undone(func() { w.do(between(r, 0, time.Second), n.start) })
 		}
 	}},
-	{name: "storm", about: "one or two nodes restart again and again", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "storm", about: "one or two nodes restart repeatedly", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1+r.IntN(2)), between(r, 2*time.Second, 8*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -64,7 +63,7 @@ var processFaults = []class{
 			f.undone(n.start)
 		}
 	}},
-	{name: "pause", about: "a process stands still (SIGSTOP) for up to two minutes", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "pause", about: "a process is paused (SIGSTOP) for up to two minutes", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 6*time.Second, 2*time.Minute), float64(r.IntN(3)/2)
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
@@ -87,14 +86,14 @@ var processFaults = []class{
 		n := w.nodes[f.nodes[0]]
 		n.disk.stalled = max(n.disk.stalled, w.now+f.For)
 	}},
-	{name: "eio", about: "a sync fails once: the process ends (D2)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "eio", about: "a sync fails once and the process exits (D2)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1), between(r, 2*time.Second, 10*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
 		n.disk.eio = true
 		f.undone(func() { n.disk.eio = false; n.start() })
 	}},
-	{name: "enospc", about: "a disk is below its reserve of free space (D3)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "enospc", about: "a disk's free space falls below the reserve (D3)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1+r.IntN(2)), lasting(r, 10*time.Second, time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pLowSpace)
@@ -104,7 +103,7 @@ var processFaults = []class{
 			f.undone(func() { n.space(-1) })
 		}
 	}},
-	{name: "overload", about: "many times the load on processors that are slow", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "overload", about: "the load multiplies while processors slow down", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, d.Nodes), between(r, time.Second, 4*time.Second), 3+5*r.Float64()
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pOverload)
@@ -124,7 +123,7 @@ var processFaults = []class{
 
 func (f *Fault) rand() *rand.Rand { return rand.New(rand.NewPCG(f.seed, 2)) }
 
-// space crosses the reserve.
+// space adds or removes one low-space fault, and notifies the shards if the state changes.
 func (n *node) space(by int) {
 	was := n.disk.full > 0
 	n.disk.full += by
@@ -138,7 +137,7 @@ func (n *node) space(by int) {
 }
 
 var otherFaults = []class{
-	{name: "clock_jump", about: "a wall clock jumps by 10 ms to a day, either way", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "clock_jump", about: "a wall clock jumps forward or back by 10 ms to a day", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 1)
 		most := []float64{10, 1000, 60_000, 3600_000, 86_400_000}[r.IntN(5)]
 		f.X = float64(int64((2*r.Float64() - 1) * most))
@@ -148,7 +147,7 @@ var otherFaults = []class{
 		n.clock.offMS += int64(f.X)
 		w.note("%s: the wall clock jumps by %v ms", n.name, f.X)
 	}},
-	{name: "clock_back_restart", about: "a machine dies and comes back with an older clock", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "clock_back_restart", about: "a machine crashes and restarts with its clock set back", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), between(r, 10*time.Millisecond, 5*time.Second), float64(r.IntN(600_000))
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
@@ -157,7 +156,7 @@ var otherFaults = []class{
 		n.clock.offMS -= int64(f.X)
 		f.undone(n.start)
 	}},
-	{name: "clock_drift", about: "clocks run up to a tenth too fast or slow", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "clock_drift", about: "clocks run up to 10 % fast or slow", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1+r.IntN(3)), between(r, 5*time.Second, time.Minute), 0.9+0.2*r.Float64()
 	}, begin: func(w *World, f *Fault) {
 		for _, i := range f.nodes {
@@ -188,7 +187,7 @@ var otherFaults = []class{
 			}
 		})
 	}},
-	{name: "gossip_lies", about: "gossip calls the dead alive and the living dead", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "gossip_lies", about: "gossip reports dead nodes as alive and live nodes as dead", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = lasting(r, 8*time.Second, time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pFalseView)
@@ -206,14 +205,14 @@ var otherFaults = []class{
 			f.undone(func() { n.view.lies = nil })
 		}
 	}},
-	{name: "authority_outage", about: "the ring authority has no quorum", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "authority_outage", about: "the Raft group has no quorum", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = lasting(r, 15*time.Second, 3*time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		w.probe.hit(pOutage)
 		w.auth.outage++
 		f.undone(func() { w.auth.outage-- })
 	}},
-	{name: "epochs", about: "epochs of partitions move on, nodes hear of it one by one", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "epochs", about: "partition epochs advance, and nodes learn of it at different times", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = between(r, time.Second, 5*time.Second), float64(1+r.IntN(4))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -222,7 +221,7 @@ var otherFaults = []class{
 		}
 		f.undone(func() {})
 	}},
-	{name: "stale_ring", about: "nodes hear nothing of new ring states, and coordinate by old ones", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "stale_ring", about: "nodes miss ring updates and coordinate with an old ring", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1+r.IntN(d.Nodes)), lasting(r, 10*time.Second, time.Minute)
 	}, begin: func(w *World, f *Fault) {
 		for _, i := range f.nodes {
@@ -231,10 +230,10 @@ var otherFaults = []class{
 			f.undone(func() { n.deaf-- })
 		}
 	}},
-	{name: "buckets", about: "buckets are made and changed while the run goes on", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "buckets", about: "buckets are created and changed during the run", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.X = float64(r.IntN(3))
 	}, begin: func(w *World, f *Fault) { w.auth.changeBuckets(f) }},
-	{name: "gone", about: "a machine never comes back: nothing here repairs that", off: true, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "gone", about: "a machine never returns, and the simulator does not replace it", off: true, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 1)
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
@@ -248,10 +247,10 @@ var otherFaults = []class{
 			w.nodes[f.nodes[0]].flip(r)
 		}
 	}},
-	{name: "leaf_rot", about: "a row of the leaf index does not fit its record (D5)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "leaf_rot", about: "a row of the leaf index does not match its record (D5)", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 1)
 	}, begin: func(w *World, f *Fault) { w.nodes[f.nodes[0]].rot(f.rand()) }},
-	{name: "wipe", about: "a store's directory is gone: a new one takes its place", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "wipe", about: "a store's directory is lost, and a new store replaces it", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1), lasting(r, 5*time.Second, 30*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		if n := w.nodes[f.nodes[0]]; w.canLose(n) {
@@ -260,7 +259,7 @@ var otherFaults = []class{
 			f.undone(n.start)
 		}
 	}},
-	{name: "rollback", about: "a store is put back to an older image: it is set aside, and a new one takes its place", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "rollback", about: "a store is rolled back to an older image, then set aside and replaced", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For = some(r, d, 1), between(r, 5*time.Second, 30*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		n := w.nodes[f.nodes[0]]
@@ -270,14 +269,14 @@ var otherFaults = []class{
 		image, store := n.eng.clone(), n.store
 		f.undone(func() {
 			n.kill(true)
-			n.start() // one boot later the image is older than what is registered
+			n.start() // makes the image older than the registered start
 			w.do(2*time.Second, func() { n.rollBack(image, store) })
 		})
 	}},
 }
 
-// rollBack puts an older image of the store in its place, if it has been registered
-// since, and everybody knows: only then can it be told, however often it was started (D6).
+// rollBack replaces the store with an older image, provided all nodes know of a start registered since.
+// Only then is the rollback detectable however often the image starts (D6).
 func (n *node) rollBack(image *engine, store int) {
 	w := n.w
 	st, known := w.auth.ringAt(w.auth.state.Version).Store(n.sid)
@@ -285,7 +284,7 @@ func (n *node) rollBack(image *engine, store int) {
 		return
 	}
 	n.kill(true)
-	w.note("%s is put back to boot %d", n.name, image.boots)
+	w.note("%s is rolled back to boot %d", n.name, image.boots)
 	w.truth.lost(n, n.eng)
 	n.eng, n.back, image.since = image, true, w.now
 	clear(w.truth.acked[n.idx])
@@ -293,9 +292,8 @@ func (n *node) rollBack(image *engine, store int) {
 	n.start()
 }
 
-// startKnown tells that all others know a registered start of n. Where the authority
-// cannot be asked they judge a start by what they know, and who knows an older one only
-// takes an image of that age for the store.
+// startKnown reports whether all other nodes know the given start of n. Without the authority they
+// validate a start against their own ring, and an old ring would accept an equally old image.
 func (n *node) startKnown(nonce uint64) bool {
 	for _, o := range n.w.nodes {
 		if o == n {
@@ -311,8 +309,7 @@ func (n *node) startKnown(nonce uint64) bool {
 	return true
 }
 
-// moveEpoch commits a new epoch of a partition with the same owners, as the stages of
-// a move will.
+// moveEpoch commits a new epoch for a partition without changing its owners.
 func (a *authority) moveEpoch(p uint32) {
 	if a.outage > 0 {
 		return
@@ -333,16 +330,16 @@ func (a *authority) moveEpoch(p uint32) {
 	a.publish(&next)
 }
 
-// maxLate bounds the buckets made in a run.
+// maxLate limits the number of buckets created during a run.
 const maxLate = 20
 
 func (a *authority) changeBuckets(f *Fault) {
 	if a.outage > 0 {
 		return
 	}
-	if f.X == 0 && len(a.late) > 0 { // a change that takes nothing away from the checks: the default W and R of a sloppy bucket
+	if f.X == 0 && len(a.late) > 0 { // change only the default R, which weakens no check
 		one := 1 + int(f.seed%2)
-		_ = a.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: a.late[0], R: &one}}) // the same again is refused
+		_ = a.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: a.late[0], R: &one}}) // refused if R is unchanged
 		return
 	}
 	if len(a.late) >= maxLate {

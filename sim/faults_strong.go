@@ -13,10 +13,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// strongFaults concern who orders and who counts in strong partitions. Without a strong
-// bucket they do nothing.
+// strongFaults affect strong partitions. They do nothing in runs without a strong bucket.
 var strongFaults = []class{
-	{name: "move_primary", about: "primaries of strong partitions are moved, by hand-over or at once", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "move_primary", about: "primaries of strong partitions move, with or without a hand-over", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = between(r, 100*time.Millisecond, 4*time.Second), float64(1+r.IntN(6))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -25,7 +24,7 @@ var strongFaults = []class{
 		}
 		f.undone(func() {})
 	}},
-	{name: "reconfigure", about: "sets of strong partitions are changed step by step, to other stores, fewer or more, or back again", least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "reconfigure", about: "the member sets of strong partitions change or are resized, and some changes are aborted", least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = between(r, time.Second, 8*time.Second), float64(r.IntN(d.Partitions))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -37,7 +36,7 @@ var strongFaults = []class{
 		again()
 		f.undone(func() {})
 	}},
-	{name: "leader_churn", about: "the Raft group changes its leader, and the old one does not know at once", draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "leader_churn", about: "the Raft leader changes, and the old leader finds out late", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = between(r, time.Second, 10*time.Second)
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
@@ -52,10 +51,10 @@ var strongFaults = []class{
 	{name: "value_rot", about: "a value of a strong partition fails its checksum (D5)", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 1)
 	}, begin: func(w *World, f *Fault) { w.nodes[f.nodes[0]].rotValue(f.rand()) }},
-	{name: "value_drift", about: "a value of a strong partition becomes another one at one store, with a checksum that fits (D5)", off: true, least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "value_drift", about: "a value of a strong partition changes at one store, with a matching checksum (D5)", off: true, least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 1)
 	}, begin: func(w *World, f *Fault) { w.strong.drifts(w.nodes[f.nodes[0]], f.rand()) }},
-	{name: "intruder", about: "an eventual write or hint for a key of the strong bucket comes to a store (S15)", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
+	{name: "intruder", about: "a store receives an eventual write or hint for a strong key (S15)", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes = some(r, d, 2)
 	}, begin: func(w *World, f *Fault) { w.intrude(f.rand(), w.nodes[f.nodes[0]], w.nodes[f.nodes[1]]) }},
 }
@@ -79,26 +78,26 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 	w.send(from, m)
 }
 
-// intruded names a store that keeps an eventual object of a strong key.
+// intruded reports a violation if any store holds an eventual object for a strong key.
 func (w *World) intruded() {
 	for _, n := range w.nodes {
 		for p := range n.eng.parts {
 			rows := &n.eng.parts[p]
 			for k := range rows.records { // order-free: any of them
 				if k.bucket == w.strong.bucket {
-					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " keeps an eventual record of it"})
+					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " holds an eventual record for this key"})
 				}
 			}
 			for k := range rows.hints { // order-free: any of them
 				if k.bucket == w.strong.bucket {
-					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " keeps a hint of it"})
+					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " holds a hint for this key"})
 				}
 			}
 		}
 	}
 }
 
-// movePrimary hands a primary over (an operator's move), or names another one at once (T1).
+// movePrimary hands over a primary as an operator would, or names a new one immediately (T1).
 func (a *authority) movePrimary(r *rand.Rand, p uint32) {
 	c := a.state.Partitions[p].Strong
 	if c == nil || a.outage > 0 {
@@ -114,8 +113,7 @@ func (a *authority) movePrimary(r *rand.Rand, p uint32) {
 	a.change([]hashring.StrongChange{{Partition: p, Epoch: c.Epoch, Kind: hashring.StrongPrimary, Primary: to}})
 }
 
-// reconfigure takes one step of a change of a partition's sets: into a joint
-// configuration, out of it, or back.
+// reconfigure takes one step of a membership change: it enters, completes or aborts a joint configuration.
 func (a *authority) reconfigure(r *rand.Rand, p uint32) {
 	part := &a.state.Partitions[p]
 	c := part.Strong
@@ -145,7 +143,7 @@ func memberOf(r *rand.Rand, set []hashring.SID, primary hashring.SID) hashring.S
 	return set[r.IntN(len(set))]
 }
 
-// otherSet draws a set of one to five stores that are up.
+// otherSet returns a random set of healthy stores, or nil if there are too few.
 func (a *authority) otherSet(r *rand.Rand, c *hashring.StrongConfig) (out []hashring.SID) {
 	size := len(c.Sets[0])
 	if r.IntN(3) == 0 {
@@ -167,14 +165,14 @@ func (a *authority) otherSet(r *rand.Rand, c *hashring.StrongConfig) (out []hash
 // survivingSet is the smallest set of a strong partition that survives the loss of a store.
 const survivingSet = 3
 
-// canLoseStrong tells whether every set keeps a majority of stores without n's.
+// canLoseStrong reports whether every set keeps a majority without n's store.
 func (w *World) canLoseStrong(n *node) bool {
 	for p := range w.auth.state.Partitions {
 		c := w.auth.state.Partitions[p].Strong
 		if c == nil {
 			continue
 		}
-		if s := w.auth.state; min(len(s.Partitions[p].Replicas), cmp.Or(s.Fewer, s.Replicas)) < survivingSet { // the set will follow
+		if s := w.auth.state; min(len(s.Partitions[p].Replicas), cmp.Or(s.Fewer, s.Replicas)) < survivingSet { // the set will shrink to match the list
 			return false
 		}
 		for _, set := range c.Sets {

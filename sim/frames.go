@@ -14,11 +14,10 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// framesClient carries what clients and nodes say to each other as the Go client does
-// by frames: each request goes through the rules and the codec before a node has it,
-// and of each reply it is checked that what a client reads off its bytes is what the
-// node has said. What no client is told, such as tombstones, stays for the checks of
-// the truth.
+// framesClient passes client traffic through the frames protocol, as the Go client does. Each request goes
+// through the codec and validation before a node sees it. Each reply is encoded, decoded and compared with
+// the original. The ground truth checks use the original, which includes details that clients never see,
+// such as tombstones.
 type framesClient struct {
 	texts   wire.TextCache
 	request wire.ClientRequest
@@ -28,13 +27,13 @@ type framesClient struct {
 	buf     []byte
 }
 
-// byFrames tells whether a call goes that way: not those that frames do not carry, and
-// not those of the survey at the end, which is no client.
+// byFrames reports whether c uses frames. Requests that frames cannot express and the simulator's own
+// reads do not.
 func (l *load) byFrames(c *call) bool {
 	return frameOp(c.req.Op) != 0 && c.req.PW >= 0 && c.client.id < max(1, len(l.clients))
 }
 
-// carry is the request as the node decodes it.
+// carry returns the request as the node would decode it.
 func (l *load) carry(w *World, c *call) *core.Request {
 	f, req := &l.frames, c.req
 	if !l.byFrames(c) {
@@ -50,7 +49,7 @@ func (l *load) carry(w *World, c *call) *core.Request {
 	params := frames.Params(&f.request)
 	fault := params.Request(out, req.ID)
 	if fault == nil {
-		fault = params.For(out, &hashring.Bucket{Mode: c.mode()}, nil) // "all" needs no more
+		fault = params.For(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
 	}
 	if fault == nil && out.Op == core.OpPut {
 		fault = api.PutValue(out, f.request.Value, f.request.ContentType, "", core.MaxValue)
@@ -63,7 +62,7 @@ func (l *load) carry(w *World, c *call) *core.Request {
 	return out
 }
 
-// frameOp is the operation as frames name it, 0 if they have none.
+// frameOp returns the frames opcode for op, or 0 if there is none.
 func frameOp(op core.Op) wire.ClientOp {
 	switch op {
 	case core.OpGet:
@@ -85,7 +84,7 @@ func (c *call) mode() hashring.Mode {
 	return hashring.Eventual
 }
 
-// asFrame is a request as a client writes it.
+// asFrame returns the request as a client would encode it.
 func (l *load) asFrame(c *call) wire.ClientRequest {
 	req := c.req
 	q := wire.ClientRequest{Op: frameOp(req.Op), Bucket: req.Bucket, Key: req.Key, Value: req.Value, ContentType: req.ContentType,
@@ -112,7 +111,7 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 	return q
 }
 
-// strongFrame fills in what a request on a strong bucket has to say.
+// strongFrame fills in the fields for a strong bucket.
 func (l *load) strongFrame(q *wire.ClientRequest, req *core.Request) {
 	if req.Level != core.LevelDefault {
 		q.Consistency = api.LevelName(req.Level)
@@ -123,7 +122,7 @@ func (l *load) strongFrame(q *wire.ClientRequest, req *core.Request) {
 	}
 }
 
-// carryBack checks the way of a reply.
+// carryBack checks that a reply survives encoding and decoding.
 func (l *load) carryBack(w *World, n *node, c *call, r *core.Reply) {
 	if !l.byFrames(c) {
 		return
@@ -140,20 +139,20 @@ func (l *load) carryBack(w *World, n *node, c *call, r *core.Reply) {
 	}
 }
 
-// sameReply holds what a client has read against what the node has said.
+// sameReply compares a decoded reply with the node's original.
 func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	code := r.Code.String()
 	switch {
 	case r.Code == core.OK && got.Code == "", got.Code == code:
-	case r.Code == core.OK && got.Code == core.KeyNotFound.String(): // nothing of it is live
+	case r.Code == core.OK && got.Code == core.KeyNotFound.String(): // no sibling is live
 	default:
-		return fmt.Errorf("it is shown as %q", got.Code)
+		return fmt.Errorf("the code decodes as %q", got.Code)
 	}
-	if r.Outcome != core.OutcomeNone && got.Outcome != r.Outcome { // a refused read is labelled as a refused write is
-		return fmt.Errorf("outcome %v is shown as %v", r.Outcome, got.Outcome)
+	if r.Outcome != core.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
+		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
-	if receiptOf(&got.Receipt) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: its shard has no ring yet, and the node's is shown
-		return fmt.Errorf("receipt %v of ring %d is shown as %v of ring %d", r.Receipt, r.RingVersion, receiptOf(&got.Receipt), got.RingVersion)
+	if receiptOf(&got.Receipt) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
+		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, receiptOf(&got.Receipt), got.RingVersion)
 	}
 	if r.Strong != nil {
 		return sameStrong(got, r)
@@ -161,7 +160,7 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	if !r.Context.IsZero() || got.Context != "" {
 		c, err := version.ParseContext(got.Context)
 		if err != nil || c.Bucket != r.Context.Bucket || c.KeyHash != r.Context.KeyHash || c.HLC != r.Context.HLC || !c.Seen.Equal(r.Context.Seen) {
-			return fmt.Errorf("context %v is shown as %v (%v)", r.Context, c, err)
+			return fmt.Errorf("context %v decodes as %v (%v)", r.Context, c, err)
 		}
 	}
 	if got.Status != 200 && got.Status != 300 {
@@ -170,25 +169,25 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	live := r.Object.Live(wall)
 	if got.Status == 200 {
 		if len(live) != 1 || !bytes.Equal(got.Value, live[0].Value) {
-			return fmt.Errorf("one value of %d bytes is shown of %d", len(got.Value), len(live))
+			return fmt.Errorf("decoded one value of %d bytes, which does not match the %d sent", len(got.Value), len(live))
 		}
 		return nil
 	}
 	if len(got.Values) != len(live) {
-		return fmt.Errorf("%d values are shown of %d", len(got.Values), len(live))
+		return fmt.Errorf("decoded %d values, want %d", len(got.Values), len(live))
 	}
 	for i, v := range got.Values {
 		if dot := live[i].Dot; uint64(dot.Actor) != v.Actor || dot.Counter != v.Counter || !bytes.Equal(v.Value, live[i].Value) {
-			return fmt.Errorf("value %d is not that of %v", i, dot)
+			return fmt.Errorf("value %d does not match sibling %v", i, dot)
 		}
 	}
 	return nil
 }
 
-// sameStrong is sameReply for what a strong bucket has to tell.
+// sameStrong is sameReply for a strong bucket.
 func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 	want, value := *r.Strong, []byte(nil)
-	if r.Outcome == core.OutcomeNone { // a read shows the version of what is there
+	if r.Outcome == core.OutcomeNone { // a read returns the version of the live value
 		if want.Version = (strong.Version{}); want.Value.Live() {
 			want.Version, value = want.Value.Version, want.Value.Data
 		}
@@ -204,13 +203,13 @@ func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 	s := &got.Strong
 	switch {
 	case s.Version != want.Version:
-		return fmt.Errorf("version %v is shown as %v", want.Version, s.Version)
+		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
-		return fmt.Errorf("a value of %d bytes is shown as one of %d", len(value), len(got.Value))
+		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
 	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
-		return fmt.Errorf("a read of level %d at %d is shown as %d at %d", want.Level, want.Applied, s.Level, s.Applied)
+		return fmt.Errorf("a read of level %d at index %d decodes as level %d at index %d", want.Level, want.Applied, s.Level, s.Applied)
 	case r.Outcome == core.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
-		return fmt.Errorf("count %d (again: %v) is shown as %d (%v)", want.Count, want.Again, s.Count, s.Again)
+		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)
 	}
 	return nil
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// judge hands the clients' history to the checkers that anybody can use on any store.
-// What the world knows from inside has been held against it already; this is the
-// clients' own view of the same run.
+// checkHistory runs the checkers of sim/check on the clients' history. They complement the ground truth
+// checks, which see the same run from inside.
 func (w *World) judge(left map[check.KeyRef]*version.Object) {
 	kept := w.histories()
 	final := map[check.KeyRef][]string{}
@@ -53,15 +52,15 @@ func (w *World) judge(left map[check.KeyRef]*version.Object) {
 	w.found(check.SiblingCaps(w.load.history, core.MaxSiblings*len(w.nodes)), nil)
 }
 
-// histories are the parts of the history that the checkers are made for.
+// histories holds the subsets of the history that each checker applies to.
 type histories struct {
-	siblings part // buckets that keep siblings, with the versions made inside
-	lasting  part // of these where nothing expires
+	siblings part // buckets that keep siblings, with their minted versions
+	lasting  part // the subset of siblings without expiry
 	strong   part // the strong bucket
-	steady   part // and where no acked write went with the stores that had it
+	steady   part // the subset of lasting whose keys have no forfeited write
 }
 
-// part of the history, and where each of its operations stands in the whole.
+// part is a subset of the history, with each operation's index in the whole.
 type part struct {
 	ops []check.Op
 	at  []int
@@ -99,12 +98,12 @@ func (w *World) histories() (out histories) {
 			continue
 		}
 		seen := *o
-		if gone[i] && seen.Outcome == check.OK { // the stores that acked it are lost: nobody promises it
+		if gone[i] && seen.Outcome == check.OK { // the stores that acked it are lost, so it is no longer guaranteed
 			seen.Outcome = check.Unknown
 		}
 		out.siblings.add(seen, i)
 		if !expires[o.Bucket] {
-			if late[i] { // to its client it may take effect at any time, as if it had no answer
+			if late[i] { // it may take effect at any time, like an unanswered write
 				seen.Outcome = check.Unknown
 			}
 			out.lasting.add(seen, i)
@@ -131,8 +130,8 @@ func (a *attempt) forHistory() []check.Mint {
 	return out
 }
 
-// found takes over what a checker says of a part of the history; at is where the
-// part's operations stand in the whole, nil if it was given the whole.
+// found records a checker's violations. at maps their operation indexes to the whole history; it is nil if
+// the checker was given the whole.
 func (w *World) found(list []check.Violation, at []int) {
 	for _, v := range list {
 		out := Violation{Check: v.Check, Kind: v.Kind, Bucket: v.Bucket, Key: v.Key, Detail: v.Detail}
@@ -146,8 +145,7 @@ func (w *World) found(list []check.Violation, at []int) {
 	}
 }
 
-// registerWindows bounds the searches for an order of a strong key's operations; the
-// order of versions judges all of them.
+// registerWindows limits the linearizability search. VersionOrder checks all operations regardless.
 var registerWindows = check.RegisterOptions{MaxOps: 200, MaxWindows: 2, MaxKeys: 12, MaxSteps: 20_000}
 
 func (w *World) judgeStrong(p part) {

@@ -9,31 +9,31 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// leadership is one node's time as leader of the Raft group, with the judge that hears
-// what stores say of strong partitions. For a while after it has ended there are two.
+// leadership is one node's term as Raft leader, with its failover controller. A deposed leader keeps
+// running for a while, so two can exist at once.
 type leadership struct {
 	n      *node
 	inc    uint32
 	judge  *strong.Judge
 	began  time.Duration
-	frozen *hashring.State // what it knew when it was deposed; nil: it leads
-	turn   bool            // it looks soon
+	frozen *hashring.State // its state when it was deposed; nil: still the leader
+	turn   bool            // an evaluation is scheduled
 }
 
-// leaders of the Raft group.
+// leaders holds the current and the deposed Raft leader.
 type leaders struct {
 	now, old *leadership
-	none     time.Duration // until then nobody is elected
+	none     time.Duration // no leader is elected before this time
 }
 
 const (
-	judgeEvery  = 500 * time.Millisecond // a judge looks, whatever it has heard
-	electMost   = 2 * time.Second        // how long the group is without a leader
-	lingerMost  = 2 * time.Second        // how long a deposed leader does not know it
+	judgeEvery  = 500 * time.Millisecond // interval between periodic evaluations
+	electMost   = 2 * time.Second        // longest time without a leader
+	lingerMost  = 2 * time.Second        // longest time until a leader learns that it was deposed
 	judgeGather = 3 * time.Millisecond
 )
 
-// lead has the group led from the start.
+// lead schedules periodic elections and evaluations.
 func (a *authority) lead() {
 	a.w.do(between(a.w.ctlRand, judgeEvery/2, judgeEvery), func() {
 		a.elect()
@@ -44,8 +44,7 @@ func (a *authority) lead() {
 	})
 }
 
-// elect looks after the leadership: a leader that died, stands still or has lost its
-// quorum is followed by another node after a while.
+// elect deposes a leader that is dead, paused or without a quorum, and elects a new one after a delay.
 func (a *authority) elect() {
 	w, l := a.w, a.leaders.now
 	if l != nil && (l.n.inc != l.inc || !a.reachable(l.n) || !l.n.running()) {
@@ -58,19 +57,19 @@ func (a *authority) elect() {
 	for _, i := range w.ctlRand.Perm(len(w.nodes)) {
 		if n := w.nodes[i]; n.running() && n.confirmed && a.reachable(n) {
 			a.leaders.now = &leadership{n: n, inc: n.inc, judge: strong.NewJudge(strong.JudgeOptions{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
-			w.note("%s leads the group", n.name)
+			w.note("%s becomes the Raft leader", n.name)
 			return
 		}
 	}
 }
 
-// depose ends the present leadership; its node may not know for a while.
+// depose ends the current term. The old leader may not notice for a while.
 func (a *authority) depose() {
 	l := a.leaders.now
 	if l == nil {
 		return
 	}
-	a.w.note("%s leads the group no more", l.n.name)
+	a.w.note("%s is no longer the Raft leader", l.n.name)
 	a.w.probe.hit(pLeaderChange)
 	l.frozen = a.state
 	a.leaders.now, a.leaders.old = nil, l
@@ -82,7 +81,7 @@ func (a *authority) depose() {
 	})
 }
 
-// said brings a shard's words to whom its node takes for the leader.
+// sendReports delivers a shard's reports to the node that n believes is the leader.
 func (n *node) said(words []strong.Word) {
 	w, a := n.w, &n.w.auth
 	if len(words) == 0 {
@@ -91,7 +90,7 @@ func (n *node) said(words []strong.Word) {
 	if w.telling() {
 		for i := range words {
 			word := &words[i]
-			w.note("%s says of p%d: %v of epoch %d, log to %v", n.name, word.Partition, word.Kind, word.Epoch, word.Last)
+			w.note("%s reports on p%d: %v in epoch %d, log ends at %v", n.name, word.Partition, word.Kind, word.Epoch, word.Last)
 		}
 	}
 	words = slices.Clone(words)
@@ -103,7 +102,7 @@ func (n *node) said(words []strong.Word) {
 			l = old
 		}
 		if l == nil || n.inc != inc || a.outage > 0 || l.n != n && !w.talks(n, l.n) || !l.n.running() || l.n.inc != l.inc {
-			return // they say it again
+			return // stores repeat their reports
 		}
 		for _, word := range words {
 			l.judge.Take(w.now-l.began, word)
@@ -115,7 +114,7 @@ func (n *node) said(words []strong.Word) {
 	})
 }
 
-// looks has a judge say what is to change, and sends that on its way into the log.
+// evaluate asks l's failover controller for changes and proposes them.
 func (a *authority) looks(l *leadership) {
 	if l == nil || l != a.leaders.now && l != a.leaders.old { // it has learned that it was deposed
 		return
@@ -131,7 +130,7 @@ func (a *authority) looks(l *leadership) {
 	}
 	alive := func(sid hashring.SID) bool { return sid == l.n.sid || l.n.view.alive[sid] }
 	changes := l.judge.Changes(w.now-l.began, st, alive)
-	if a.tame { // a script decides itself
+	if a.tame { // the scenario makes all other changes
 		changes = slices.DeleteFunc(changes, func(c hashring.StrongChange) bool { return c.Kind != hashring.StrongActivate })
 	}
 	if next := l.judge.Next(); next > 0 && !l.turn {
@@ -144,8 +143,7 @@ func (a *authority) looks(l *leadership) {
 	w.do(between(w.ctlRand, time.Millisecond, 40*time.Millisecond), func() { a.judged(l, changes) })
 }
 
-// judged commits the changes, if the leader still has its quorum, or had when it wrote
-// them to its log.
+// commitChanges commits the changes if the leader has a quorum, or had one when it logged them.
 func (a *authority) judged(l *leadership, changes []hashring.StrongChange) {
 	if a.outage > 0 || l.frozen != nil && a.w.ctlRand.IntN(2) == 0 {
 		a.w.probe.hit(pChangeLost)
@@ -155,7 +153,7 @@ func (a *authority) judged(l *leadership, changes []hashring.StrongChange) {
 	a.change(changes)
 }
 
-// change applies changes of strong configurations.
+// change applies strong configuration changes.
 func (a *authority) change(changes []hashring.StrongChange) {
 	slices.SortFunc(changes, func(x, y hashring.StrongChange) int { return int(x.Partition) - int(y.Partition) })
 	before := a.state
@@ -172,7 +170,7 @@ func (a *authority) change(changes []hashring.StrongChange) {
 	for i := range changes {
 		c := &changes[i]
 		if a.state.Partitions[c.Partition].Strong == before.Partitions[c.Partition].Strong {
-			continue // its epoch had passed
+			continue // its epoch was stale
 		}
 		if a.w.telling() {
 			a.w.note("p%d: %s at epoch %d: %s", c.Partition, c.Kind, c.Epoch, a.drawConfig(c.Partition))

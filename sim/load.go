@@ -15,30 +15,30 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// load is the clients: operations arrive at a drawn rate whatever the answers do.
+// load models the clients. It is open-loop: operations arrive at a rate independent of the replies.
 type load struct {
 	rand     *rand.Rand
 	clients  []*client
-	picks    []int // workload by ticket
+	picks    []int // workload indexes, repeated by weight
 	history  []check.Op
-	open     map[*call]bool // by call: what clients still wait for
+	open     map[*call]bool // calls that await a reply
 	idSeq    int
 	reqSeq   uint64
-	made     int // operations that the workloads made
+	made     int // number of operations issued
 	valueSeq int
-	boost    float64 // times the usual rate
-	hasty    bool    // requests get little time
+	boost    float64 // rate multiplier
+	hasty    bool    // use short timeouts
 	stopped  bool
 	okOps    int
 	counts   outcomes
 
-	requestLost, replyLost float64 // faults between client and node
+	requestLost, replyLost float64 // loss probabilities between client and node
 
 	frames   framesClient
-	keyTexts map[strong.RequestID]string // Idempotency-Keys as clients write them
+	keyTexts map[strong.RequestID]string // Idempotency-Keys in text form
 
-	adds  map[string]int        // increments asked for, by counter
-	locks map[string]*lockOrder // held, by key
+	adds  map[string]int        // number of increments requested, by counter
+	locks map[string]*lockOrder // held locks, by key
 }
 
 // outcomes counts how operations ended.
@@ -50,39 +50,39 @@ type outcomes struct {
 	Unknown     int `json:"unknown"`
 }
 
-// client is one holder of tokens.
+// client holds the contexts and versions that one client has seen.
 type client struct {
 	id     int
 	tokens map[*keyTruth]*token
 	strong map[string]strongSeen
 }
 
-// token is a causal context as a client holds it, and what it really stands for.
+// token is a client's causal context, with the versions it really covers.
 type token struct {
 	text   string
 	knows  []*mint
-	values []string // the client's own idea of it, for the history
+	values []string // the values that the client saw, for the history
 }
 
 // call is one request at a node.
 type call struct {
-	op      int // in the history
+	op      int // index in the history
 	client  *client
 	node    *node
 	req     *core.Request
 	key     *keyTruth
 	att     *attempt
-	token   *token // it came with
+	token   *token // sent with the request
 	began   time.Duration
 	tries   int
 	done    bool
 	reply   *core.Reply
-	ring    *hashring.Ring // of the node that was asked, then
+	ring    *hashring.Ring // the node's ring when the request was sent
 	strict  bool
-	steady  bool // strict, and with a majority of reads
+	steady  bool // strict, and R is a majority
 	mustSee version.Vector
-	strong  *strongTry // on the strong bucket
-	then    func()     // a scenario waits
+	strong  *strongTry // set for the strong bucket
+	then    func()     // completion callback, for scenarios
 }
 
 func (l *load) ids() int { l.idSeq++; return l.idSeq }
@@ -103,7 +103,7 @@ func (l *load) start(w *World) {
 	}
 }
 
-// next makes one operation and plans the one after it.
+// next issues one operation and schedules the next.
 func (l *load) next(w *World) {
 	if l.stopped || w.opt.MaxOps > 0 && l.made >= w.opt.MaxOps {
 		return
@@ -117,17 +117,17 @@ func (l *load) next(w *World) {
 	l.make(&o)
 }
 
-// maxOpen bounds what clients wait for at a time.
+// maxOpen limits the number of outstanding calls.
 const maxOpen = 2000
 
-// make sends what a workload has ordered.
+// make sends the operation that a workload generated.
 func (l *load) make(o *order) {
 	if o.req.Op == 0 {
 		return
 	}
 	w := o.w
 	node := o.node
-	for range w.nodes { // a client that is refused goes on to the next node
+	for range w.nodes { // try other nodes if this one is down
 		if node != nil && node.up {
 			break
 		}
@@ -154,7 +154,7 @@ func (l *load) make(o *order) {
 	}
 }
 
-// ask gives a request to a node and opens its operation.
+// ask records an operation and sends its request to n.
 func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token) *call {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	b, ok := ring.Bucket(req.Bucket)
@@ -170,7 +170,7 @@ func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token
 	return c
 }
 
-// open1 registers an operation on one key before it is asked for.
+// openOp records a single-key operation before it is sent.
 func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
 	req, kt, n := c.req, c.key, c.node
 	owners := ring.Counted(b, kt.partition)
@@ -200,12 +200,11 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 	switch req.Op {
 	case core.OpGet:
 		op.Kind = check.Read
-		// While owners are missing it takes the default R to meet what was acked before.
-		// Fewer than a majority may all be stores that others have replaced, and that do not
-		// know it.
+		// While owners are missing, only the default R is sure to overlap earlier acked writes. A minority
+		// may consist entirely of stores that do not know they were replaced.
 		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (2*r > owners || n.knowsStage(ring, kt.partition))
-		// Two reads share a store only where 2R>N: that alone keeps reads from going
-		// back to before a write that was never acked.
+		// Two reads overlap only if 2R>N. Without that, a read may miss an unacked write that an earlier
+		// read returned.
 		if owners > 1 && len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, func(a *attempt) bool { return a.need == 1 }) {
 			c.strict = false // V14: the absent store may be the only one that acknowledged a write
 		}
@@ -240,7 +239,7 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 		if a.deletes {
 			op.Kind = check.Delete
 		}
-		if old := w.truth.byID[req.ID]; old != nil { // a re-sent one belongs to the first
+		if old := w.truth.byID[req.ID]; old != nil { // a retry belongs to the original attempt
 			c.att, c.op = old, old.op
 			return
 		}
@@ -254,7 +253,7 @@ func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring)
 	l.history = append(l.history, op)
 }
 
-// knowsStage tells whether a node's ring has the owners of a partition as they are.
+// knowsStage reports whether n's ring has the current owners of partition p.
 func (n *node) knowsStage(now *hashring.Ring, p uint32) bool {
 	return n.ring != nil && int(p) < len(n.ring.Partitions) && n.ring.Partitions[p].PlanEpoch() == now.Partitions[p].PlanEpoch()
 }
@@ -271,7 +270,7 @@ func level(need, owners int, strict bool) check.Level {
 	return check.Quorum
 }
 
-// patience is how much longer than its deadline a client waits for the answer.
+// patience is how long a client waits beyond the request's deadline.
 const patience = 500 * time.Millisecond
 
 // send hands the request to the node's process. It may be lost on the way.
@@ -312,7 +311,7 @@ func (l *load) send(w *World, c *call) {
 	shard.take(core.Event{Request: l.carry(w, c)})
 }
 
-// replied: a node has answered. The client sees it unless the reply is lost.
+// replied handles a node's reply, which may be lost on its way to the client.
 func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 	for i, o := range n.calls {
 		if o == c {
@@ -327,7 +326,7 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 	}
 	w.probe.reply(w, c, r)
 	if c.reply != nil {
-		w.violate(Violation{Check: "answers", Kind: "TWICE", Detail: fmt.Sprintf("%s answers one request twice: %v, then %v", n.name, c.reply.Code, r.Code)})
+		w.violate(Violation{Check: "answers", Kind: "TWICE", Detail: fmt.Sprintf("%s answered one request twice: %v, then %v", n.name, c.reply.Code, r.Code)})
 	}
 	l.carryBack(w, n, c, r)
 	c.reply = r
@@ -337,27 +336,27 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 		c.reply = nil
 	}
 	if c.done {
-		return // the client has gone
+		return // the client has given up
 	}
 	if c.reply == nil {
-		return // and waits
+		return // the client keeps waiting
 	}
 	l.answered(w, c)
 }
 
-// fits holds the form of an answer against the contract.
+// fits checks that a reply is well formed.
 func (l *load) fits(w *World, c *call, r *core.Reply) {
 	isWrite := c.req.Op == core.OpPut || c.req.Op == core.OpDelete || c.req.Op == core.OpIncrement
 	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
-		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d is answered %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
+		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
 	}
 	shows := isWrite || c.req.Op == core.OpGet
 	if c.key != nil && shows && (r.Code == core.OK || r.Code == core.KeyNotFound) && r.Context.IsZero() {
-		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d is answered %v without a context: whoever writes next replaces what others have written since", c.req.Op, r.Code)})
+		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d returned %v without a context, so the client's next write would overwrite concurrent writes", c.req.Op, r.Code)})
 	}
 }
 
-// answered: the client has its answer, or with no reply sees its connection end.
+// answered completes a call. A nil reply means a timeout or a closed connection.
 func (l *load) answered(w *World, c *call) {
 	if c.done {
 		return
@@ -380,7 +379,7 @@ func (l *load) answered(w *World, c *call) {
 	}
 }
 
-// giveUp: the client has waited long enough.
+// giveUp times out a call.
 func (l *load) giveUp(w *World, c *call) {
 	if c.done {
 		return
@@ -393,11 +392,11 @@ func (l *load) giveUp(w *World, c *call) {
 	l.answered(w, c)
 }
 
-// overdue: every request is answered by its deadline, by a process that has the CPU.
+// overdue reports a missed deadline, unless the node was recently slow, paused or stalled.
 func (l *load) overdue(w *World, c *call) {
 	n := c.node
 	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.calm < 10*time.Second && n.calm > 0 || w.now-n.woke < 2*patience+c.req.Timeout+core.DefaultDeadline || n.disk.stalled > c.began {
 		return
 	}
-	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s begun at %v", n.name, drawRequest(c), c.began)})
+	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, drawRequest(c), c.began)})
 }

@@ -19,7 +19,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 	if len(a.mints) > 1 {
 		op.Resent = true
 	}
-	if op.Return != 0 && op.Outcome == check.OK { // another try of it was acked before
+	if op.Return != 0 && op.Outcome == check.OK { // another copy was already acked
 		if !r.Context.IsZero() && r.Outcome == core.Applied {
 			c.client.keep(c.key, a.gained(c, r))
 		}
@@ -34,7 +34,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 		w.truth.answered(a, r, c.began)
 	case core.NotApplied:
 		if op.Outcome = check.NotApplied; c.tries > 1 || a.unsure {
-			op.Outcome = check.Unknown // an earlier try may have been
+			op.Outcome = check.Unknown // an earlier copy may have been applied
 		} else {
 			w.truth.answered(a, r, c.began)
 		}
@@ -49,7 +49,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 	}
 }
 
-// again may send a write of unknown fate once more, under its id, to another node (E16).
+// again may retry a write of unknown outcome at a random node, with the same id (E16).
 func (l *load) again(w *World, c *call) {
 	c.att.unsure = true
 	if c.tries >= 3 || l.stopped || !chance(l.rand, w.draw.Retry) {
@@ -66,7 +66,7 @@ func (l *load) again(w *World, c *call) {
 	l.send(w, next)
 }
 
-// gained is the token that a write's answer gives.
+// gained returns the token that the client gets from a write's reply.
 func (a *attempt) gained(c *call, r *core.Reply) *token {
 	t := &token{text: r.Context.Token(), knows: slices.Clone(a.knows)}
 	for _, m := range a.mints {
@@ -106,13 +106,13 @@ func (l *load) didRead(w *World, c *call, r *core.Reply) {
 		t.values = op.Read
 	}
 	w.truth.read(c.key, c, r)
-	if !r.Context.IsZero() { // who has seen nothing writes with that
+	if !r.Context.IsZero() { // "not found" carries a context too
 		t.text = r.Context.Token()
 		c.client.keep(c.key, t)
 	}
 }
 
-// maxTokens bounds what a client remembers.
+// maxTokens limits the tokens that a client keeps.
 const maxTokens = 64
 
 func (c *client) keep(kt *keyTruth, t *token) {

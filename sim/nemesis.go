@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// Fault is one thing that the nemesis does, from At for a while. The whole list is
-// drawn before the run, so that a run can be played again with some of them left out.
+// Fault is one injected fault. All faults are generated before the run starts, so that a replay can leave
+// some out.
 type Fault struct {
 	ID    int
 	At    time.Duration // virtual
-	For   time.Duration // 0: at once
+	For   time.Duration // 0: instantaneous
 	Class string
 	Nodes []string
 	X     float64 // rate or factor
 
 	nodes  []int
-	seed   uint64 // of what it draws while it lasts
+	seed   uint64 // for random choices while the fault is active
 	undo   []func()
 	active bool
 }
 
-// MarshalJSON gives times in seconds.
+// MarshalJSON encodes times in seconds.
 func (f Fault) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		ID    int      `json:"id"`
@@ -48,13 +48,13 @@ func (f *Fault) String() string {
 type class struct {
 	name  string
 	about string
-	off   bool // off unless it is asked for
-	least int  // nodes it needs
+	off   bool // runs only when named
+	least int  // minimum number of nodes
 	draw  func(f *Fault, r *rand.Rand, d *Draw)
 	begin func(w *World, f *Fault)
 }
 
-// nemesis carries the list out.
+// nemesis injects the faults.
 type nemesis struct {
 	faults []*Fault
 	byName map[string]*class
@@ -76,7 +76,7 @@ func (d *Draw) drawFaults(o *Options, r *rand.Rand) {
 	slices.Sort(d.Faults)
 }
 
-// plan draws the list of faults.
+// plan generates and schedules the faults.
 func (s *nemesis) plan(w *World) {
 	s.byName = map[string]*class{}
 	for i := range classes {
@@ -89,7 +89,7 @@ func (s *nemesis) plan(w *World) {
 	r := stream(w.opt.Seed, forFaults)
 	for at := between(r, 2*time.Second, d.FaultEvery+2*time.Second); at < w.opt.Duration; at += between(r, d.FaultEvery/2, d.FaultEvery*3/2) {
 		f := &Fault{ID: len(s.faults) + 1, At: at, Class: d.Faults[r.IntN(len(d.Faults))], seed: r.Uint64()}
-		own := rand.New(rand.NewPCG(f.seed, 1)) // of its own, so that classes may change what they draw
+		own := rand.New(rand.NewPCG(f.seed, 1)) // separate, so that changing one class does not affect the others
 		s.byName[f.Class].draw(f, own, d)
 		for _, i := range f.nodes {
 			f.Nodes = append(f.Nodes, fmt.Sprintf("n%d", i+1))
@@ -133,7 +133,7 @@ func (s *nemesis) end(w *World, f *Fault) {
 	}
 }
 
-// later does something while the fault lasts.
+// later calls do after d if the fault is still active.
 func (f *Fault) later(w *World, d time.Duration, do func()) {
 	w.do(d, func() {
 		if f.active {
@@ -144,7 +144,7 @@ func (f *Fault) later(w *World, d time.Duration, do func()) {
 
 func (f *Fault) undone(do func()) { f.undo = append(f.undo, do) }
 
-// heal ends all faults and sets right what they left.
+// heal ends all faults and undoes their remaining effects.
 func (w *World) heal() {
 	w.note("HEAL")
 	for _, f := range w.storm.faults {
@@ -166,12 +166,12 @@ func (w *World) heal() {
 	}
 }
 
-// some draws k different nodes.
+// some returns k distinct random nodes.
 func some(r *rand.Rand, d *Draw, k int) []int {
 	return r.Perm(d.Nodes)[:min(k, d.Nodes)]
 }
 
-// lasting draws a length: mostly short, sometimes up to most.
+// lasting returns a random duration: usually below short, sometimes up to most.
 func lasting(r *rand.Rand, short, most time.Duration) time.Duration {
 	if r.IntN(4) == 0 {
 		return between(r, short, most)

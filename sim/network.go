@@ -8,18 +8,17 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// The network between two nodes is one connection, as node/peer keeps it: in order,
-// lost as a whole when it breaks, and then both ends are told. On top of that the
-// faults may lose, double and reorder single messages, which no TCP does: the
-// protocol must bear that too.
+// Each pair of nodes shares one ordered connection, as in node/peer. When it breaks, messages in flight
+// are lost and both ends are notified. Faults may also drop, duplicate and reorder single messages. TCP
+// never does that, but the protocol must tolerate it.
 const (
-	silentAfter = 3 * time.Second // a peer that hears nothing ends the connection
-	dialTimeout = 3 * time.Second // a dial into a cut link
+	silentAfter = 3 * time.Second // a silent connection is closed after this long
+	dialTimeout = 3 * time.Second // for a dial over a cut link
 	backoffMax  = time.Second     // between dials
-	heldMax     = 4096            // messages that wait for a connection; more are lost
+	heldMax     = 4096            // messages queued for a connection; the rest are dropped
 )
 
-// verdict of a scenario on a message.
+// verdict is what a scenario decides to do with a message.
 type verdict uint8
 
 const (
@@ -28,33 +27,32 @@ const (
 	hold
 )
 
-// parcel is a message on its way: its bytes, as the codec wrote them.
+// packet is an encoded message in flight.
 type parcel struct {
 	from  hashring.SID
 	pair  *pair
-	epoch uint32 // of the connection; 0: outlives it
+	epoch uint32 // the connection's epoch; 0: the packet outlives the connection
 	bytes []byte
 }
 
-// pair is the connection of two nodes, lo and hi.
+// pair is the connection between nodes lo and hi.
 type pair struct {
 	lo, hi  *node
 	up      bool
 	dialing bool
 	epoch   uint32
-	since   uint32 // changes when the cuts do, so that an old look at the silence is void
-	cut     [2]int // by direction: faults that let nothing pass
+	since   uint32 // incremented when the link changes, to cancel pending silence timers
+	cut     [2]int // number of faults that block each direction
 	tries   int
-	last    [2]time.Duration // latest arrival, for the order
-	held    [2][][]byte      // stuck in a cut connection, or waiting for one
+	last    [2]time.Duration // latest arrival time, to keep messages in order
+	held    [2][][]byte      // messages blocked by a cut or waiting for a connection
 }
 
-// wireFaults are the faults of single messages, each a chance by directed link (from
-// * nodes + to), or of all links.
+// wireFaults holds per-message faults. The slices are probabilities, indexed by from*nodes + to.
 type wireFaults struct {
 	loss, dup, reorder, slow, ghost []float64
 	slowBy                          time.Duration
-	late                            int // >0: what was under way in a connection that broke may still arrive
+	late                            int // >0: messages in flight on a broken connection may still arrive
 	sparse                          int // >0: see thin
 }
 
@@ -83,7 +81,7 @@ func (p *pair) other(n *node) *node {
 	return p.lo
 }
 
-// send takes a message that a shard of n emitted for another node.
+// send transmits a message from n to another node.
 func (w *World) send(n *node, m *core.Message) {
 	to := w.holder(m.To)
 	if to == nil {
@@ -121,7 +119,7 @@ func (w *World) send(n *node, m *core.Message) {
 	}
 }
 
-// carry puts a message on the road of an open connection.
+// carry schedules the arrival of a message on an open connection.
 func (w *World) carry(p *pair, d int, b []byte) {
 	from, to := p.lo, p.hi
 	if d == 1 {
@@ -136,7 +134,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 	epoch := p.epoch
 	if f := &w.wire; f.loss != nil {
 		i := from.idx*len(w.nodes) + to.idx
-		if chance(r, f.slow[i]) { // and all that comes behind it on this connection
+		if chance(r, f.slow[i]) { // also delays later messages on this connection
 			at = max(at, w.now+between(r, 0, f.slowBy))
 		}
 		if chance(r, f.loss[i]) {
@@ -151,7 +149,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 			w.probe.hit(pGhost)
 			w.queue.put(event{at: at + between(r, 0, time.Minute), kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, 0, b}})
 		}
-		if chance(r, f.reorder[i]) { // overtaken, and not part of the order
+		if chance(r, f.reorder[i]) { // later messages may overtake it
 			w.probe.hit(pMessageReordered)
 			w.queue.put(event{at: at + between(r, 0, 500*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, 0, b}})
 			return
@@ -161,20 +159,18 @@ func (w *World) carry(p *pair, d int, b []byte) {
 	w.queue.put(event{at: at, kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, epoch, b}})
 }
 
-// once tells that a message may come at most once: a forward is the one kind that is
-// no join and no question. TCP keeps that, and a forwarder asks an owner again only
-// when it has declined.
+// once reports whether a message must not be duplicated. Only forwards are not idempotent. TCP does not
+// duplicate them, and a forwarder retries an owner only after that owner has declined.
 func once(b []byte) bool { return core.Kind(b[1]) == core.MsgForward }
 
-// arrive hands a message to its node. What was under way in a connection that broke
-// is lost.
+// arrive delivers a message to n, unless its connection broke in the meantime.
 func (w *World) arrive(n *node, c *parcel) {
 	if !n.up || c.epoch != 0 && c.epoch != c.pair.epoch && (w.wire.late == 0 || w.netRand.IntN(2) == 0) {
 		return
 	}
 	m, err := wire.DecodeMessage(c.bytes)
 	if err != nil {
-		w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "a message of ours is refused: " + err.Error()})
+		w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "cannot decode a message that a node encoded: " + err.Error()})
 		return
 	}
 	m.From, m.To = c.from, n.sid
@@ -182,7 +178,7 @@ func (w *World) arrive(n *node, c *parcel) {
 	n.deliver(&m)
 }
 
-// breakPair ends a connection now: what is on its way is lost, both ends are told.
+// breakPair closes a connection, drops the messages in flight and notifies both ends.
 func (w *World) breakPair(p *pair) {
 	if !p.up {
 		return
@@ -202,7 +198,7 @@ func (w *World) tellDown(n, of *node, in time.Duration) {
 	}
 }
 
-// dial tries to connect, once at a time, with a growing pause between the tries.
+// dial schedules a connection attempt with exponential backoff, unless one is pending.
 func (w *World) dial(p *pair) {
 	if p.dialing {
 		return
@@ -229,7 +225,7 @@ func (w *World) onDial(p *pair) {
 		return
 	}
 	for d, n := range [2]*node{p.lo, p.hi} {
-		if len(p.held[d]) > 0 { // what waited is dropped, and its sender told
+		if len(p.held[d]) > 0 { // drop the queued messages and notify their sender
 			p.held[d] = nil
 			w.tellDown(n, p.other(n), 0)
 		}
@@ -244,7 +240,7 @@ func (w *World) connect(p *pair) {
 	w.flush(p)
 }
 
-// flush sends what waited for the connection or was stuck in it.
+// flush sends the queued messages.
 func (w *World) flush(p *pair) {
 	for d := range 2 {
 		if p.cut[d] > 0 {
@@ -258,7 +254,7 @@ func (w *World) flush(p *pair) {
 	}
 }
 
-// cutLink adds (or takes away) one reason why nothing passes from a to b.
+// cutLink adds (by=1) or removes (by=-1) one fault that blocks traffic from a to b.
 func (w *World) cutLink(a, b *node, by int) {
 	if a == b {
 		return
@@ -268,7 +264,7 @@ func (w *World) cutLink(a, b *node, by int) {
 	w.changed(p)
 }
 
-// changed looks at a pair whose road has changed.
+// changed updates a connection after its link was cut or restored, or a node paused or resumed.
 func (w *World) changed(p *pair) {
 	p.since++
 	quiet := p.cut[0]+p.cut[1] > 0 || p.lo.paused+p.hi.paused > 0
@@ -288,7 +284,7 @@ func (w *World) onSilence(p *pair, since uint32) {
 	}
 }
 
-// passes tells whether a message could go from a to b now.
+// passes reports whether the link from a to b is open.
 func (w *World) passes(a, b *node) bool {
 	if a == b {
 		return true
@@ -297,7 +293,7 @@ func (w *World) passes(a, b *node) bool {
 	return p.cut[p.dir(a)] == 0
 }
 
-// talks tells whether a and b could speak with each other.
+// talks reports whether a and b are running and can reach each other.
 func (w *World) talks(a, b *node) bool {
 	return a.running() && b.running() && w.passes(a, b) && w.passes(b, a)
 }

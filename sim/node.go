@@ -15,49 +15,49 @@ type node struct {
 	w    *World
 	idx  int
 	name string
-	// sid and store name the store that it has now: its number is its bit in the truth.
+	// sid and store identify the current store. store is its bit position in the ground truth.
 	sid   hashring.SID
 	store int
 	eng   *engine
-	// original is the store's own disk while a copy of it runs in its place.
+	// original holds the real store while a clone runs in its place.
 	original *engine
 	clock    clock
-	far      []farClock // of the others, by their number
+	far      []farClock // peers' clocks, by node index
 	shards   []*shard
 
-	inc     uint32                      // grows with every process
-	gone    bool                        // the machine is gone for good
+	inc     uint32                      // incarnation; changes when a process starts or exits
+	gone    bool                        // the machine never returns
 	nonce   uint64                      // of this start
-	back    bool                        // its store is an older image
-	seen    map[hashring.SID]introduced // the newest starts that others have shown
+	back    bool                        // the store is an older image
+	seen    map[hashring.SID]introduced // the latest start that each peer has announced
 	up      bool
-	doubted bool // its store is not what it was, and waits to be set aside (D6)
+	doubted bool // the store is damaged or rolled back, and waits to be set aside (D6)
 	paused  int
-	stopped time.Duration // when it was, last
-	busy    time.Duration // CPU of the machine is taken until then
-	slow    float64       // times the usual CPU
-	tiny    bool          // steps and commits take one thing at a time
-	calls   []*call       // of clients that wait for this process
+	stopped time.Duration // when it was last paused
+	busy    time.Duration // the CPU is busy until this time
+	slow    float64       // CPU cost multiplier
+	tiny    bool          // one event per step, one batch per commit
+	calls   []*call       // client calls that this process has not answered
 
 	ring       *hashring.Ring
-	deaf       int // >0: hears nothing of the ring authority
+	deaf       int // >0: cut off from the ring authority
 	confirmed  bool
-	registered bool // this start
+	registered bool // this start is registered
 	view       viewOf
 	disk       diskFaults
 	lastDown   time.Duration
-	calm       time.Duration // when it was overloaded last
-	lagged     time.Duration // when it last ended a turn that kept others waiting
-	born       time.Duration // when the process began
-	woke       time.Duration // when the process began or went on last
+	calm       time.Duration // when the last overload ended
+	lagged     time.Duration // when the last long step ended
+	born       time.Duration // when the process started
+	woke       time.Duration // when the process last started or resumed
 }
 
-// diskFaults of a store.
+// diskFaults holds the active faults of a disk.
 type diskFaults struct {
-	stalled  time.Duration // no commit ends before
+	stalled  time.Duration // no commit completes before this time
 	eio      bool          // the next sync fails
 	full     int           // >0: below the reserve
-	lateWord time.Duration // a commit that has ended is told of up to so much later
+	lateWord time.Duration // longest delay until the process learns of a completed commit
 }
 
 func (w *World) newNode(i int) *node {
@@ -74,7 +74,7 @@ func (n *node) time() core.Now {
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }
 
-// manyHints for one store are a crowd.
+// manyHints is the number of hints for one store that triggers pManyHints.
 const manyHints = 50
 
 // start runs a new process on the node's disk.
@@ -123,9 +123,8 @@ func (n *node) later(k eventKind, d time.Duration) {
 	n.w.after(d, event{kind: k, n: n, inc: n.inc})
 }
 
-// kill ends the process at once. Of the commits under way any number of batches, in
-// order, has reached the disk; what waited behind them is lost. power: the machine
-// goes too, and nobody is told.
+// kill crashes the process. A random prefix of the batches being committed reaches the disk; the rest are
+// lost. If power is set the machine goes down too, so peers are not notified.
 func (n *node) kill(power bool) {
 	w := n.w
 	if !n.up {
@@ -171,7 +170,7 @@ func (n *node) kill(power bool) {
 			continue
 		}
 		p := w.link(n, o)
-		p.held[p.dir(n)] = nil // it was in the process
+		p.held[p.dir(n)] = nil // these were queued in the process
 		if !p.up {
 			continue
 		}
@@ -181,21 +180,21 @@ func (n *node) kill(power bool) {
 			p.held = [2][][]byte{}
 			continue
 		}
-		// The system sends what was written before the process died, then the end.
+		// The kernel sends what the process had written, then closes the connection.
 		p.up, p.held, p.tries = false, [2][][]byte{}, 0
 		w.tellDown(o, n, max(p.last[p.dir(n)]-w.now, 0)+between(w.netRand, 0, 2*time.Millisecond))
-		if w.netRand.IntN(3) == 0 { // or loses it
+		if w.netRand.IntN(3) == 0 { // sometimes that data is lost
 			p.epoch++
 		}
 	}
 }
 
-// pause stops the process (SIGSTOP): what arrives waits, time goes on without it.
+// pause stops the process (SIGSTOP); events queue up. If suspend is set its clocks stop too.
 func (n *node) pause(suspend bool) {
 	if !n.up {
 		return
 	}
-	n.w.note("%s is stopped", n.name)
+	n.w.note("%s is paused", n.name)
 	if n.paused++; n.paused == 1 {
 		n.stopped = n.w.now
 	}
@@ -215,7 +214,7 @@ func (n *node) resume() {
 	if n.paused--; n.paused > 0 {
 		return
 	}
-	n.w.note("%s goes on", n.name)
+	n.w.note("%s resumes", n.name)
 	n.w.probe.wentOn(n)
 	n.woke = n.w.now
 	n.roads()
@@ -229,7 +228,7 @@ func (n *node) resume() {
 			s.onSynced()
 		}
 		if !n.up {
-			return // that sync had failed
+			return // the sync failed
 		}
 		s.rearm()
 		s.wakeAt(n.w.now)
@@ -244,7 +243,7 @@ func (n *node) roads() {
 	}
 }
 
-// deliver brings a peer's message to the shard it belongs to.
+// deliver routes a peer's message to its shard.
 func (n *node) deliver(m *core.Message) {
 	if m.Kind == core.MsgBeats {
 		n.w.probe.comes(n, m)
@@ -267,7 +266,7 @@ func (n *node) deliver(m *core.Message) {
 	}
 }
 
-// tell gives all shards an event.
+// tell sends an event to all shards.
 func (n *node) tell(e core.Event) {
 	for _, s := range n.shards {
 		s.take(e)

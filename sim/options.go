@@ -8,43 +8,42 @@ import (
 	"time"
 )
 
-// Defaults and bounds of a run.
+// Defaults and limits of a run.
 const (
 	DefaultNodes    = 5
 	DefaultDuration = 10 * time.Minute
-	MaxNodes        = 64 // stores are kept as bits of a word
+	MaxNodes        = 64 // sets of stores are 64-bit masks
 	MaxDuration     = 24 * time.Hour
 )
 
-// Options of one run. Everything that is not set here is drawn from the seed.
+// Options configures one run. The seed decides everything else.
 type Options struct {
 	Seed     uint64
 	Nodes    int           // 1..MaxNodes; 0: DefaultNodes
-	Duration time.Duration // of the safety phase, virtual; 0: DefaultDuration
-	// Workloads and Faults narrow what may be drawn, by the names that Workloads and
-	// FaultClasses list; nil: everything the code can reach.
+	Duration time.Duration // virtual length of the fault phase; 0: DefaultDuration
+	// Workloads and Faults restrict the run to the given names (see the functions Workloads and
+	// FaultClasses). If they are nil, the seed chooses.
 	Workloads []string
 	Faults    []string
-	// Keep, when HasKeep is set, are the ids of the only faults that happen: a replay
-	// of a shrunk run.
+	// If HasKeep is set, only the faults whose ids are in Keep happen. Shrunk runs use this.
 	Keep    []int
 	HasKeep bool
-	// MaxOps ends the clients after so many operations; 0: no bound.
+	// MaxOps limits the number of client operations; 0: no limit.
 	MaxOps int
-	// Story gets one line for each thing that happens; nil: nothing is told.
+	// Story, if not nil, receives the event log, one line per event.
 	Story io.Writer
 	// KeepHistory puts the operations into the Result.
 	KeepHistory bool
 }
 
-// UsageError is an option that can never work.
+// UsageError reports an invalid option.
 type UsageError struct{ text string }
 
 func (e *UsageError) Error() string { return e.text }
 
 func usage(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
 
-// fill puts in the defaults and refuses what cannot work.
+// fill applies the defaults and validates the options.
 func (o *Options) fill() error {
 	if o.Nodes == 0 {
 		o.Nodes = DefaultNodes
@@ -54,29 +53,29 @@ func (o *Options) fill() error {
 	}
 	switch {
 	case o.Nodes < 1 || o.Nodes > MaxNodes:
-		return usage("%d nodes are outside 1..%d", o.Nodes, MaxNodes)
+		return usage("the number of nodes, %d, is outside 1..%d", o.Nodes, MaxNodes)
 	case o.Duration < time.Second || o.Duration > MaxDuration:
 		return usage("a duration of %v is outside 1s..%v", o.Duration, MaxDuration)
 	case o.MaxOps < 0:
-		return usage("%d operations are less than none", o.MaxOps)
+		return usage("the operation limit, %d, is negative", o.MaxOps)
 	}
 	for _, f := range o.Faults {
 		if f != none && !slices.ContainsFunc(classes, func(c class) bool { return c.name == f }) {
-			return usage("no fault class %q; there are %s", f, strings.Join(FaultClasses(), ", "))
+			return usage("no fault class %q; choose from %s", f, strings.Join(FaultClasses(), ", "))
 		}
 	}
 	for _, w := range o.Workloads {
 		if !slices.ContainsFunc(workloads, func(l workload) bool { return l.name == w }) {
-			return usage("no workload %q; there are %s", w, strings.Join(Workloads(), ", "))
+			return usage("no workload %q; choose from %s", w, strings.Join(Workloads(), ", "))
 		}
 	}
 	return nil
 }
 
-// none as a fault class: no faults at all.
+// none is the fault class that disables all faults.
 const none = "none"
 
-// Workloads are the names for Options.Workloads.
+// Workloads returns the valid names for Options.Workloads.
 func Workloads() (names []string) {
 	for _, w := range workloads {
 		names = append(names, w.name)
@@ -84,8 +83,7 @@ func Workloads() (names []string) {
 	return names
 }
 
-// FaultClasses are the names for Options.Faults. Those that are off by default stand
-// at the end, after "none".
+// FaultClasses returns the valid names for Options.Faults. Those after "none" are off by default.
 func FaultClasses() (names []string) {
 	for _, c := range classes {
 		if !c.off {
@@ -101,7 +99,7 @@ func FaultClasses() (names []string) {
 	return names
 }
 
-// AboutFault says in a sentence what a fault class does; empty: there is none.
+// AboutFault returns a one-line description of a fault class, or "" if it is unknown.
 func AboutFault(name string) string {
 	if i := slices.IndexFunc(classes, func(c class) bool { return c.name == name }); i >= 0 {
 		return classes[i].about
@@ -109,7 +107,7 @@ func AboutFault(name string) string {
 	return ""
 }
 
-// Draw is what a seed made of the options: the swarm of this run.
+// Draw is the random configuration of one run.
 type Draw struct {
 	Nodes      int            `json:"nodes"`
 	Shards     int            `json:"shards"`
@@ -117,25 +115,25 @@ type Draw struct {
 	Replicas   int            `json:"replicas"`
 	Rate       float64        `json:"rate"` // client operations per virtual second
 	Clients    int            `json:"clients"`
-	Keys       int            `json:"keys"` // per workload at a time
+	Keys       int            `json:"keys"` // active keys per workload
 	Workloads  map[string]int `json:"workloads"`
 	Faults     []string       `json:"faults"`
 	FaultEvery time.Duration  `json:"fault_every_ns"` // on average
 	NetDelay   time.Duration  `json:"net_delay_ns"`   // typical, one way
-	NetTail    time.Duration  `json:"net_tail_ns"`    // of one message in a hundred
-	SyncTime   time.Duration  `json:"sync_time_ns"`   // typical, of one commit
-	StepTime   time.Duration  `json:"step_time_ns"`   // CPU of one event
-	DeadAfter  time.Duration  `json:"dead_after_ns"`  // of gossip
+	NetTail    time.Duration  `json:"net_tail_ns"`    // extra delay for 1% of messages, at most
+	SyncTime   time.Duration  `json:"sync_time_ns"`   // typical, per commit
+	StepTime   time.Duration  `json:"step_time_ns"`   // CPU time per event
+	DeadAfter  time.Duration  `json:"dead_after_ns"`  // gossip's failure timeout
 	HintBytes  int64          `json:"hint_bytes"`     // 0: the default
 	ValueSize  int            `json:"value_size"`     // padding of values
-	Retry      float64        `json:"retry"`          // share of writes of unknown fate that are sent again
-	PurgeEvery time.Duration  `json:"purge_every_ns"` // between two purge rounds of a partition, at least
-	ScrubEvery time.Duration  `json:"scrub_every_ns"` // one scrub of everything
-	Idle       int            `json:"idle"`           // stores without a place at first
+	Retry      float64        `json:"retry"`          // fraction of writes of unknown outcome that are retried
+	PurgeEvery time.Duration  `json:"purge_every_ns"` // minimum interval between a partition's purge rounds
+	ScrubEvery time.Duration  `json:"scrub_every_ns"` // period of a full scrub
+	Idle       int            `json:"idle"`           // stores that start without a place
 	Strong     StrongDraw     `json:"strong"`
 }
 
-// draw makes the swarm of a seed.
+// draw derives the configuration from the seed.
 func draw(o *Options) Draw {
 	r := stream(o.Seed, forDraw)
 	pick := func(d ...time.Duration) time.Duration { return d[r.IntN(len(d))] }

@@ -9,8 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// probe is something that a run should meet sometimes: a simulator that never gets
-// somewhere shows nothing about it.
+// probe is a coverage point: a situation that at least some runs should reach.
 type probe int
 
 const (
@@ -182,11 +181,11 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found",
 	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "resized", "removed", "moves_overlap", "left_with_hints"}
 
-// probes counts what a run met.
+// probes counts how often a run hit each probe.
 type probes struct {
 	n       [probeCount]uint64
 	lastAck time.Duration
-	stood   map[*node]map[uint32]int // stand-in mints by node and partition: 1 minted, 2 handed off since
+	stood   map[*node]map[uint32]int // fallback mints by node and partition: 1 minted, 2 handed off since
 }
 
 func (p *probes) init() { p.stood = map[*node]map[uint32]int{} }
@@ -199,7 +198,7 @@ func (p *probes) hitIf(ok bool, x probe) {
 	}
 }
 
-// minted looks at a new version.
+// minted updates the probes for a new version.
 func (p *probes) minted(w *World, a *attempt, m *mint, o *version.Object, owner bool) {
 	p.hitIf(len(a.mints) == 2, pMintedTwice)
 	kt, n := a.key, m.at
@@ -224,7 +223,7 @@ func (p *probes) minted(w *World, a *attempt, m *mint, o *version.Object, owner 
 	}
 }
 
-// handedOff: a store drops hints of a partition.
+// handedOff records that n dropped hints of a partition.
 func (p *probes) handedOff(n *node, partition uint32) {
 	p.hit(pHintsHandedOff)
 	if p.stood[n] != nil && p.stood[n][partition] == 1 {
@@ -232,7 +231,7 @@ func (p *probes) handedOff(n *node, partition uint32) {
 	}
 }
 
-// refused looks at a replica's refusal.
+// refused updates the probes for a replica's refusal.
 func (p *probes) refused(m *core.Message) {
 	switch m.Reason {
 	case quorum.ReasonStarting:
@@ -252,7 +251,7 @@ func (p *probes) refused(m *core.Message) {
 	}
 }
 
-// reply looks at an answer to a client.
+// reply updates the probes for a reply to a client.
 func (p *probes) reply(w *World, c *call, r *core.Reply) {
 	isRead := c.req.Op == core.OpGet
 	switch r.Code {

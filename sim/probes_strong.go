@@ -9,10 +9,10 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// longPause is longer than any constant of the protocol.
+// longPause is longer than any timeout in the protocol.
 const longPause = 27 * time.Second
 
-// wentOn: a process goes on, perhaps one that takes itself for a primary.
+// resumed updates the probes for a resumed process, which may wrongly believe it is a primary.
 func (p *probes) wentOn(n *node) {
 	p.hitIf(n.w.now-n.stopped > longPause, pLongPause)
 	if n.ring == nil {
@@ -26,10 +26,10 @@ func (p *probes) wentOn(n *node) {
 	}
 }
 
-// manyPrimaries of one node make a failure of it a wave.
+// manyPrimaries is the number of primaries on a crashing node that triggers pManyPrimaries.
 const manyPrimaries = 3
 
-// dies looks at a process that ends: at what it led, and had not synced.
+// dies updates the probes for a crash: the partitions that n led, and its unsynced entries.
 func (p *probes) dies(n *node) {
 	led := 0
 	for i := range n.w.auth.state.Partitions {
@@ -47,7 +47,7 @@ func (p *probes) dies(n *node) {
 	}
 }
 
-// comes looks at a message that is about to be taken.
+// comes updates the probes for an incoming message.
 func (p *probes) comes(n *node, m *core.Message) {
 	if len(m.Strong) == 0 {
 		return
@@ -62,7 +62,7 @@ func (p *probes) comes(n *node, m *core.Message) {
 	}
 }
 
-// named looks at a new primary.
+// named updates the probes for a new primary.
 func (p *probes) named(w *World, old hashring.SID, c *hashring.StrongChange) {
 	p.hit(pPrimaryMoved)
 	if n := w.holder(c.Primary); n != nil {

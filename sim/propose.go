@@ -8,10 +8,9 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// propose takes what a shard wants committed to the ring state on its way: to the
-// leader of the Raft group, which may change or be out of reach meanwhile, and back.
-// The answer may be lost though the command was carried out, and a shard that dies
-// meanwhile hears nothing.
+// propose sends a shard's ring command to the Raft leader and delivers the result. The leader may change
+// or be unreachable, and the reply may be lost although the command was applied. A shard that has crashed
+// in the meantime gets no reply.
 func (s *shard) propose(p core.Proposal) {
 	n, w, inc := s.n, s.n.w, s.n.inc
 	answer := func(applied bool) {
@@ -22,7 +21,7 @@ func (s *shard) propose(p core.Proposal) {
 		})
 	}
 	d := between(w.ctlRand, time.Millisecond, 50*time.Millisecond)
-	if w.ctlRand.IntN(20) == 0 { // there is no leader just now
+	if w.ctlRand.IntN(20) == 0 { // an election is in progress
 		d += between(w.ctlRand, 0, 2*time.Second)
 	}
 	luck := w.ctlRand.IntN(40)
@@ -54,7 +53,7 @@ func command(p *core.Proposal) hashring.Command {
 	return hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}}}
 }
 
-// happened lets the truth look at what a command has changed.
+// happened updates the ground truth after a command is applied.
 func (a *authority) happened(c *hashring.Command, before *hashring.State) {
 	a.w.truth.shares()
 	switch c.Kind {

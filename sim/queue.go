@@ -2,41 +2,40 @@ package sim
 
 import "time"
 
-// eventKind says what an event of the world does when its time comes.
+// eventKind is the type of a scheduled event.
 type eventKind uint8
 
 const (
-	evWake    eventKind = iota + 1 // a shard takes its inbox
+	evWake    eventKind = iota + 1 // a shard processes its inbox
 	evTimer                        // a shard's deadline
 	evSynced                       // a shard's commit returns
-	evArrive                       // a parcel reaches its node
+	evArrive                       // a packet reaches its node
 	evLoaded                       // a long read returns
 	evDial                         // a pair tries to connect
-	evSilence                      // a pair looks whether it has been silent for too long
+	evSilence                      // a connection's silence timer fires
 	evDown                         // a node learns that a connection is gone
-	evGossip                       // a node looks at its members
+	evGossip                       // a node updates its liveness view
 	evLearn                        // a node may learn a ring state
 	evBoot                         // a node tries to get its start confirmed
 	evClient                       // the next client operation
 	evAnswer                       // a reply reaches its client
 	evGiveUp                       // a client stops waiting
-	evFault                        // the nemesis begins or ends something
-	evDo                           // anything else
+	evFault                        // a fault begins or ends
+	evDo                           // a callback
 )
 
-// event is one thing that will happen. n and inc name the process it is meant for:
-// one that has died meanwhile gets nothing.
+// event is a scheduled event for the process named by n and inc. It is dropped if that has exited.
 type event struct {
 	at   time.Duration
 	seq  uint64
 	kind eventKind
-	x    uint32 // shard, or what the kind needs
+	x    uint32 // shard index, or an argument that depends on kind
 	inc  uint32
 	n    *node
 	p    any
 }
 
-// queue is a heap of events by time, then by the order in which they were put in.
+// queue is a 4-ary heap of events, ordered by time and then by insertion.
 type queue struct {
 	heap []event
 	seq  uint64

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Every concern draws from a stream of its own, so that leaving out one fault changes
-// as little as may be of the rest of a run.
+// Each subsystem has its own random stream, so that removing one fault changes the rest of the run as
+// little as possible.
 const (
 	forDraw = iota + 1
 	forFaults
@@ -21,7 +21,7 @@ func stream(seed uint64, concern uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15*concern))
 }
 
-// between is a duration drawn evenly from [lo, hi).
+// between returns a uniformly random duration in [lo, hi).
 func between(r *rand.Rand, lo, hi time.Duration) time.Duration {
 	if hi <= lo {
 		return lo
@@ -29,7 +29,7 @@ func between(r *rand.Rand, lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(r.Int64N(int64(hi-lo)))
 }
 
-// around is mostly near d, and now and then a few times as much.
+// around returns a uniformly random duration in [d/2, 3d/2).
 func around(r *rand.Rand, d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0

@@ -8,12 +8,11 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// What a cluster comes to when faults and clients have stopped: every request is
-// answered, every hint delivered, every mark met, every store full, every replica the
-// same, and no tombstone is left. Nobody reads meanwhile.
+// Once faults and clients stop, the cluster must settle without the help of reads: all requests answered,
+// hints delivered, marks cleared, stores full, replicas equal and tombstones purged.
 
-// pending names what keeps the cluster from rest; empty: it is at rest. What is dear
-// to find out comes last.
+// pending describes the work that remains, or returns "" if the cluster has settled. The expensive checks
+// run last.
 func (w *World) pending() string {
 	var out []string
 	if n := len(w.load.open); n > 0 {
@@ -44,7 +43,7 @@ func (w *World) pending() string {
 	return strings.Join(out, "; ")
 }
 
-// owing is what a node has to do still.
+// pendingWork describes n's remaining work.
 func (n *node) owing() (out []string) {
 	for p := range n.eng.parts {
 		r := &n.eng.parts[p]
@@ -57,13 +56,13 @@ func (n *node) owing() (out []string) {
 			}
 		}
 		if len(r.rotted) > 0 && converges {
-			out = append(out, fmt.Sprintf("%s: %d leaf rows in p%d that do not fit", n.name, len(r.rotted), p))
+			out = append(out, fmt.Sprintf("%s: %d mismatched leaf rows in p%d", n.name, len(r.rotted), p))
 		}
 		if len(r.corrupt) > 0 {
 			out = append(out, fmt.Sprintf("%s: %d damaged records in p%d", n.name, len(r.corrupt), p))
 		}
 	}
-	if err := n.eng.recount(); err != nil && len(out) == 0 { // after a mending, until a scrub has counted anew
+	if err := n.eng.recount(); err != nil && len(out) == 0 { // counters may be off between a repair and the next scrub
 		out = append(out, n.name+": "+err.Error())
 	}
 	for _, s := range n.shards {
@@ -74,9 +73,8 @@ func (n *node) owing() (out []string) {
 	return out
 }
 
-// apart names keys that their owners do not hold alike, and tombstones that wait. A value that
-// expired at some owners, and by clocks set back since then has not yet at others, waits for
-// its time.
+// divergent describes keys that differ between owners, and unpurged tombstones. It ignores a value that
+// has expired at some owners but, because clocks were set back, not yet at others.
 func (w *World) apart(ring *hashring.Ring) []string {
 	differ, tombs, first := 0, 0, ""
 	for _, kt := range w.truth.order {
@@ -112,22 +110,22 @@ func (w *World) apart(ring *hashring.Ring) []string {
 	}
 	var out []string
 	if differ > 0 && converges {
-		out = append(out, fmt.Sprintf("%d keys that differ between their owners, %s first", differ, first))
+		out = append(out, fmt.Sprintf("%d keys that differ between their owners, such as %s", differ, first))
 	}
 	if tombs > 0 && purges {
-		out = append(out, fmt.Sprintf("%d keys that are only tombstones, %s first%s", tombs, first, w.drawRounds()))
+		out = append(out, fmt.Sprintf("%d keys that are only tombstones, such as %s%s", tombs, first, w.drawRounds()))
 	}
 	return out
 }
 
-// converges and purges: what the code under test does by itself.
+// The cluster is expected to do the following without help from clients.
 const (
-	converges = true // replicas become alike
-	purges    = true // tombstones go
-	fills     = true // stores that are being built become full
+	converges = true // replicas become equal
+	purges    = true // tombstones are purged
+	fills     = true // building replicas become full
 )
 
-// drawRounds shows what purge rounds wait for.
+// formatRounds describes what blocks the purge rounds.
 func (w *World) drawRounds() string {
 	var b strings.Builder
 	for _, n := range w.nodes {
@@ -142,14 +140,14 @@ func (w *World) drawRounds() string {
 	return b.String()
 }
 
-// watch looks at what a shard's process has counted, at its end.
+// watch collects and checks a shard's statistics when its process or the run ends.
 func (w *World) watch(s *shard) {
 	st := s.core.Stats()
 	w.probe.n[pGuarded] += st.Guarded
 	w.probe.n[pMended] += st.Repair.Mended
 	w.probe.hitIf(st.Purge.Waits() > 0 || st.Purge.Begun > st.Purge.Committed+uint64(st.Purge.Running), pPurgeWaits)
 	if damaged := w.probe.n[pFlipped] + w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {
-		w.violate(Violation{Check: "scrub", Kind: "D5", Detail: fmt.Sprintf("%s: the scrub has found %d wrong counters, %d leaves that had drifted, %d leaf rows in wrong places and %d damaged records, and nothing was damaged",
+		w.violate(Violation{Check: "scrub", Kind: "D5", Detail: fmt.Sprintf("%s: the scrub found %d wrong counters, %d drifted leaves, %d misplaced leaf rows and %d damaged records, but no damage was injected",
 			s.n.name, st.Repair.Recounted, st.Repair.Drift, st.Repair.Mismatched, st.Repair.Damaged)})
 	}
 }

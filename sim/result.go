@@ -8,17 +8,17 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// Violation is a promise that was broken.
+// Violation is a broken guarantee or invariant.
 type Violation struct {
-	Check       string // what found it
-	Kind        string // what was broken: a rule of the protocol, or a verdict such as LOST
-	Bucket, Key string // empty: it is not about a key
+	Check       string // the check that found it
+	Kind        string // a protocol rule such as E6, or a verdict such as LOST
+	Bucket, Key string // empty if no key is involved
 	Detail      string
 	At          time.Duration // virtual
-	Ops         []int         // positions in Result.History, the guilty one first
+	Ops         []int         // indexes into Result.History, the offending operation first
 }
 
-// MarshalJSON gives times in seconds.
+// MarshalJSON encodes times in seconds.
 func (v Violation) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		Check  string  `json:"check"`
@@ -39,7 +39,7 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s %s%s at %v: %s", v.Kind, v.Check, where, v.At, v.Detail)
 }
 
-// Result of one run. Its JSON is one line of `quorate sim -o json`.
+// Result is the outcome of one run. Its JSON form is one line of `quorate sim -o json`.
 type Result struct {
 	Seed             uint64            `json:"seed"`
 	TraceHash        string            `json:"trace_hash"` // 16 hex digits
@@ -53,11 +53,11 @@ type Result struct {
 	Outcomes         outcomes          `json:"outcomes"`
 	FaultList        []Fault           `json:"fault_list"`
 	Probes           map[string]uint64 `json:"probes"`
-	// Replay is the command that plays this run again.
+	// Replay is the command that reproduces a failed run.
 	Replay string `json:"replay,omitempty"`
-	// History is what the clients saw, when Options.KeepHistory asked for it.
+	// History holds the client operations if Options.KeepHistory is set.
 	History []check.Op `json:"-"`
 }
 
-// OK tells that nothing was found.
+// OK reports whether the run had no violations.
 func (r *Result) OK() bool { return len(r.Violations) == 0 }

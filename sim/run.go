@@ -12,17 +12,15 @@ import (
 )
 
 const (
-	// settleBound is how long a healed cluster may take to come to rest: gossip notices
-	// the living, every hint is pulled, every request ends.
+	// settleBound is how long a healed cluster may take to settle.
 	settleBound = 5 * time.Minute
 	// readBound is how long the final reads may take.
 	readBound = time.Minute
-	// quietFor is longer than any request lives on after its answer.
+	// quietFor is longer than any request stays active after its reply.
 	quietFor = 10 * time.Second
 )
 
-// Run plays one seed. The error is a *UsageError; everything that goes wrong in the
-// run is in the Result.
+// Run simulates one seed. Any error is a *UsageError; failures during the run are in the Result.
 func Run(o Options) (Result, error) {
 	if err := o.fill(); err != nil {
 		return Result{}, err
@@ -68,7 +66,7 @@ func (w *World) play() {
 
 func (w *World) failed() bool { return len(w.violations) > 0 }
 
-// settle waits until nothing is pending, within the bound.
+// settle runs until nothing is pending, for at most settleBound.
 func (w *World) settle() {
 	for end := w.now + settleBound; !w.failed(); {
 		w.auth.finishPlans()
@@ -78,7 +76,7 @@ func (w *World) settle() {
 			return
 		}
 		if w.now >= end {
-			w.violate(Violation{Check: "liveness", Kind: "STUCK", Detail: fmt.Sprintf("healed for %v, and pending are %s", settleBound, pending)})
+			w.violate(Violation{Check: "liveness", Kind: "STUCK", Detail: fmt.Sprintf("still pending %v after healing: %s", settleBound, pending)})
 			return
 		}
 	}
@@ -94,7 +92,7 @@ func (w *World) readAll(times int) {
 		}
 	}
 	if len(serving) == 0 {
-		w.violate(Violation{Check: "liveness", Kind: "UNREADABLE", Detail: "no node serves after the healing"})
+		w.violate(Violation{Check: "liveness", Kind: "UNREADABLE", Detail: "no node is up after healing"})
 		return
 	}
 	reader := &client{id: len(w.load.clients), tokens: map[*keyTruth]*token{}}
@@ -117,18 +115,18 @@ func (w *World) readAll(times int) {
 					again = append(again, c.key)
 				}
 			}
-			if len(again) > 0 { // refused at once, perhaps: no use in asking as fast as that
+			if len(again) > 0 { // back off, since the reads may have failed immediately
 				w.runUntil(w.now+time.Second, nil)
 			}
 			left = append(again, left[min(len(left), 200):]...)
 			if w.now >= end && len(left) > 0 {
-				w.violate(w.truth.wrong(left[0], "liveness", "UNREADABLE", "%d keys cannot be read from all owners %v after the healing", len(left), readBound))
+				w.violate(w.truth.wrong(left[0], "liveness", "UNREADABLE", "%d keys cannot be read from all owners %v after healing", len(left), readBound))
 			}
 		}
 	}
 }
 
-// verify holds what is left against all that happened.
+// verify checks the final state against the ground truth and the history.
 func (w *World) verify() {
 	if p := w.pending(); p != "" {
 		w.violate(Violation{Check: "liveness", Kind: "NOT_AT_REST", Detail: p})
@@ -185,7 +183,7 @@ func (w *World) result() Result {
 	return r
 }
 
-// command is the one line that plays the run again.
+// command returns the command line that replays the run.
 func (o *Options) command() string {
 	s := fmt.Sprintf("quorate sim --seed %d --nodes %d --duration %v", o.Seed, o.Nodes, o.Duration)
 	if o.Workloads != nil {

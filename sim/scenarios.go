@@ -1,48 +1,47 @@
 package sim
 
-// Scenario is one line of the project's list of what must be tried: a set-up with a
-// fault and the wrong outcome to look for.
+// Scenario is one failure scenario from docs/SCENARIOS.md.
 type Scenario struct {
 	ID    string `json:"id"`
 	About string `json:"about"`
-	// Later names what has to be there first; empty: it can be reached now.
+	// Later says what the scenario requires that the simulator lacks. It is empty if it is reachable.
 	Later string `json:"later,omitempty"`
-	// needs are the probes that together tell that a run met it.
+	// A run reaches the scenario if it hits all of these probes.
 	needs []probe
 }
 
 const (
 	laterCounters = "counters"
-	inStore       = "the store's own crash tests: it is below this model's disk"
+	inStore       = "the store's own crash tests: the disk model is too coarse"
 )
 
-// Scenarios lists them all, reachable or not.
+// Scenarios returns all scenarios, including the unreachable ones.
 func Scenarios() []Scenario { return append([]Scenario{}, scenarios...) }
 
 var scenarios = []Scenario{
-	{ID: "F01", About: "an old primary goes on after a new epoch", needs: []probe{pOldPrimary}},
-	{ID: "F02", About: "a primary that can send and not receive", needs: []probe{pOneWay, pFailover}},
+	{ID: "F01", About: "an old primary keeps serving after a new epoch begins", needs: []probe{pOldPrimary}},
+	{ID: "F02", About: "a primary can send but not receive", needs: []probe{pOneWay, pFailover}},
 	{ID: "F03", About: "a lease read at an isolated primary with a slow clock", needs: []probe{pReadLease, pOneWay}},
 	{ID: "F04", About: "a bridge or a ring of majorities around two primaries", needs: []probe{pMajorities, pFailover}},
-	{ID: "F05", About: "the only store that gossip calls alive lags", needs: []probe{pFalseView, pFailover}},
+	{ID: "F05", About: "the only store that gossip reports as alive is behind", needs: []probe{pFalseView, pFailover}},
 	{ID: "F07", About: "an old entry re-replicated, then overwritten", needs: []probe{pOldEntry}},
-	{ID: "F08", About: "a primary sends before its own sync, dies, and numbers anew", needs: []probe{pPrimaryLostEntries}},
+	{ID: "F08", About: "a primary sends entries before syncing them, crashes, and reuses their indexes", needs: []probe{pPrimaryLostEntries}},
 	{ID: "F09", About: "two replicas changed in one step", needs: []probe{pJoint}},
 	{ID: "F10", About: "a joint configuration ended without activation", needs: []probe{pJoint, pAborted}},
 	{ID: "F11", About: "a learner counted as a vote", needs: []probe{pLearners}},
 	{ID: "F12", About: "removed replicas answer a stale coordinator", needs: []probe{pSettled, pReadQuorum}},
-	{ID: "F13", About: "an append of an epoch that was promised away", needs: []probe{pLateAppend}},
+	{ID: "F13", About: "an append arrives after a later epoch was promised", needs: []probe{pLateAppend}},
 	{ID: "F15", About: "a follower truncates to its commit hint and then leads", needs: []probe{pRestartLeads}},
 	{ID: "F16", About: "two controllers name a primary", needs: []probe{pTwoJudges, pChangeStale}},
 	{ID: "F17", About: "ten minutes without a Raft quorum", needs: []probe{pOutage, pStrongInOutage}},
 	{ID: "F19", About: "a new primary reads before its barrier", needs: []probe{pFailover, pReadLeader}},
-	{ID: "F20", About: "a read shows what failover drops", needs: []probe{pFailover, pReadStale}},
+	{ID: "F20", About: "a read returns a write that a failover then drops", needs: []probe{pFailover, pReadStale}},
 	{ID: "F22", About: "a CAS applied, its reply lost, retried", needs: []probe{pReplyLost, pDoneBefore}},
 	{ID: "F23", About: "a write re-sent to the new primary after another one", needs: []probe{pStrongResent, pFailover}},
 	{ID: "F24", About: "a dedupe record lost in a move", needs: []probe{pSnapshot, pDoneBefore}},
 	{ID: "F25", About: "a retry after its session has expired", needs: []probe{pIDExpired}},
 	{ID: "F26", About: "a timeout reported as failure", needs: []probe{pStrongUnknown}},
-	{ID: "F27", About: "a primary's disk hangs, its heartbeats go on", needs: []probe{pStalledPrimary}},
+	{ID: "F27", About: "a primary's disk hangs while its heartbeats continue", needs: []probe{pStalledPrimary}},
 	{ID: "F28", About: "a store with a failing disk is chosen again and again", needs: []probe{pStalledPrimary}},
 	{ID: "F29", About: "a wiped store returns under its name", needs: []probe{pWiped, pLearners, pSettled}},
 	{ID: "F30", About: "a store from yesterday's image, or two clones", needs: []probe{pRolledBack, pCloned}},
@@ -61,20 +60,20 @@ var scenarios = []Scenario{
 	{ID: "F42", About: "an eventual write into a strong key", needs: []probe{pIntruder}},
 	{ID: "F43", About: "a primary's clock an hour off, or strobing", needs: []probe{pClockBack, pFailover}},
 	{ID: "F44", About: "deleted, re-created, stale If-Match", needs: []probe{pMismatch}},
-	{ID: "F45", About: "a pause longer than any constant", needs: []probe{pLongPause, pFailover}},
-	{ID: "F46", About: "a sloppy write on two stand-ins, read at once at an owner with a session token", needs: []probe{pAckedByTwoHints, pSessionAfterHints}},
+	{ID: "F45", About: "a pause longer than any timeout", needs: []probe{pLongPause, pFailover}},
+	{ID: "F46", About: "a sloppy write on two fallbacks, read immediately at an owner with a session token", needs: []probe{pAckedByTwoHints, pSessionAfterHints}},
 	{ID: "F47", About: "W counted on fewer than W stores, W-1 of which die", needs: []probe{pAckedByHints, pHintHolderDies}},
-	{ID: "F48", About: "a stand-in coordinates, hands off, and coordinates the same key again", needs: []probe{pFallbackMintsAgain}},
+	{ID: "F48", About: "a fallback coordinates, hands off, and coordinates the same key again", needs: []probe{pFallbackMintsAgain}},
 	{ID: "F49", About: "an owner loses dots that others have seen, and mints again", needs: []probe{pLostBatches}},
 	{ID: "F50", About: "concurrent writes through one coordinator with stale contexts", needs: []probe{pConcurrentMint, pStaleContext}},
-	{ID: "F51", About: "a purge while somebody keeps the old value", needs: []probe{pPurged, pPurgeWaits}},
+	{ID: "F51", About: "a purge while a store still holds the old value", needs: []probe{pPurged, pPurgeWaits}},
 	{ID: "F52", About: "a hint replayed after a purge", needs: []probe{pPurged, pGuarded}},
 	{ID: "F53", About: "a tombstone parked in a hint, the key re-created, the hint arrives", needs: []probe{pTombstoneHint, pHintAfterRecreate}},
 	{ID: "F54", About: "the stream of an aborted move applies after a purge", needs: []probe{pOldExchange}},
-	{ID: "F55", About: "a new owner guards its own stream", needs: []probe{pFilledAfterPurge}},
+	{ID: "F55", About: "a new owner applies the purge clock to its own fill", needs: []probe{pFilledAfterPurge}},
 	{ID: "F56", About: "owners expire at different times", needs: []probe{pExpiryPurged}},
 	{ID: "F57", About: "a coordinator's clock is ahead under last-write-wins", needs: []probe{pLWWAhead}},
-	{ID: "F58", About: "a clock is back after a restart", needs: []probe{pClockBackRestart}},
+	{ID: "F58", About: "a clock is set back during a restart", needs: []probe{pClockBackRestart}},
 	{ID: "F59", About: "equal stamps under last-write-wins", needs: []probe{pLWWEqual}},
 	{ID: "F61", About: "exchange during heavy writes", needs: []probe{pExchangeBusy}},
 	{ID: "F62", About: "a tree drifted from its store", needs: []probe{pLeafRot, pMended}},
@@ -86,14 +85,14 @@ var scenarios = []Scenario{
 	{ID: "F69", About: "an increment times out and is retried elsewhere", Later: laterCounters},
 	{ID: "F70", About: "a counter's actor reused after the loss of a disk", Later: laterCounters},
 	{ID: "F71", About: "a loop of writes with a stale context", needs: []probe{pSiblingLimit}},
-	{ID: "F72", About: "one store is heard twice", needs: []probe{pMessageTwice, pFalseView}},
+	{ID: "F72", About: "one store's ack arrives twice", needs: []probe{pMessageTwice, pFalseView}},
 	{ID: "F74", About: "a quorum read ranks by version while a peer dropped the tombstone", needs: []probe{pReadMidPurge}},
 	{ID: "F75", About: "an idle session collected, then re-created by a late retry", needs: []probe{pIDExpired}},
 	{ID: "F77", About: "many hints at once after a long outage", needs: []probe{pManyHints}},
 	{ID: "F78", About: "a crash between the target's ack of a hint and its deletion", needs: []probe{pHandOffCut}},
 }
 
-// reached lists the scenarios that the run met.
+// reached returns the ids of the scenarios that the run reached.
 func (p *probes) reached() []string {
 	out := []string{}
 next:

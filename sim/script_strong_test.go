@@ -13,10 +13,10 @@ import (
 // strongly gives a script's world a strong bucket.
 func strongly(d *Draw) { d.Strong.On = true }
 
-// lead is the node that leads the one partition by the ring state.
+// lead returns the partition's primary according to the ring.
 func (s *script) lead() *node { return s.w.bySID[s.w.auth.state.Partitions[0].Primary] }
 
-// follow are the other members.
+// follow returns the other members.
 func (s *script) follow() (out []*node) {
 	for _, sid := range s.w.auth.state.Partitions[0].Strong.Members() {
 		if n := s.w.bySID[sid]; n != s.lead() {
@@ -26,7 +26,7 @@ func (s *script) follow() (out []*node) {
 	return out
 }
 
-// away is a node that is no member.
+// away returns a node that is not a member.
 func (s *script) away() *node {
 	for _, n := range s.w.nodes {
 		if !s.w.auth.state.Partitions[0].Strong.IsMember(n.sid) {
@@ -114,10 +114,10 @@ func (s *script) leaves(kind hashring.StrongKind, primary *node) {
 	s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: kind, Primary: primary.sid}})
 }
 
-// tame keeps the judges from naming primaries and sets: the story does that itself.
+// activateOnly stops the failover controllers from changing primaries and sets.
 func (s *script) tame() { s.w.auth.tame = true }
 
-// cutOff severs nodes from all others, both ways, and mended joins them again.
+// cutOff isolates nodes in both directions, and rejoin undoes that.
 func (s *script) cutOff(nodes ...*node) { s.apart(1, nodes) }
 func (s *script) mended(nodes ...*node) { s.apart(-1, nodes) }
 
@@ -132,7 +132,7 @@ func (s *script) apart(by int, nodes []*node) {
 	}
 }
 
-// strongLost has all strong messages of some kinds from one node to others lost.
+// strongLost drops one node's outgoing strong messages of the given kinds.
 func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
 	s.w.onSend = func(a, _ *node, m *core.Message) verdict {
 		if a == from && holdsKind(m, kinds) {
@@ -142,7 +142,7 @@ func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
 	}
 }
 
-// strongEdited has what f returns sent in place of each strong message; nil is lost.
+// strongEdited replaces each strong message with f's result; nil drops it.
 func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Message) {
 	s.w.onSend = func(a, b *node, m *core.Message) verdict {
 		if len(m.Strong) == 0 {
@@ -161,7 +161,7 @@ func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Mess
 	}
 }
 
-// untold keeps a primary from hearing that it is none any more: it gets acks and nothing else.
+// untold keeps a primary from learning that it was replaced: it receives only acks.
 func (s *script) untold(old *node) {
 	old.deaf++
 	s.strongEdited(func(_, b *node, m *strong.Message) *strong.Message {
@@ -173,7 +173,7 @@ func (s *script) untold(old *node) {
 	edited := s.w.onSend
 	s.w.onSend = func(a, b *node, m *core.Message) verdict {
 		if b == old {
-			m.RingVersion = 0 // nor asks others for their ring
+			m.RingVersion = 0 // so that it does not fetch a newer ring
 			if m.Kind < core.MsgStrong {
 				return drop
 			}
@@ -232,7 +232,7 @@ func (s *script) shows(n *node, want string) {
 	}
 }
 
-// met fails a story that did not come to what it is about.
+// met fails the scenario if it did not hit the given probes.
 func (s *script) met(p probe) {
 	if s.w.probe.n[p] == 0 {
 		s.fail("%s was not met", probeNames[p])
@@ -246,7 +246,7 @@ func values(n int) (out []string) {
 	return out
 }
 
-// value is a new one; last is what it was.
+// value returns a new value and stores it in s.last.
 func (s *script) value() string {
 	s.seq++
 	s.last = fmt.Sprintf("x%d", s.seq)

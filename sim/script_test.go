@@ -11,9 +11,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// script is a world without chance for one story: five nodes, one partition, a, b and
-// c its owners, x and y the others in the order in which they stand in. A story ends
-// with what it finds wrong, or with the violations of the world.
+// script is the fixed cluster of one scenario: five nodes and one partition, with owners a, b and c and
+// fallbacks x and y, in that order. A scenario fails through its own expectations or through any
+// violation.
 type script struct {
 	w             *World
 	a, b, c, x, y *node
@@ -29,7 +29,7 @@ type kept struct {
 	m    *core.Message
 }
 
-// quiet is a world in which nothing is drawn that matters.
+// quiet returns the default configuration of scenarios.
 func quiet() Draw {
 	return Draw{Nodes: 5, Shards: 1, Partitions: 1, Replicas: 3, NetDelay: time.Millisecond, SyncTime: 10 * time.Millisecond,
 		StepTime: time.Microsecond, DeadAfter: 5 * time.Second, PurgeEvery: 5 * time.Second, ScrubEvery: 30 * time.Second, Workloads: map[string]int{}}
@@ -149,7 +149,7 @@ func after(t *token) func(*core.Request) {
 	}
 }
 
-// show draws an answer: its code if it is not ok, its outcome, its values.
+// show formats a reply: its code unless it is ok, its outcome and its values.
 func show(r *core.Reply) string {
 	if r == nil {
 		return "no answer"
@@ -178,7 +178,7 @@ func (s *script) expect(r *core.Reply, want ...string) {
 	}
 }
 
-// cut and mend sever all links between one node and others, both ways.
+// cut severs all links between one node and the given others, and reconnect restores them.
 func (s *script) cut(n *node, from ...*node)  { s.sever(1, n, from) }
 func (s *script) mend(n *node, from ...*node) { s.sever(-1, n, from) }
 
@@ -203,7 +203,7 @@ func (s *script) down(nodes ...*node) {
 	s.run(20 * time.Millisecond)
 }
 
-// cutPower kills a node whose commits under way have reached nothing.
+// cutPower kills a node and discards all of its unsynced batches.
 func (s *script) cutPower(n *node) {
 	for _, sh := range n.shards {
 		sh.inFlight, sh.pending = nil, nil
@@ -220,7 +220,7 @@ func (s *script) clocksBack(d time.Duration) {
 	}
 }
 
-// hang lets no commit of the nodes end for d.
+// hang stalls the nodes' disks for d.
 func (s *script) hang(d time.Duration, nodes ...*node) {
 	for _, n := range nodes {
 		n.disk.stalled = s.w.now + d
@@ -256,7 +256,7 @@ func (s *script) letGo() {
 	}
 }
 
-// end heals, waits for rest, reads everything twice and holds it against the truth.
+// end heals the cluster, lets it settle and runs the final checks.
 func (s *script) end() {
 	if s.wrong != "" || s.w.failed() {
 		return
@@ -288,7 +288,7 @@ func (s *script) end() {
 	s.w.verify()
 }
 
-// finding is what the story came to; empty: all is well.
+// finding returns why the scenario failed, or "" if it passed.
 func (s *script) finding() string {
 	if len(s.w.violations) > 0 {
 		return s.w.violations[0].String()

@@ -15,16 +15,16 @@ type shard struct {
 	inbox   []core.Event
 	spare   []core.Event
 	waking  bool
-	timerAt time.Duration // virtual time of the timer event that is queued; 0: none
-	due     time.Duration // of the core's deadline, virtual; 0: never
+	timerAt time.Duration // virtual time of the queued timer event; 0: none
+	due     time.Duration // the core's deadline in virtual time; 0: none
 
 	pending  []*core.Batch
 	inFlight []*core.Batch
 	syncing  bool
-	finished bool // the commit returned while the process was stopped
-	onDisk   bool // the commit is on disk, and the process does not know yet
+	finished bool // the commit completed while the process was paused
+	onDisk   bool // the commit is on disk, but the process does not know yet
 	gated    []core.Gated
-	lines    map[uint32][]antientropy.HintLine // of the hint book, by partition, as last staged
+	lines    map[uint32][]antientropy.HintLine // last staged hint counters, by partition
 	durable  uint64
 	lastSeq  uint64
 }
@@ -34,7 +34,7 @@ const (
 	maxMailbox = 16 << 10
 )
 
-// take puts an event into the shard's inbox; it is worked on when the CPU is free.
+// take queues an event. The shard processes it when the CPU is free.
 func (s *shard) take(e core.Event) {
 	n := s.n
 	s.inbox = append(s.inbox, e)
@@ -50,7 +50,7 @@ func (s *shard) wakeAt(at time.Duration) {
 	}
 }
 
-// wake is one turn of the shard's driver.
+// wake processes the inbox.
 func (s *shard) wake() {
 	s.waking = false
 	n := s.n
@@ -134,12 +134,12 @@ func (s *shard) step(events []core.Event) {
 	}
 	s.due = 0
 	if r.Deadline != 0 {
-		s.due = max(n.clock.when(r.Deadline), w.now+time.Microsecond) // whatever the clock does, time goes on
+		s.due = max(n.clock.when(r.Deadline), w.now+time.Microsecond) // always advance virtual time
 		s.rearm()
 	}
 }
 
-// rearm has a timer event in the queue no later than the core's deadline.
+// rearm ensures that a timer fires no later than the core's deadline.
 func (s *shard) rearm() {
 	if s.due != 0 && (s.timerAt == 0 || s.due < s.timerAt) {
 		s.timerAt = s.due
@@ -157,13 +157,13 @@ func (s *shard) onTimer() {
 	case s.due > s.n.w.now:
 		s.rearm()
 	default:
-		s.due = s.n.clock.when(s.n.clock.mono(s.n.w.now)) // the clock may run slower than when it was asked
+		s.due = s.n.clock.when(s.n.clock.mono(s.n.w.now)) // the clock may have slowed since the timer was set
 		s.stepTimer()
 	}
 }
 
 func (s *shard) stepTimer() {
-	if s.n.busy > s.n.w.now { // the CPU is taken: the turn comes with the next wake
+	if s.n.busy > s.n.w.now { // retry when the CPU is free
 		s.due = s.n.busy
 		s.rearm()
 		return
@@ -171,7 +171,7 @@ func (s *shard) stepTimer() {
 	s.step(nil)
 }
 
-// commit starts one synced write of what has gathered, unless one is under way.
+// commit starts a synced write of the pending batches, unless one is in progress.
 func (s *shard) commit() {
 	if s.syncing || len(s.pending) == 0 {
 		return
@@ -202,7 +202,7 @@ func (s *shard) onSynced() {
 		w.queue.put(event{at: n.disk.stalled, kind: evSynced, n: n, inc: n.inc, x: uint32(s.idx)})
 		return
 	}
-	if n.disk.eio && !s.onDisk { // D2: a failed sync ends the process; what was written may be there or not
+	if n.disk.eio && !s.onDisk { // D2: a failed sync ends the process; the data may or may not be on disk
 		n.disk.eio = false
 		w.probe.hit(pSyncFailed)
 		w.note("%s: sync fails", n.name)

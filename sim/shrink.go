@@ -6,20 +6,18 @@ import "slices"
 type Shrunk struct {
 	Options Options
 	Result  Result
-	Tries   int // runs that it took
+	Tries   int // number of runs used
 }
 
-// Shrink looks for a run with fewer faults and fewer operations that still breaks the
-// same promise: delta debugging on the list of faults, then halving of the number of
-// operations. It plays at most tries runs.
+// Shrink searches for a smaller run with the same kind of violation. It applies delta debugging to the
+// faults, then bisects the number of operations, using at most tries runs.
 func Shrink(o Options, r Result, tries int) Shrunk {
 	s := shrinking{kind: r.Violations[0].Kind, best: Shrunk{Options: o, Result: r}, most: tries}
 	ids := make([]int, len(r.FaultList))
 	for i := range r.FaultList {
 		ids[i] = r.FaultList[i].ID
 	}
-	// What came after the violation cannot have caused it; what is found at the end
-	// may have had its cause at any time.
+	// Faults that began after the violation cannot have caused it.
 	if at := r.Violations[0].At; at < o.Duration {
 		ids = slices.DeleteFunc(ids, func(id int) bool {
 			return r.FaultList[slices.IndexFunc(r.FaultList, func(f Fault) bool { return f.ID == id })].At > at
@@ -37,7 +35,7 @@ type shrinking struct {
 	tried, most int
 }
 
-// fails plays a candidate and keeps it if it breaks the same promise.
+// fails runs a candidate and keeps it if it has the same kind of violation.
 func (s *shrinking) fails(o Options) bool {
 	if s.tried >= s.most {
 		return false
@@ -51,7 +49,7 @@ func (s *shrinking) fails(o Options) bool {
 	return true
 }
 
-// faults is ddmin: leave out ever smaller parts of the list, as long as it fails.
+// faults implements ddmin: it removes ever smaller chunks of the list while the run still fails.
 func (s *shrinking) faults(ids []int) {
 	with := func(keep []int) Options {
 		o := s.best.Options
@@ -87,7 +85,7 @@ func (s *shrinking) faults(ids []int) {
 	}
 }
 
-// operations looks for the least number of operations that still fails.
+// operations searches for the smallest number of operations that still fails.
 func (s *shrinking) operations() {
 	lo, hi := 0, s.best.Result.Operations
 	for hi-lo > 1 && s.tried < s.most {

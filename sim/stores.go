@@ -8,11 +8,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A machine may have several stores in turn. One whose disk is lost, or that is not
-// what it was, is set aside, and a new one with an id of its own takes its place
-// through the ring (ReplaceStore), as node's lifecycle does it.
+// A machine may have several stores over time. A lost or suspect store is set aside, and a store with a
+// new id replaces it in the ring (ReplaceStore), as on a real node.
 
-// maxStores bounds the stores of a run: they are kept as bits of a word.
+// maxStores limits the stores of a run, because sets of stores are 64-bit masks.
 const maxStores = 64
 
 // newStore formats a directory on the machine.
@@ -25,11 +24,11 @@ func (w *World) newStore(n *node) {
 	w.sids = append(w.sids, n.sid)
 	w.bySID[n.sid] = n
 	if w.truth.acked != nil {
-		clear(w.truth.acked[n.idx]) // its clock is its own
+		clear(w.truth.acked[n.idx]) // a new store has a new hybrid clock
 	}
 }
 
-// holder is the machine that has the store, nil if it is gone.
+// holder returns the machine that has the store, or nil if the store is gone.
 func (w *World) holder(sid hashring.SID) *node {
 	if n := w.bySID[sid]; n != nil && n.sid == sid {
 		return n
@@ -39,7 +38,7 @@ func (w *World) holder(sid hashring.SID) *node {
 
 func (n *node) bit() uint64 { return 1 << n.store }
 
-// loseStore: the directory is gone, with all that the store held.
+// loseStore destroys n's store and formats a new one.
 func (n *node) loseStore(how string) {
 	w := n.w
 	n.kill(true)
@@ -50,8 +49,8 @@ func (n *node) loseStore(how string) {
 	w.truth.durable("store loss")
 }
 
-// takePlace has a new store take the place of the machine's old one. It may have to
-// wait: while it is the last that some partition has, the old one may come back.
+// takePlace replaces the machine's old store with the new one in the ring. It waits while the old store is
+// the last full owner of a partition, since that store might return.
 func (n *node) takePlace() {
 	w, a := n.w, &n.w.auth
 	again := func() { n.later(evBoot, bootPoll) }
@@ -74,9 +73,9 @@ func (n *node) takePlace() {
 	err := a.apply(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: n.registration()}})
 	switch {
 	case err == nil:
-		w.note("%s: %s takes the place of %s", n.name, n.sid.Short(), old.SID.Short())
+		w.note("%s: store %s replaces %s", n.name, n.sid.Short(), old.SID.Short())
 		w.probe.hit(pReplaced)
-		if w.ctlRand.IntN(8) == 0 { // and the answer is lost
+		if w.ctlRand.IntN(8) == 0 { // the reply is lost
 			again()
 			return
 		}
@@ -90,8 +89,8 @@ func (n *node) takePlace() {
 	}
 }
 
-// doubt: the store is not what it was (D4, D6). It is marked suspect; when the ring
-// can do without it, it is set aside and a new one formatted.
+// markSuspect handles a damaged or rolled back store (D4, D6). The store is set aside and replaced once
+// the ring no longer needs it.
 func (n *node) doubt(why string) {
 	w := n.w
 	n.kill(false)
@@ -100,8 +99,8 @@ func (n *node) doubt(why string) {
 	w.do(between(w.ctlRand, 10*time.Millisecond, time.Second), n.setAside)
 }
 
-// fallIll: the core has met damage of its store. The driver has it replaced a little
-// later; until then it goes on, and counts for nothing where it is damaged.
+// onDamage handles damage that the core has found. The store is replaced after a short delay. Until then
+// it keeps running, but does not count in the damaged partitions.
 func (n *node) fallIll(why error) {
 	w, store := n.w, n.store
 	w.note("%s: %v", n.name, why)
@@ -138,8 +137,8 @@ func (n *node) setAside() {
 	n.start()
 }
 
-// canLose tells whether the fault model has room for the loss of a store: all places
-// are full, no record is damaged, and nobody else is being replaced.
+// canLose reports whether the fault model allows losing n's store: all owners are full, nothing is
+// damaged, and no other store is being replaced.
 func (w *World) canLose(n *node) bool {
 	s := w.auth.state
 	if len(w.sids) >= maxStores || s.LastFull(n.sid) != nil {
@@ -156,7 +155,7 @@ func (w *World) canLose(n *node) bool {
 	return w.auth.whole() == "" && w.canLoseStrong(n)
 }
 
-// whole names a partition that has an owner which is not full; empty: there is none.
+// unsettled returns why some partition is unsettled, or "" if none is.
 func (a *authority) whole() string {
 	r := a.ringAt(a.state.Version)
 	for p := range a.state.Partitions {
@@ -167,7 +166,7 @@ func (a *authority) whole() string {
 	return ""
 }
 
-// ownDisk is the store's own, also while a copy of it runs.
+// ownDisk returns the real store, even while a clone runs.
 func (n *node) ownDisk() *engine {
 	if n.original != nil {
 		return n.original

@@ -8,19 +8,19 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// driftStories are of values that change by themselves (D5).
+// driftScenarios cover silent divergence (D5).
 var driftStories = []story{
-	{name: "a value that is not what the log says", about: "a scrub finds it; from then on its store answers nothing and does not lead until it is mended (D5)", draw: strongly,
+	{name: "a value that differs from the log", about: "a scrub finds it; the store then neither answers nor leads until it is repaired (D5)", draw: strongly,
 		bugs: []plant.Bug{plant.StrongScrubBlind, plant.StrongSumIgnored, plant.StrongDivergedServes, plant.StrongDivergedLeads}, tell: func(s *script) {
 			s.tame()
 			bad := s.follow()[0]
 			s.made(s.lead(), "v1")
-			s.run(3 * time.Second) // values go to the disk in strides
+			s.run(3 * time.Second) // values are written lazily
 			old := s.valueOf(bad)
 			s.made(s.lead(), "v2")
 			s.run(3 * time.Second)
 			s.putBack(bad, old)
-			s.strongEdited(func(_, b *node, m *strong.Message) *strong.Message { // it cannot be mended yet
+			s.strongEdited(func(_, b *node, m *strong.Message) *strong.Message { // block the repair
 				if b == bad && (m.Kind == strong.MsgSnapReply || m.Kind == strong.MsgSnapOffer) {
 					return nil
 				}
@@ -42,15 +42,15 @@ var driftStories = []story{
 			s.run(10 * time.Second)
 			s.shows(bad, "v2")
 		}},
-	{name: "a snapshot of values that are not right", about: "a primary adds its own values up before another store has them: two that are wrong would outvote the third (D5)",
+	{name: "a snapshot of diverged values", about: "a primary verifies its sum before completing a snapshot, since two wrong copies would outvote the third (D5)",
 		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 }, bugs: []plant.Bug{plant.StrongSnapshotUnproven}, tell: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
 			s.mended(lag)
-			s.run(5 * time.Second) // lag takes what it lacks, if it is let
+			s.run(5 * time.Second) // lag catches up, if it is allowed to
 			s.moved(right)
 			s.rightAgain(right, bad, lag)
 		}},
-	{name: "a primary that was wrong leads again", about: "it remembers that its values did not add up, and is not the one that others take theirs from (D5)",
+	{name: "a primary that was wrong leads again", about: "it remembers the mismatch and does not serve as the source for others (D5)",
 		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 }, bugs: []plant.Bug{plant.StrongStrayForgotten}, tell: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
 			s.run(time.Minute) // its scrub finds it, and it gives up
@@ -65,8 +65,7 @@ var driftStories = []story{
 		}},
 }
 
-// valueOf is what a store has on its disk of the key, and putBack puts something else
-// there behind its back.
+// valueOf returns the key's value on a store's disk. putBack silently replaces it.
 func (s *script) valueOf(n *node) *strong.Value {
 	return n.eng.parts[0].strong.values()[recordKey{s.w.strong.bucket, "k"}]
 }
@@ -76,13 +75,12 @@ func (s *script) putBack(n *node, v *strong.Value) {
 	s.w.probe.hit(pDrifted)
 }
 
-// wrongWhileOneLags makes a store the primary whose value changes by itself, while another
-// one lacks more than the log has.
+// wrongWhileOneLags sets up a primary with a drifted value and a follower that needs a snapshot.
 func (s *script) wrongWhileOneLags() (right, bad, lag *node) {
 	s.tame()
 	right, bad, lag = s.lead(), s.follow()[0], s.follow()[1]
 	s.made(right, "v1")
-	s.run(3 * time.Second) // values go to the disk in strides
+	s.run(3 * time.Second) // values are written lazily
 	old := s.valueOf(bad)
 	s.made(right, "v2")
 	s.cutOff(lag)

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// lending has stores lend their promise to primaries (S11).
+// lending enables leases (S11).
 func lending(d *Draw) {
 	strongly(d)
 	d.Strong.Lease = 2 * time.Second
@@ -25,9 +25,9 @@ func (s *script) leased() *node {
 	return n
 }
 
-// strongLeases are stories of reads by a lease.
+// strongLeases cover lease reads.
 var strongLeases = []story{
-	{name: "F03 a primary with a lease is cut off and suspended", about: "the next one waits for the lease; the old one wakes and knows by the clock that ran on", draw: lending,
+	{name: "F03 a primary with a lease is cut off and suspended", about: "the new primary waits for the lease to expire; the old one sees the expiry when it wakes", draw: lending,
 		bugs: []plant.Bug{plant.StrongLeaseMono}, tell: func(s *script) {
 			old, next := s.leased(), s.follow()[0]
 			s.cutOff(old)
@@ -44,7 +44,7 @@ var strongLeases = []story{
 				s.fail("a read shows the past")
 			}
 		}},
-	{name: "F32 a store that lent its promise starts anew", about: "it keeps to it: the next primary waits", draw: lending,
+	{name: "F32 a store that granted a lease restarts", about: "it still honours the lease, so the new primary waits", draw: lending,
 		bugs: []plant.Bug{plant.StrongLeaseForgotten}, tell: func(s *script) {
 			old, next := s.leased(), s.follow()
 			s.cutOff(old)
@@ -65,13 +65,13 @@ var strongLeases = []story{
 			s.served()
 			s.mended(old)
 		}},
-	{name: "F40 a primary with a lease is moved", about: "the old one gives its lease back first, so the next one need not wait, and the old one answers nothing", draw: lending,
+	{name: "F40 a primary with a lease is moved", about: "the old primary releases its lease and stops answering, so the new one need not wait", draw: lending,
 		bugs: []plant.Bug{plant.StrongLeaseKept}, tell: func(s *script) {
 			old, away := s.leased(), s.away()
 			next := s.follow()
 			old.deaf++
 			away.deaf++
-			for _, sh := range old.shards { // as a stop in good order does
+			for _, sh := range old.shards { // as in a clean shutdown
 				sh.take(core.Event{Drain: true})
 			}
 			s.run(20 * time.Millisecond)

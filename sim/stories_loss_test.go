@@ -8,17 +8,16 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// lossStories are of what is really lost: rows that nobody can read, and more stores than
-// a partition can do without.
+// lossScenarios cover real loss: unreadable rows, and more lost stores than a partition tolerates.
 var lossStories = []story{
-	{name: "F31 a promise that cannot be read", about: "its store says nothing of the partition, and is replaced when it can be", draw: strongly,
+	{name: "F31 a promise that cannot be read", about: "the store stops answering for the partition and is replaced when possible", draw: strongly,
 		bugs: []plant.Bug{plant.StrongDamageIsBlank}, tell: func(s *script) {
 			old, lag, bad := s.lead(), s.follow()[0], s.follow()[1]
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.cut(lag, old)
 			s.made(old, "v2")      // at old and bad
-			s.run(3 * time.Second) // what bad holds back of it is on its disk, and does not mend the row
+			s.run(3 * time.Second) // flush lazy writes now, so that they do not overwrite the damage
 			was := bad.sid
 			bad.damageHard(0)
 			bad.kill(false)
@@ -37,7 +36,7 @@ var lossStories = []story{
 			s.served()
 			s.shows(s.away(), "v2")
 		}},
-	{name: "T5 two of three are gone", about: "what the third has goes on by an operator's word, under a new incarnation; the others come back as new stores", draw: strongly,
+	{name: "T5 two of three are gone", about: "an operator recovers from the third under a new incarnation; the others return as new stores", draw: strongly,
 		tell: func(s *script) {
 			old, gone := s.lead(), s.follow()
 			first := s.made(old, "v1")

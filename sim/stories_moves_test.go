@@ -9,9 +9,9 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// moveStories are of places that move between live stores (PROTOCOLS.md, 2.2).
+// moveScenarios cover moves between live stores (PROTOCOLS.md, 2.2).
 var moveStories = []story{
-	{name: "F64 an old ring after a cut-over", about: "who has not heard of a move is refused, and its clients are not", tell: func(s *script) {
+	{name: "F64 an old ring after a cut-over", about: "owners refuse the stale coordinator, but its clients' requests succeed", tell: func(s *script) {
 		s.acked(s.a, "strict", "v1")
 		s.y.deaf++
 		s.gives(0, s.a, s.x)
@@ -30,7 +30,7 @@ var moveStories = []story{
 			s.acked(s.w.nodes[i%5], "strict", fmt.Sprint("v", i), onKey(string(rune('a'+i%20))))
 		}
 	}},
-	{name: "F67 clean-up before the fence", about: "what was planned before a store has left, and comes when its data is gone, leaves nothing there", tell: func(s *script) {
+	{name: "F67 clean-up before the fence", about: "a late write leaves nothing on a store that has left and dropped its data", tell: func(s *script) {
 		s.acked(s.y, "strict", "v1", wOf(3))
 		s.y.deaf++
 		s.keep(s.y, s.a, core.MsgForward)
@@ -43,7 +43,7 @@ var moveStories = []story{
 			s.fail("%s has left and keeps %d records", s.a.name, n)
 		}
 	}},
-	{name: "F68 a store leaves with undelivered hints", about: "what was kept for it goes to the owners of now, and what it keeps for others to them", tell: func(s *script) {
+	{name: "F68 a store leaves with undelivered hints", about: "hints for it go to the current owners, and its own hints to their targets", tell: func(s *script) {
 		s.down(s.c)
 		s.run(6 * time.Second)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
@@ -55,7 +55,7 @@ var moveStories = []story{
 	}},
 }
 
-// begin has a place of p move to a store that has none there.
+// begin starts moving a place of p to a store outside the list.
 func (s *script) begin(p uint32) {
 	list := s.w.auth.state.Partitions[p].Replicas
 	to := s.w.nodes[slices.IndexFunc(s.w.nodes, func(n *node) bool { return !slices.Contains(list, n.sid) })]
@@ -66,7 +66,7 @@ func (s *script) moving() bool {
 	return slices.ContainsFunc(s.w.auth.state.Partitions, func(p hashring.Partition) bool { return p.Moving != nil })
 }
 
-// gives moves a place to its end: the giver has dropped its data.
+// gives completes a move, until the old owner has dropped its data.
 func (s *script) gives(p uint32, from, to *node) {
 	s.w.auth.place(hashring.PlaceChange{Partition: p, Epoch: s.w.auth.state.Partitions[p].PlanEpoch(), Kind: hashring.PlaceCopy, From: from.sid, To: to.sid})
 	if !s.until(time.Minute, func() bool {

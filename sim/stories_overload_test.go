@@ -9,16 +9,16 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// overloadStories are of stores that live and are too slow for what they are asked.
+// overloadScenarios cover stores that are alive but too slow.
 var overloadStories = []story{
-	{name: "all restart under more load than they can serve", about: "what is slow is not made slower by naming other primaries again and again, and all is served once the load is gone",
+	{name: "all restart under more load than they can serve", about: "repeated failovers do not worsen the overload, and service resumes when the load ends",
 		draw: func(d *Draw) { strongly(d); d.Partitions = 64 }, bugs: []plant.Bug{plant.JudgeCalmAlways}, tell: func(s *script) {
 			for _, n := range s.w.nodes {
 				n.kill(false)
 			}
 			for _, n := range s.w.nodes {
 				n.start()
-				n.slow = float64(20*time.Millisecond) / float64(s.w.draw.StepTime) // each event takes so long: 50 a second
+				n.slow = float64(20*time.Millisecond) / float64(s.w.draw.StepTime) // 50 events a second
 			}
 			from := s.epochs()
 			s.press(40*time.Second, 10*time.Millisecond)
@@ -39,7 +39,7 @@ var overloadStories = []story{
 		}},
 }
 
-// epochs adds up those of all partitions: each change of one is one more.
+// epochs returns the sum of all partitions' epochs.
 func (s *script) epochs() (n int) {
 	for p := range s.w.auth.state.Partitions {
 		n += int(s.w.auth.state.Partitions[p].Strong.Epoch)
@@ -57,8 +57,7 @@ func (s *script) inactive() (n int) {
 	return n
 }
 
-// press writes keys of all partitions for so long, one every so often, whatever comes of
-// those before, mostly at their primaries.
+// press writes to all partitions at a fixed rate without waiting, mostly at their primaries.
 func (s *script) press(long, every time.Duration) {
 	for i, end := 0, s.w.now+long; s.w.now < end; i++ {
 		key := fmt.Sprintf("k%d", i%500)

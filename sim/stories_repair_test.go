@@ -11,16 +11,16 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Stories of convergence: stores that are built, exchange, hints with marks.
+// Scenarios for convergence: building replicas, exchanges, hints and marks.
 
 // wipe takes a node's store away and starts the node with an empty one.
 func (s *script) wipe(n *node) {
 	n.loseStore("wiped")
 	n.start()
-	s.run(5 * time.Second) // the silence of its old connections has been noticed by then
+	s.run(5 * time.Second) // long enough for its old connections to time out
 }
 
-// block drops messages of a kind between two nodes, both ways, beside what stands already.
+// block adds a rule that drops one kind of message between two nodes, in both directions.
 func (s *script) block(a, b *node, kinds ...core.Kind) (undo func()) {
 	before := s.w.onSend
 	s.w.onSend = func(from, to *node, m *core.Message) verdict {
@@ -37,8 +37,7 @@ func (s *script) block(a, b *node, kinds ...core.Kind) (undo func()) {
 	return func() { s.w.onSend = before }
 }
 
-// hush drops what nodes say to each other without a client's request: no exchange, no
-// round, no mark.
+// hush drops background traffic: exchanges, purge rounds and marks.
 func (s *script) hush() {
 	before := s.w.onSend
 	s.w.onSend = func(from, to *node, m *core.Message) verdict {
@@ -75,7 +74,7 @@ func (s *script) full(n *node, within time.Duration) bool {
 	return done()
 }
 
-// alike waits until the owners of a key hold the same on disk.
+// inSync waits until the owners of a key have the same object on disk.
 func (s *script) alike(bucket, key string, within time.Duration) bool {
 	return s.until(within, func() bool { return s.same(bucket, key) })
 }
@@ -87,11 +86,11 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 	return done()
 }
 
-// stories are all scripts.
+// scripted lists all scripted scenarios.
 var stories = slices.Concat(basicStories, faultStories, repairStories, purgeStories, strongStories, strongMoves, strongClients, strongSmall, strongLeases, strongReads, strongLogs, driftStories, overloadStories, lossStories, moveStories)
 
 var repairStories = []story{
-	{name: "a store that is being built", about: "its acks and answers count for nothing until it is full",
+	{name: "a store that is being built", about: "its acks and replies do not count until it is full",
 		bugs: []plant.Bug{plant.BuildingCounts, plant.BuildingAnswers}, tell: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
 			undo := s.block(s.a, s.b, core.MsgExchange)
@@ -123,7 +122,7 @@ var repairStories = []story{
 			s.run(time.Second) // all know
 			s.expect(s.get(s.a, "strict"), "v1")
 		}},
-	{name: "a store that nothing has reached", about: "it is full when its source's pass is complete, and not before (E13)",
+	{name: "a store that nothing has reached", about: "it becomes full only when its source's pass is complete (E13)",
 		bugs: []plant.Bug{plant.FilledUnproven}, tell: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
 			undo := s.block(s.a, s.b, core.MsgExchange)
@@ -138,7 +137,7 @@ var repairStories = []story{
 				s.fail("it is not full two minutes later")
 			}
 		}},
-	{name: "F55 a new owner and the purge clock", about: "it guards all but its own stream (E6b)",
+	{name: "F55 a new owner and the purge clock", about: "it applies the purge clock to everything except its own fill (E6b)",
 		bugs: []plant.Bug{plant.StreamGuarded, plant.BuilderStrips}, tell: func(s *script) {
 			s.acked(s.a, "sloppy", "v1", wOf(3), onKey("k"))
 			s.acked(s.a, "sloppy", "v2", wOf(3), onKey("other"))
@@ -157,7 +156,7 @@ var repairStories = []story{
 			}
 			s.expect(s.get(s.c, "sloppy", rOf(3)), "v1 v3")
 		}},
-	{name: "a replica that missed writes", about: "it has them without a read, and without hints (E12)", tell: func(s *script) {
+	{name: "a replica that missed writes", about: "it gets them without reads or hints (E12)", tell: func(s *script) {
 		undo := s.block(s.a, s.c, core.MsgWrite, core.MsgHintPage)
 		also := s.block(s.b, s.c, core.MsgWrite, core.MsgHintPage)
 		for i := range 20 {
@@ -173,7 +172,7 @@ var repairStories = []story{
 			}
 		}
 	}},
-	{name: "a damaged record", about: "it is mended from its peers, and served by nobody until then (D4)", tell: func(s *script) {
+	{name: "a damaged record", about: "peers repair it, and it is not served until then (D4)", tell: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		for kt := range s.w.truth.keys { // order-free: there is one
 			s.b.damage(0, recordKey(kt))
@@ -186,7 +185,7 @@ var repairStories = []story{
 			s.fail("the owners differ after the mending")
 		}
 	}},
-	{name: "F62 a leaf row that does not fit its record", about: "it is found and set right", tell: func(s *script) {
+	{name: "F62 a leaf row that does not fit its record", about: "it is found and repaired", tell: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		s.run(5 * time.Second)
 		s.down(s.b)
@@ -197,7 +196,7 @@ var repairStories = []story{
 			s.fail("it is wrong five minutes later")
 		}
 	}},
-	{name: "F54 the stream of a fill that was begun anew", about: "what belongs to a closed session is refused (E7)", tell: func(s *script) {
+	{name: "F54 the stream of a restarted fill", about: "messages of a closed session are refused (E7)", tell: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		s.b.loseStore("wiped")
 		s.keep(s.a, s.b, core.MsgExchange)
@@ -217,7 +216,7 @@ var repairStories = []story{
 			s.fail("it is not full two minutes later")
 		}
 	}},
-	{name: "F61 exchange during heavy writes", about: "what is on its way is no difference: hardly anything is shipped (E12)", tell: func(s *script) {
+	{name: "F61 exchange during heavy writes", about: "writes in flight do not count as differences, so little data is sent (E12)", tell: func(s *script) {
 		for i := range 1500 {
 			s.ask(s.a, core.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
 			s.run(10 * time.Millisecond)
@@ -231,7 +230,7 @@ var repairStories = []story{
 			s.fail("%d exchanges shipped %d objects of 1500 writes", led, shipped)
 		}
 	}},
-	{name: "hints over their budget", about: "the oldest go when the other owners have them and the target is marked (E3)",
+	{name: "hints over their budget", about: "the oldest are dropped once the other owners have them and the target is marked (E3)",
 		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, tell: func(s *script) {
 			s.down(s.b)
 			undo := s.block(s.a, s.c, core.MsgWrite)
@@ -245,13 +244,13 @@ var repairStories = []story{
 			}
 			s.b.start()
 		}},
-	{name: "F57 a stamp far ahead", about: "no write far ahead of the clocks of its owners is taken in a last-write-wins bucket (E9)", bugs: []plant.Bug{plant.SkewTaken}, tell: func(s *script) {
+	{name: "F57 a stamp far ahead", about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)", bugs: []plant.Bug{plant.SkewTaken}, tell: func(s *script) {
 		s.cut(s.a, s.c, s.x, s.y)
 		clear(s.a.far) // as after a restart: it knows two clocks, and goes by its own
 		s.a.clock.offMS += 3_600_000
 		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
 	}},
-	{name: "a write planned before its owner was lost", about: "its quorum is that of its plan, not of the ring that came meanwhile", tell: func(s *script) {
+	{name: "a write planned before its owner was lost", about: "it uses the quorum of its plan, not that of a newer ring", tell: func(s *script) {
 		s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
 		s.run(time.Second)
 		s.acked(s.x, "solo", "v0") // x has heard the owner's clock
@@ -266,7 +265,7 @@ var repairStories = []story{
 		s.mend(s.x, s.a)
 		s.w.onSend = nil
 	}},
-	{name: "a wiped owner's hints", about: "what was kept for the old store goes to its successor (E3)", tell: func(s *script) {
+	{name: "a wiped owner's hints", about: "hints for the old store go to its successor (E3)", tell: func(s *script) {
 		s.down(s.b)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.wipe(s.b)
@@ -279,8 +278,7 @@ var repairStories = []story{
 	}},
 }
 
-// purged waits until a round of the one partition is committed and walked: no
-// tombstone is left at an owner.
+// purged waits until a purge round is committed and no owner has a tombstone.
 func (s *script) purged(within time.Duration) bool {
 	before := s.w.auth.purge(0).generation
 	return s.until(within, func() bool {
@@ -298,7 +296,7 @@ func (s *script) purged(within time.Duration) bool {
 	})
 }
 
-// same tells whether all owners of a key hold the same on disk.
+// same reports whether all owners of a key have the same object on disk.
 func (s *script) same(bucket, key string) bool {
 	w := s.w
 	ring := w.auth.ringAt(w.auth.state.Version)

@@ -8,9 +8,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongClients are stories of requests, their ids and their outcomes.
+// strongClients cover requests, their ids and their outcomes.
 var strongClients = []story{
-	{name: "F22 a reply that was lost", about: "the repeat of an applied compare-and-set is told so, and not that it does not fit", draw: strongly,
+	{name: "F22 a reply that was lost", about: "the retry of an applied compare-and-set reports success, not a mismatch", draw: strongly,
 		bugs: []plant.Bug{plant.StrongDedupeApplied, plant.StrongIDDropped}, tell: func(s *script) {
 			s.hang(100*time.Millisecond, s.follow()...)
 			both := s.key()
@@ -25,7 +25,7 @@ var strongClients = []story{
 			s.expect(s.sput(s.away(), "v2", ifMatch(v), keyed(id)), "applied")
 			s.shows(s.away(), "v2")
 		}},
-	{name: "F23 a repeat after somebody else's write", about: "it does nothing, also at a new primary", draw: strongly, tell: func(s *script) {
+	{name: "F23 a retry after another client's write", about: "it has no effect, even at a new primary", draw: strongly, tell: func(s *script) {
 		old := s.lead()
 		id := s.key()
 		s.made(old, "v1", keyed(id))
@@ -34,7 +34,7 @@ var strongClients = []story{
 		s.expect(s.sput(s.away(), "v1", keyed(id)), "applied")
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F25 F75 a repeat after its window", about: "it is not carried out, and its outcome is unknown", draw: func(d *Draw) { strongly(d); d.Strong.Window = 10 * time.Second },
+	{name: "F25 F75 a retry after its window", about: "it is not applied, and its outcome is unknown", draw: func(d *Draw) { strongly(d); d.Strong.Window = 10 * time.Second },
 		bugs: []plant.Bug{plant.StrongExpiredRuns}, tell: func(s *script) {
 			id := s.key()
 			s.made(s.lead(), "v1", keyed(id))
@@ -45,7 +45,7 @@ var strongClients = []story{
 			s.expect(s.sput(s.away(), "v1", keyed(id)), "idempotency_expired unknown")
 			s.shows(s.away(), "v2")
 		}},
-	{name: "F26 a timeout is no failure", about: "a write that may be applied is unknown", draw: strongly, bugs: []plant.Bug{plant.StrongUnknownIsNo}, tell: func(s *script) {
+	{name: "F26 a timeout is not a failure", about: "a write that may still be applied is reported as unknown", draw: strongly, bugs: []plant.Bug{plant.StrongUnknownIsNo}, tell: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		s.strongLost(s.follow()[0], strong.MsgAppendAck)
@@ -59,7 +59,7 @@ var strongClients = []story{
 		s.w.onSend = nil
 		s.mend(other, old)
 	}},
-	{name: "F27 F28 a primary's disk hangs", about: "it gives its role up, and is not named again at once", draw: strongly, tell: func(s *script) {
+	{name: "F27 F28 a primary's disk hangs", about: "it steps down and is not chosen again immediately", draw: strongly, tell: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		s.hang(time.Minute, old)
@@ -88,7 +88,7 @@ var strongClients = []story{
 		b.rollBack(image, store)
 		s.mended(c)
 		s.w.auth.outage--
-		b.deaf++ // nobody tells it what it is
+		b.deaf++ // it does not learn that it was rolled back
 		s.run(500 * time.Millisecond)
 		s.name(c)
 		s.run(2 * time.Second)
@@ -101,7 +101,7 @@ var strongClients = []story{
 		s.served()
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F31 a log damaged in the middle", about: "its store attests nothing: a log that is short or holed does not win", draw: strongly, tell: func(s *script) {
+	{name: "F31 a log damaged in the middle", about: "the store attests nothing, so a short or incomplete log cannot win", draw: strongly, tell: func(s *script) {
 		old, lag, bad := s.lead(), s.follow()[0], s.follow()[1]
 		s.made(old, "v1")
 		s.run(time.Second)
@@ -122,7 +122,7 @@ var strongClients = []story{
 		s.run(2 * time.Second)
 		s.shows(s.away(), "v3")
 	}},
-	{name: "F33 power cut after a strong ack", about: "what was acked is there", draw: strongly, bugs: []plant.Bug{plant.StrongAckUnsynced, plant.StrongGateIgnored}, tell: func(s *script) {
+	{name: "F33 power cut after a strong ack", about: "acked writes survive", draw: strongly, bugs: []plant.Bug{plant.StrongAckUnsynced, plant.StrongGateIgnored}, tell: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.hang(200*time.Millisecond, s.follow()...)
 		put := s.ask(s.lead(), core.OpPut, strongBucket, "v2", within(time.Second))
@@ -140,7 +140,7 @@ var strongClients = []story{
 		}
 		s.wait(put)
 	}},
-	{name: "F38 power cut while values are held", about: "a start carries out again what has no row yet", draw: strongly, bugs: []plant.Bug{plant.StrongHeldBehind, plant.StrongCarriesHalf}, tell: func(s *script) {
+	{name: "F38 power cut while values are held", about: "a restart reapplies the entries whose values were not written yet", draw: strongly, bugs: []plant.Bug{plant.StrongHeldBehind, plant.StrongCarriesHalf}, tell: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.run(5 * time.Second)
 		s.made(s.lead(), "v2")
@@ -156,7 +156,7 @@ var strongClients = []story{
 		s.served()
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F42 an eventual write into a strong key", about: "a replica takes none, nor a hint", draw: strongly, bugs: []plant.Bug{plant.StrongTakesWrites}, tell: func(s *script) {
+	{name: "F42 an eventual write into a strong key", about: "replicas refuse both writes and hints", draw: strongly, bugs: []plant.Bug{plant.StrongTakesWrites}, tell: func(s *script) {
 		s.made(s.lead(), "v1")
 		o := object(1, "v2")
 		b := s.follow()[0]
@@ -191,7 +191,7 @@ var strongClients = []story{
 			}
 		}
 	}},
-	{name: "F44 deleted and created anew", about: "an old version fits nothing", draw: strongly, bugs: []plant.Bug{plant.StrongNoCondition}, tell: func(s *script) {
+	{name: "F44 deleted and re-created", about: "an old version never matches", draw: strongly, bugs: []plant.Bug{plant.StrongNoCondition}, tell: func(s *script) {
 		v := s.made(s.lead(), "v1")
 		s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v)))
 		s.made(s.away(), "v2", ifNone)
@@ -199,7 +199,7 @@ var strongClients = []story{
 		s.expect(s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v))), "precondition_failed not_applied")
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F45 a primary that stood still for a minute", about: "no constant is outlived", draw: strongly, tell: func(s *script) {
+	{name: "F45 a primary paused for a minute", about: "safety does not depend on any timeout", draw: strongly, tell: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		put := s.ask(old, core.OpPut, strongBucket, "v2", within(30*time.Second))
@@ -211,7 +211,7 @@ var strongClients = []story{
 		s.wait(put)
 		s.expect(s.sget(old), "v3", "v2") // its clock stood still too: the deadline had not passed
 	}},
-	{name: "F74 a tombstone that one peer dropped", about: "a quorum read goes by the log, not by the version of the key", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+	{name: "F74 a tombstone that one peer dropped", about: "a quorum read ranks replies by log position, not by key version", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
 		bugs: []plant.Bug{plant.StrongPeekByVersion}, tell: func(s *script) {
 			s.tame()
 			lag := s.follow()[1]
@@ -230,7 +230,7 @@ var strongClients = []story{
 			s.mended(lag)
 			s.expect(s.sget(s.away(), at(core.LevelQuorum), within(3*time.Second)), "key_not_found", "read_quorum_timeout", "primary_unavailable")
 		}},
-	{name: "F37 a crash between any two batches", about: "what is applied and how far agree", draw: strongly, tell: func(s *script) {
+	{name: "F37 a crash between any two batches", about: "the applied values match the applied index", draw: strongly, tell: func(s *script) {
 		for i := range 12 {
 			n := s.w.nodes[i%len(s.w.nodes)]
 			s.hang(time.Duration(i%4)*5*time.Millisecond, n)
@@ -244,7 +244,7 @@ var strongClients = []story{
 		}
 		s.met(pTornCommit)
 	}},
-	{name: "a write while its primary is moved", about: "without a request id too it is known what became of it", draw: strongly, tell: func(s *script) {
+	{name: "a write while its primary is moved", about: "its outcome is known even without a request id", draw: strongly, tell: func(s *script) {
 		s.tame()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v0")

@@ -9,9 +9,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongLogs are stories of what a follower takes, cuts off and takes for committed.
+// strongLogs cover what a follower accepts, truncates and commits.
 var strongLogs = []story{
-	{name: "a promise and a power cut", about: "what is attested is on disk: a store does not forget that it has promised", draw: strongly,
+	{name: "a promise and a power cut", about: "a promise is on disk before it is attested", draw: strongly,
 		bugs: []plant.Bug{plant.StrongSealUnsynced}, tell: func(s *script) {
 			s.tame()
 			old, next, both := s.lead(), s.follow()[0], s.follow()[1]
@@ -35,7 +35,7 @@ var strongLogs = []story{
 			s.mend(old, next)
 			old.deaf--
 		}},
-	{name: "an append that comes once more", about: "it is short by now, and cuts nothing off", draw: strongly,
+	{name: "a duplicate append", about: "it does not truncate later entries", draw: strongly,
 		bugs: []plant.Bug{plant.StrongShortTruncates}, tell: func(s *script) {
 			s.tame()
 			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
@@ -59,9 +59,9 @@ var strongLogs = []story{
 			s.moved(has)
 			s.shows(s.away(), "v3")
 		}},
-	{name: "a tail that nobody committed", about: "a follower commits what an append covers, and takes nothing that does not follow what it has", draw: strongly,
+	{name: "a tail that nobody committed", about: "a follower commits only what an append covers, and accepts only entries that extend its log", draw: strongly,
 		bugs: []plant.Bug{plant.StrongCommitUnmatched}, tell: func(s *script) { s.tail(func(m *strong.Message) { m.Entries = nil }) }},
-	{name: "an append that does not follow", about: "entries whose predecessor is another one are refused", draw: strongly,
+	{name: "an append that does not follow", about: "entries whose predecessor does not match are refused", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPrevCheck}, tell: func(s *script) {
 			s.tail(func(m *strong.Message) {
 				if len(m.Entries) > 1 {
@@ -78,7 +78,7 @@ func (s *script) tail(change func(m *strong.Message)) {
 	old, next := s.lead(), s.follow()[0]
 	s.made(old, "v1")
 	s.run(time.Second)
-	quiet := true // nothing waits for the links to be mended
+	quiet := true // queue nothing while the links are cut
 	s.strongEdited(func(a, b *node, m *strong.Message) *strong.Message {
 		if quiet && (a == old || b == old) {
 			return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongMoves are stories of changes of the sets.
+// strongMoves cover membership changes.
 var strongMoves = []story{
-	{name: "F09 two replicas changed at once", about: "a set is replaced through a joint configuration, and never has two majorities apart", draw: strongly,
+	{name: "F09 two replicas changed at once", about: "a set changes through a joint configuration, so there are never two disjoint majorities", draw: strongly,
 		bugs: []plant.Bug{plant.StrongSubstitutes, plant.StrongOneSetCommits, plant.StrongOneSetSeals}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -38,7 +38,7 @@ var strongMoves = []story{
 			s.served()
 			s.sget(s.x)
 		}},
-	{name: "F10 a joint configuration without activation", about: "it ends by going back, not by going on", draw: strongly,
+	{name: "F10 a joint configuration without activation", about: "it can be aborted but not completed", draw: strongly,
 		bugs: []plant.Bug{plant.StrongJointUnactivated, plant.StrongAbortForward}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -54,7 +54,7 @@ var strongMoves = []story{
 			ms[2].start()
 			s.shows(s.away(), "v1")
 		}},
-	{name: "F11 a learner", about: "it gets the log and counts for nothing", draw: strongly, bugs: []plant.Bug{plant.StrongLearnerCounts}, tell: func(s *script) {
+	{name: "F11 a learner", about: "it receives the log but does not vote", draw: strongly, bugs: []plant.Bug{plant.StrongLearnerCounts}, tell: func(s *script) {
 		s.tame()
 		old := s.lead()
 		s.made(old, "v1")
@@ -68,7 +68,7 @@ var strongMoves = []story{
 			n.start()
 		}
 	}},
-	{name: "F12 removed replicas", about: "a coordinator that knows only the old set reads nothing old from it", draw: strongly, bugs: []plant.Bug{plant.StrongPeekOldEpoch}, tell: func(s *script) {
+	{name: "F12 removed replicas", about: "a coordinator that knows only the old set reads nothing stale", draw: strongly, bugs: []plant.Bug{plant.StrongPeekOldEpoch}, tell: func(s *script) {
 		s.tame()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
@@ -84,7 +84,7 @@ var strongMoves = []story{
 		ms[1].deaf, ms[2].deaf = 0, 0
 		s.mend(ms[1], ms[0], s.x, s.y)
 	}},
-	{name: "F24 a request id after a move", about: "a repeat is known to stores that came later", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+	{name: "F24 a request id after a move", about: "stores that joined later recognize the retry", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
 		bugs: []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -104,7 +104,7 @@ var strongMoves = []story{
 			}
 			s.shows(s.away(), "w59")
 		}},
-	{name: "F29 a wiped store", about: "it is another store: it learns, and then takes the place", draw: strongly, tell: func(s *script) {
+	{name: "F29 a wiped store", about: "it returns as a new store: first a learner, then a member", draw: strongly, tell: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		old.loseStore("wiped")
@@ -117,7 +117,7 @@ var strongMoves = []story{
 		}
 		s.shows(s.away(), "v1")
 	}},
-	{name: "F38 a crash inside a snapshot", about: "the old state stands until the new one counts", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 8, 1 }, tell: func(s *script) {
+	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 8, 1 }, tell: func(s *script) {
 		s.tame()
 		lag := s.follow()[1]
 		for i, v := range values(6) {
@@ -154,7 +154,7 @@ var strongMoves = []story{
 			s.expect(s.sget(lag, at(core.LevelReplica), onKey("k"+string(rune('a'+i%7)))), fmt.Sprintf("w%drh", i))
 		}
 	}},
-	{name: "F39 RF 5, 3 and 5 again during partitions", about: "no count goes wrong", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, tell: func(s *script) {
+	{name: "F39 RF 5, 3 and 5 again during partitions", about: "majorities are counted correctly throughout", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, tell: func(s *script) {
 		s.tame()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v0")
@@ -185,7 +185,7 @@ var strongMoves = []story{
 			s.fail("a read shows %s", got)
 		}
 	}},
-	{name: "F39 RF 3, 1 and 3 again during partitions", about: "no count goes wrong", draw: strongly, tell: func(s *script) {
+	{name: "F39 RF 3, 1 and 3 again during partitions", about: "majorities are counted correctly throughout", draw: strongly, tell: func(s *script) {
 		s.tame()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
@@ -248,7 +248,7 @@ var strongMoves = []story{
 		s.served()
 		s.made(s.a, "on")
 	}},
-	{name: "F41 a node with many primaries dies", about: "all of its partitions serve again within a bound", draw: func(d *Draw) { strongly(d); d.Partitions = 300 }, tell: func(s *script) {
+	{name: "F41 a node with many primaries dies", about: "all of its partitions serve again within a bounded time", draw: func(d *Draw) { strongly(d); d.Partitions = 300 }, tell: func(s *script) {
 		old := s.w.nodes[0]
 		old.kill(true)
 		from := s.w.now

@@ -8,9 +8,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongReads are stories of reads, and of refusals, which tell as much.
+// strongReads cover reads and refusals, which also reveal state.
 var strongReads = []story{
-	{name: "a replica that lags", about: "it answers a validated read when it has applied what the primary has confirmed", draw: strongly,
+	{name: "a replica that lags", about: "it answers only after applying the index that the primary confirmed", draw: strongly,
 		bugs: []plant.Bug{plant.StrongIndexIgnored}, tell: func(s *script) {
 			s.tame()
 			p, lag := s.lead(), s.follow()[0]
@@ -27,7 +27,7 @@ var strongReads = []story{
 			s.made(p, "v2")
 			s.expect(s.sget(lag, at(core.LevelReplica), within(time.Second)), "v2", "read_quorum_timeout", "primary_unavailable")
 		}},
-	{name: "an index of an old primary", about: "a primary confirms that it is one before it tells a replica how far to read", draw: func(d *Draw) { strongly(d); d.Replicas = 5 },
+	{name: "an index of an old primary", about: "a primary confirms its role before it gives a replica a read index", draw: func(d *Draw) { strongly(d); d.Replicas = 5 },
 		bugs: []plant.Bug{plant.StrongIndexUnconfirmed}, tell: func(s *script) {
 			s.tame()
 			old, with := s.lead(), s.follow()[0]
@@ -43,11 +43,11 @@ var strongReads = []story{
 			with.deaf--
 			s.mended(old, with)
 		}},
-	{name: "two questions of a replica", about: "a read does not join a question that left before it came", draw: strongly,
+	{name: "two index requests of a replica", about: "a read does not share an index request that was sent before it arrived", draw: strongly,
 		bugs: []plant.Bug{plant.StrongIndexShared}, tell: func(s *script) { s.oldIndex(false) }},
-	{name: "a question of a former life", about: "a restarted replica knows answers to what it asked before from those to its own", draw: strongly,
+	{name: "an index request from before a restart", about: "a restarted replica ignores replies meant for its previous process", draw: strongly,
 		bugs: []plant.Bug{plant.StrongIDsRepeat}, tell: func(s *script) { s.oldIndex(true) }},
-	{name: "a quorum read and an open entry", about: "what may not be committed is not shown", draw: strongly,
+	{name: "a quorum read and an open entry", about: "an entry that may be uncommitted is not returned", draw: strongly,
 		bugs: []plant.Bug{plant.StrongPeekOpen}, tell: func(s *script) {
 			s.tame()
 			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
@@ -100,7 +100,7 @@ var strongReads = []story{
 			old.deaf--
 			s.mended(old)
 		}},
-	{name: "a refusal by an old primary", about: "what a refusal saw is confirmed", draw: strongly,
+	{name: "a refusal by an old primary", about: "a refusal needs the same confirmation as a read", draw: strongly,
 		bugs: []plant.Bug{plant.StrongRefusesUnconfirmed}, tell: func(s *script) {
 			s.tame()
 			old := s.lead()
@@ -116,7 +116,7 @@ var strongReads = []story{
 			old.deaf--
 			s.mended(old)
 		}},
-	{name: "a refusal by what is in flight", about: "a refusal waits until what it saw is committed", draw: strongly,
+	{name: "a refusal based on a pending write", about: "a refusal waits until the state it depends on is committed", draw: strongly,
 		bugs: []plant.Bug{plant.StrongRefusesAtOnce}, tell: func(s *script) {
 			s.tame()
 			p := s.lead()
@@ -132,7 +132,7 @@ var strongReads = []story{
 			s.made(s.away(), "v3", ifNone)
 			s.wait(one)
 		}},
-	{name: "two conditions on one version", about: "the second one is judged by what the first one will have made", draw: strongly,
+	{name: "two conditions on one version", about: "the second is evaluated against the result of the first", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoOverlay}, tell: func(s *script) {
 			v := s.made(s.lead(), "v1")
 			s.hang(100*time.Millisecond, s.follow()...)
@@ -141,7 +141,7 @@ var strongReads = []story{
 			s.expect(s.wait(two), "precondition_failed not_applied")
 			s.shows(s.away(), "v2")
 		}},
-	{name: "a refusal that is repeated", about: "a request that was refused stays so, whatever the key holds later", draw: strongly,
+	{name: "a refusal that is repeated", about: "a refused request stays refused, whatever the key holds later", draw: strongly,
 		bugs: []plant.Bug{plant.StrongRefusalUnlogged}, tell: func(s *script) {
 			s.made(s.lead(), "v1")
 			id := s.key()
@@ -149,7 +149,7 @@ var strongReads = []story{
 			s.expect(s.wait(s.ask(s.lead(), core.OpDelete, strongBucket, "")), "applied")
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
 		}},
-	{name: "a repeat within its window", about: "it is known for what it is to the window's end", draw: func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
+	{name: "a retry within its window", about: "it is recognized until the window ends", draw: func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
 		bugs: []plant.Bug{plant.StrongExpiresEarly}, tell: func(s *script) {
 			id := s.key()
 			s.made(s.lead(), "v1", keyed(id))
@@ -161,7 +161,7 @@ var strongReads = []story{
 			s.expect(s.sput(s.lead(), "v1", keyed(id)), "applied")
 			s.shows(s.away(), "w4")
 		}},
-	{name: "a value that fails its checksum", about: "its store does not answer from it, and mends it", draw: strongly,
+	{name: "a value that fails its checksum", about: "the store repairs it instead of serving it", draw: strongly,
 		tell: func(s *script) {
 			s.tame()
 			bad := s.follow()[0]
@@ -176,9 +176,8 @@ var strongReads = []story{
 		}},
 }
 
-// oldIndex: an answer to a replica's question is late; meanwhile something is written
-// that the replica does not have, and another read comes, to the same process or, after a
-// restart, to the next one.
+// oldIndex delays the reply to a replica's index request. Meanwhile the replica misses a write and gets
+// another read, optionally after a restart.
 func (s *script) oldIndex(restart bool) {
 	s.tame()
 	p, lag := s.lead(), s.follow()[0]

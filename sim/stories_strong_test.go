@@ -10,9 +10,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongStories are of strong mode: who leads, and what a write or a read may show.
+// strongScenarios cover failover, and what writes and reads may return.
 var strongStories = []story{
-	{name: "F01 an old primary goes on", about: "a primary that stood still with a sequenced write neither acks it as if nothing had happened nor answers a read",
+	{name: "F01 an old primary resumes", about: "after a pause it neither wrongly acks its pending write nor answers reads",
 		draw: strongly, bugs: []plant.Bug{plant.StrongNoConfirm, plant.StrongConfirmAny, plant.StrongOldEpoch}, tell: func(s *script) {
 			old := s.lead()
 			s.made(old, "v1")
@@ -31,7 +31,7 @@ var strongStories = []story{
 			s.w.onSend = nil
 			s.wait(put)
 		}},
-	{name: "F02 a primary that hears nothing", about: "it can send and not receive: somebody else leads within a bound, and it serves nobody", draw: strongly, tell: func(s *script) {
+	{name: "F02 a primary that hears nothing", about: "it can send but not receive: it stops serving, and another store takes over in bounded time", draw: strongly, tell: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		for _, n := range s.w.nodes {
@@ -43,7 +43,7 @@ var strongStories = []story{
 		get := s.sget(old, within(time.Second))
 		s.expect(get, "primary_unavailable", "read_quorum_timeout", "no answer")
 	}},
-	{name: "F04 a ring of majorities", about: "every node sees another majority, and one role commits", draw: strongly, tell: func(s *script) {
+	{name: "F04 a ring of majorities", about: "every node sees a different majority, but only one primary commits", draw: strongly, tell: func(s *script) {
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
 		s.cut(ms[0], ms[1])
@@ -54,7 +54,7 @@ var strongStories = []story{
 		s.mend(ms[0], ms[1])
 		s.served()
 	}},
-	{name: "F05 the only one that gossip calls alive", about: "a store that lags leads only with all that was acked", draw: strongly,
+	{name: "F05 only a lagging store looks alive", about: "a lagging store leads only after it has every acked write", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPull, plant.StrongNoBarrier}, tell: func(s *script) {
 			old, lag := s.lead(), s.follow()[1]
 			s.tame()
@@ -68,7 +68,7 @@ var strongStories = []story{
 			s.run(3 * time.Second)
 			s.shows(s.away(), "w4")
 		}},
-	{name: "the longer log is the older one", about: "how far a log goes is told by its epoch first", draw: strongly,
+	{name: "the longer log is the older one", about: "logs are compared by epoch first", draw: strongly,
 		bugs: []plant.Bug{plant.StrongLongestLog}, tell: func(s *script) {
 			s.tame()
 			old, next := s.lead(), s.follow()[0]
@@ -90,7 +90,7 @@ var strongStories = []story{
 				s.wait(c)
 			}
 		}},
-	{name: "F07 an old entry replicated anew", about: "an entry of an older epoch commits only beneath one of the present", draw: strongly,
+	{name: "F07 an old entry replicated again", about: "an entry of an older epoch commits only through one of the current epoch", draw: strongly,
 		bugs: []plant.Bug{plant.StrongOldEpochCommits, plant.StrongNoPrevCheck}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -128,7 +128,7 @@ var strongStories = []story{
 			s.wait(other)
 			ms[0].start()
 		}},
-	{name: "F08 a primary numbers anew", about: "it sends before its own sync, dies, and gives no number of that epoch again", draw: strongly,
+	{name: "F08 a primary loses its unsynced entries", about: "after losing entries it had sent, it never reuses an index of that epoch", draw: strongly,
 		bugs: []plant.Bug{plant.StrongOwnUnsynced, plant.StrongRestartLeads}, tell: func(s *script) {
 			s.tame()
 			old := s.lead()
@@ -150,7 +150,7 @@ var strongStories = []story{
 			s.wait(put)
 			s.moved(s.follow()[0])
 		}},
-	{name: "F13 an append of an epoch that was promised away", about: "it is refused, however late it comes", draw: strongly,
+	{name: "F13 an append below the promised epoch", about: "it is refused, however late it comes", draw: strongly,
 		bugs: []plant.Bug{plant.StrongOldEpoch}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -167,7 +167,7 @@ var strongStories = []story{
 			s.expect(s.wait(put), "precondition_failed not_applied") // it went on to the next primary
 			s.shows(s.away(), "v2")
 		}},
-	{name: "F15 a follower restarts and leads", about: "it forgets nothing that it has acked, committed as far as it knows or not", draw: strongly,
+	{name: "F15 a follower restarts and leads", about: "it keeps everything it acked, even beyond its commit index", draw: strongly,
 		bugs: []plant.Bug{plant.StrongRestartTruncates}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -187,7 +187,7 @@ var strongStories = []story{
 			s.moved(ms[1])
 			s.shows(s.away(), "v1")
 		}},
-	{name: "F16 two judges", about: "two leaders of the group name a primary for one epoch, and one of them is too late", draw: strongly,
+	{name: "F16 two failover controllers", about: "two Raft leaders name a primary for one epoch, and only the first succeeds", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoSwap, plant.StrongEpochKept}, tell: func(s *script) {
 			ms := s.follow()
 			s.made(s.lead(), "v1")
@@ -201,7 +201,7 @@ var strongStories = []story{
 			s.served()
 			s.made(s.away(), "v2")
 		}},
-	{name: "F17 ten minutes without the group", about: "reads and writes go on", draw: strongly, tell: func(s *script) {
+	{name: "F17 ten minutes without Raft", about: "reads and writes continue", draw: strongly, tell: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.w.auth.outage++
 		for range 10 {
@@ -230,7 +230,7 @@ var strongStories = []story{
 			s.w.onSend = nil
 			s.expect(s.wait(get), "v2", "primary_unavailable", "read_quorum_timeout")
 		}},
-	{name: "F20 a read of what failover drops", about: "no read at any level shows what is not committed", draw: strongly,
+	{name: "F20 a read of what failover drops", about: "no read at any level returns uncommitted state", draw: strongly,
 		bugs: []plant.Bug{plant.StrongReadsOverlay, plant.StrongApplyUncommitted, plant.StrongReplyEarly}, tell: func(s *script) {
 			s.tame()
 			ms := append([]*node{s.lead()}, s.follow()...)
@@ -248,7 +248,7 @@ var strongStories = []story{
 		}},
 }
 
-// strongSmall are stories of the shard that drives a partition.
+// strongSmall cover the shard that drives a partition.
 var strongSmall = []story{
 	{name: "a primary's slow disk", about: "it answers from what it has staged, once a majority has it", draw: strongly,
 		bugs: []plant.Bug{plant.StrongOverlayGone}, tell: func(s *script) {
@@ -260,7 +260,7 @@ var strongSmall = []story{
 			s.made(s.lead(), "v3")
 			s.expect(s.sget(s.lead()), "v3")
 		}},
-	{name: "a member that does not lead", about: "a read by the leader is done there, whoever is asked", draw: strongly,
+	{name: "a member that does not lead", about: "it forwards leader reads to the primary", draw: strongly,
 		bugs: []plant.Bug{plant.StrongReadsHere}, tell: func(s *script) {
 			for range 5 {
 				s.made(s.lead(), s.value())
@@ -268,7 +268,7 @@ var strongSmall = []story{
 				s.expect(s.sget(s.follow()[1]), s.last)
 			}
 		}},
-	{name: "two batches of a strong partition", about: "a batch that is durable says nothing of the next one", draw: strongly,
+	{name: "two batches of a strong partition", about: "one durable batch does not make the next one durable", draw: strongly,
 		bugs: []plant.Bug{plant.StrongSyncedAhead, plant.StrongGateIgnored}, tell: func(s *script) {
 			for i := range 12 {
 				s.hang(30*time.Millisecond, s.w.nodes...)
@@ -291,7 +291,7 @@ var strongSmall = []story{
 			s.w.onSend = nil
 			s.shows(s.away(), "v2")
 		}},
-	{name: "no of one copy", about: "what one copy is refused for says nothing of another", draw: strongly,
+	{name: "one copy is refused", about: "refusing one copy of a request does not decide the outcome of another", draw: strongly,
 		bugs: []plant.Bug{plant.StrongCopyIsNo}, tell: func(s *script) {
 			p := s.lead()
 			s.made(p, "v1")

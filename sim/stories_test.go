@@ -9,10 +9,9 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// story is one scripted scenario. It must end well in the product, and badly with each
-// of its bugs planted.
+// scenario is one scripted test. It must pass normally, and fail with each of its bugs planted.
 type story struct {
-	name  string // with the scenario it plays, if it has a number
+	name  string // starts with its ids from docs/SCENARIOS.md, if any
 	about string
 	bugs  []plant.Bug
 	draw  func(d *Draw)
@@ -33,7 +32,7 @@ func (st *story) play(o Options) *script {
 }
 
 var basicStories = []story{
-	{name: "F33 power cut after an ack", about: "all lose power in the moment of the ack, and the value is there afterwards",
+	{name: "F33 power cut after an ack", about: "the value survives when all machines lose power right after the ack",
 		bugs: []plant.Bug{plant.AckBeforeSync}, tell: func(s *script) {
 			s.acked(s.a, "sloppy", "v1")
 			for _, n := range s.w.nodes {
@@ -46,7 +45,7 @@ var basicStories = []story{
 			s.run(2 * time.Second)
 			s.expect(s.get(s.x, "sloppy"), "v1")
 		}},
-	{name: "own disk hangs", about: "a coordinator's own copy counts when it is on disk, not before", bugs: []plant.Bug{plant.OwnAckBeforeSync}, tell: func(s *script) {
+	{name: "own disk hangs", about: "a coordinator's own copy counts only when it is on disk", bugs: []plant.Bug{plant.OwnAckBeforeSync}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v0", onKey("other")) // moves the clock's bound, which the first stamp waits for
 		s.hang(time.Second, s.a)
 		c := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(core.All))
@@ -56,7 +55,7 @@ var basicStories = []story{
 		}
 		s.expect(s.wait(c), "applied")
 	}},
-	{name: "two batches", about: "a batch that is durable says nothing of the next one", bugs: []plant.Bug{plant.SyncCountsAhead}, tell: func(s *script) {
+	{name: "two batches", about: "one durable batch does not make the next one durable", bugs: []plant.Bug{plant.SyncCountsAhead}, tell: func(s *script) {
 		for i := range 5 {
 			s.acked(s.a, "sloppy", "u"+string(rune('a'+i)), onKey("bound"))
 			s.hang(50*time.Millisecond, s.a)
@@ -67,7 +66,7 @@ var basicStories = []story{
 			s.expect(s.wait(two), "applied")
 		}
 	}},
-	{name: "reads while disks hang", about: "no read shows what is on no disk", bugs: []plant.Bug{plant.OwnReadBeforeSync, plant.ReadBeforeSync}, tell: func(s *script) {
+	{name: "reads while disks hang", about: "no read returns a value that is not on any disk", bugs: []plant.Bug{plant.OwnReadBeforeSync, plant.ReadBeforeSync}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.hang(900*time.Millisecond, s.w.nodes...)
 		put := s.ask(s.a, core.OpPut, "sloppy", "v2")
@@ -77,11 +76,11 @@ var basicStories = []story{
 		s.wait(there)
 		s.expect(s.wait(put), "applied", "write_quorum_timeout unknown")
 	}},
-	{name: "F47 one stand-in for two owners", about: "a store counts once, whatever it stands in for", bugs: []plant.Bug{plant.StandInTwice}, tell: func(s *script) {
+	{name: "F47 one fallback for two owners", about: "a store counts once, however many owners it covers for", bugs: []plant.Bug{plant.StandInTwice}, tell: func(s *script) {
 		s.down(s.b, s.c, s.y)
 		s.expect(s.put(s.a, "sloppy", "v1", wOf(3)), "write_quorum_timeout unknown", "replica_failure unknown", "quorum_unavailable not_applied")
 	}},
-	{name: "F72 one ack heard twice", about: "acks count by store", bugs: []plant.Bug{plant.AckTwice}, tell: func(s *script) {
+	{name: "F72 one ack heard twice", about: "acks are counted per store", bugs: []plant.Bug{plant.AckTwice}, tell: func(s *script) {
 		s.hang(1900*time.Millisecond, s.c)
 		s.w.onSend = func(a, _ *node, m *core.Message) verdict {
 			if a == s.b && m.Kind == core.MsgWriteAck {
@@ -92,15 +91,15 @@ var basicStories = []story{
 		}
 		s.put(s.a, "strict", "v1", wOf(3))
 	}},
-	{name: "strict without owners", about: "in a strict write stand-ins count for nothing", bugs: []plant.Bug{plant.StrictCountsHints}, tell: func(s *script) {
+	{name: "strict without owners", about: "fallbacks do not count for a strict write", bugs: []plant.Bug{plant.StrictCountsHints}, tell: func(s *script) {
 		s.down(s.b, s.c)
 		s.expect(s.put(s.a, "strict", "v1"), "write_quorum_timeout unknown", "replica_failure unknown", "quorum_unavailable not_applied")
 	}},
-	{name: "pw owners", about: "pw owners have it before the ack, whatever stands in", bugs: []plant.Bug{plant.PrimaryWritesWaived}, tell: func(s *script) {
+	{name: "pw owners", about: "pw owners have the write before the ack, regardless of fallbacks", bugs: []plant.Bug{plant.PrimaryWritesWaived}, tell: func(s *script) {
 		s.down(s.b, s.c)
 		s.expect(s.put(s.a, "sloppy", "v1", wOf(2), pwOf(2)), "write_quorum_timeout unknown", "replica_failure unknown", "quorum_unavailable not_applied")
 	}},
-	{name: "D6 a start that nobody confirmed", about: "it gives no owner's word, and does not count its own copy",
+	{name: "D6 a start that nobody confirmed", about: "it neither replies as an owner nor counts its own copy",
 		bugs: []plant.Bug{plant.UnconfirmedOwner, plant.UnconfirmedSelf}, tell: func(s *script) {
 			s.down(s.b)
 			s.w.auth.outage++
@@ -112,7 +111,7 @@ var basicStories = []story{
 			s.get(s.a, "strict", within(time.Second))
 			s.put(s.b, "strict", "v2", within(time.Second))
 		}},
-	{name: "F34 a sync fails once", about: "the process ends, and what it had not acked may be gone; what was acked is not", tell: func(s *script) {
+	{name: "F34 a sync fails once", about: "the process exits, and acked writes survive", tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.a.disk.eio = true
 		c := s.ask(s.a, core.OpPut, "sloppy", "v2")
@@ -124,7 +123,7 @@ var basicStories = []story{
 		s.a.start()
 		s.run(time.Second)
 	}},
-	{name: "F35 no space", about: "a store below its reserve refuses values and takes deletes", tell: func(s *script) {
+	{name: "F35 no space", about: "a store below its reserve refuses values but accepts deletes", tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.a.space(+1)
 		s.run(10 * time.Millisecond)
@@ -150,7 +149,7 @@ var basicStories = []story{
 		s.run(time.Millisecond)
 		s.put(s.a, "sloppy", "v1")
 	}},
-	{name: "F49 an actor that a crash has cut off", about: "what a crash has taken from its coordinator and others have keeps its name", bugs: []plant.Bug{plant.ActorSurvivesCrash}, tell: func(s *script) {
+	{name: "F49 an actor after a crash", about: "a dot that the coordinator lost in a crash is never reused", bugs: []plant.Bug{plant.ActorSurvivesCrash}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v0", onKey("other")) // reserves the clock
 		s.hang(100*time.Millisecond, s.a)
 		s.acked(s.a, "sloppy", "v1")
@@ -167,7 +166,7 @@ var basicStories = []story{
 			s.acked(s.a, "sloppy", "v3", with(t))
 			s.expect(s.get(s.b, "sloppy"), "v1 v3")
 		}},
-	{name: "first writes race", about: "who has read that there is nothing, and writes with the context of that answer, replaces nobody",
+	{name: "first writes race", about: "a write with the context of a not-found reply replaces nothing",
 		bugs: []plant.Bug{plant.EmptyContext}, tell: func(s *script) {
 			var seen []*token
 			for _, n := range []*node{s.a, s.b, s.x} {
@@ -185,7 +184,7 @@ var basicStories = []story{
 		s.acked(s.b, "sloppy", "v3", with(t))
 		s.expect(s.get(s.c, "sloppy"), "v2 v3")
 	}},
-	{name: "two sides of a split", about: "writes on both sides are there afterwards",
+	{name: "two sides of a split", about: "writes on both sides survive",
 		bugs: []plant.Bug{plant.JoinDropsConcurrent, plant.MergeReplaces}, tell: func(s *script) {
 			s.cut(s.a, s.b, s.c, s.x, s.y)
 			s.acked(s.a, "sloppy", "v1", wOf(1))
@@ -202,7 +201,7 @@ var basicStories = []story{
 		s.run(15 * time.Second)
 		s.expect(s.get(s.b, "sloppy", rOf(3)), "v2")
 	}},
-	{name: "a delete that one owner missed", about: "deleted stays deleted while a replica has the old value", bugs: []plant.Bug{plant.TombstoneDropped}, tell: func(s *script) {
+	{name: "a delete that one owner missed", about: "the key stays deleted although a replica has the old value", bugs: []plant.Bug{plant.TombstoneDropped}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.down(s.c)
 		s.expect(s.del(s.a, "sloppy"), "applied")
@@ -217,7 +216,7 @@ var basicStories = []story{
 		s.expect(s.put(s.a, "sloppy", "more", fresh), "sibling_limit not_applied")
 		s.expect(s.put(s.a, "sloppy", "all of them", with(s.read(s.a, "sloppy"))), "applied")
 	}},
-	{name: "F53 a tombstone parked in a hint", about: "it arrives after the key was made anew, and takes nothing with it", bugs: []plant.Bug{plant.CountersDrift}, tell: func(s *script) {
+	{name: "F53 a tombstone parked in a hint", about: "it arrives after the key was re-created, and does not delete the new value", bugs: []plant.Bug{plant.CountersDrift}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.down(s.c)
 		s.expect(s.del(s.a, "sloppy"), "applied")
@@ -229,7 +228,7 @@ var basicStories = []story{
 		s.run(10 * time.Second)
 		s.expect(s.get(s.c, "sloppy", rOf(1)), "v2")
 	}},
-	{name: "a hint and its target's disk", about: "a hint goes when its target has it on disk", bugs: []plant.Bug{plant.HintDoneBeforeSync, plant.HintDroppedOnSend, plant.HintsNeverOffered}, tell: func(s *script) {
+	{name: "a hint and its target's disk", about: "a hint is dropped only when its target has it on disk", bugs: []plant.Bug{plant.HintDoneBeforeSync, plant.HintDroppedOnSend, plant.HintsNeverOffered}, tell: func(s *script) {
 		s.down(s.c)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.c.start()
@@ -237,7 +236,7 @@ var basicStories = []story{
 		s.hang(5*time.Second, s.c)
 		s.run(8 * time.Second)
 	}},
-	{name: "F78 a hint rewritten on its way", about: "the old hand-off's end does not take the new hint", bugs: []plant.Bug{plant.HintGeneration}, tell: func(s *script) {
+	{name: "F78 a hint rewritten on its way", about: "completing the old hand-off does not drop the new hint", bugs: []plant.Bug{plant.HintGeneration}, tell: func(s *script) {
 		s.down(s.c)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.keep(s.c, s.x, core.MsgHintDone)
@@ -259,7 +258,7 @@ var basicStories = []story{
 		s.hang(20*time.Second, s.x)
 		s.c.start()
 		s.run(10 * time.Second)
-		s.down(s.x) // it knows that the hint is delivered, its disk does not
+		s.down(s.x) // the hint's removal is not on disk yet
 		s.hang(0, s.x)
 		s.x.start()
 		if s.x.eng.hintCount() != 1 {
@@ -269,7 +268,7 @@ var basicStories = []story{
 		s.run(10 * time.Second)
 		s.expect(s.get(s.c, "sloppy", rOf(3)), "v2")
 	}},
-	{name: "a hint of two coordinators", about: "a stand-in joins what it is given with what it keeps", bugs: []plant.Bug{plant.HintReplaced}, tell: func(s *script) {
+	{name: "a hint of two coordinators", about: "a fallback joins a new hint with the one it holds", bugs: []plant.Bug{plant.HintReplaced}, tell: func(s *script) {
 		s.cut(s.x, s.a, s.b, s.c, s.y)
 		s.cut(s.y, s.a, s.b, s.c)
 		s.acked(s.x, "sloppy", "v1", wOf(1))
@@ -277,7 +276,7 @@ var basicStories = []story{
 		s.run(5 * time.Second)
 		s.acked(s.y, "sloppy", "v2", wOf(2))
 	}},
-	{name: "F48 a stand-in hands off and stands in again", about: "its second dot covers nothing of its first", bugs: []plant.Bug{plant.FallbackKeepsActor}, tell: func(s *script) {
+	{name: "F48 a fallback hands off and coordinates again", about: "its second dot does not cover its first", bugs: []plant.Bug{plant.FallbackKeepsActor}, tell: func(s *script) {
 		s.cut(s.x, s.a, s.b, s.c, s.y)
 		s.acked(s.x, "sloppy", "v1", wOf(1))
 		s.mend(s.x, s.a, s.b, s.c)
@@ -288,7 +287,7 @@ var basicStories = []story{
 		s.cut(s.x, s.a, s.b, s.c)
 		s.acked(s.x, "sloppy", "v2", wOf(1), fresh)
 	}},
-	{name: "a stand-in without room", about: "what it could not keep itself it never names as seen", bugs: []plant.Bug{plant.ActorAfterLostHint},
+	{name: "a fallback without space", about: "its contexts never cover a write that it could not store", bugs: []plant.Bug{plant.ActorAfterLostHint},
 		draw: func(d *Draw) { d.HintBytes = 900 }, tell: func(s *script) {
 			s.cut(s.x, s.a, s.b, s.c, s.y)
 			s.cut(s.y, s.a, s.b, s.c)
@@ -298,20 +297,20 @@ var basicStories = []story{
 			s.put(s.x, "sloppy", "v1", wOf(1))
 			s.put(s.x, "sloppy", "v2", wOf(1), fresh)
 		}},
-	{name: "F46 a session after a sloppy write", about: "an owner without it says so, and never answers with less", bugs: []plant.Bug{plant.SessionIgnored}, tell: func(s *script) {
+	{name: "F46 a session after a sloppy write", about: "an owner that lacks the write fails rather than return older state", bugs: []plant.Bug{plant.SessionIgnored}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v0")
 		s.cut(s.x, s.a, s.b, s.c)
 		s.cut(s.y, s.a, s.b, s.c)
 		t := s.acked(s.x, "sloppy", "v1", wOf(2), fresh)
 		s.expect(s.get(s.a, "sloppy", rOf(1), after(t), within(time.Second)), "stale_replica", "read_quorum_timeout", "quorum_unavailable")
 	}},
-	{name: "a stand-in that holds nothing", about: "its silence is no reply", bugs: []plant.Bug{plant.FallbackAbsence}, tell: func(s *script) {
+	{name: "a fallback that holds nothing", about: "it does not count as a reply", bugs: []plant.Bug{plant.FallbackAbsence}, tell: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.run(time.Second)
 		s.down(s.b, s.c)
 		s.expect(s.get(s.a, "sloppy", rOf(2), within(time.Second)), "quorum_unavailable", "read_quorum_timeout")
 	}},
-	{name: "E11 a read that has shown it", about: "strict reads never go back to before a write that was never acked", bugs: []plant.Bug{plant.NoWriteBack}, tell: func(s *script) {
+	{name: "E11 a read of an unacked write", about: "later strict reads do not lose an unacked write that one has returned", bugs: []plant.Bug{plant.NoWriteBack}, tell: func(s *script) {
 		s.acked(s.a, "strict", "v1")
 		s.lose(s.a, core.MsgWrite, core.MsgHint)
 		s.hush()
@@ -321,14 +320,14 @@ var basicStories = []story{
 		s.down(s.a)
 		s.get(s.b, "strict")
 	}},
-	{name: "an owner that may have applied it", about: "nobody says not_applied any more", bugs: []plant.Bug{plant.NotAppliedForgets}, tell: func(s *script) {
+	{name: "an owner that may have applied it", about: "the write is never reported as not_applied", bugs: []plant.Bug{plant.NotAppliedForgets}, tell: func(s *script) {
 		s.lose(s.a, core.MsgForwarded, core.MsgWrite, core.MsgHint)
 		c := s.ask(s.x, core.OpPut, "strict", "v1")
 		s.run(50 * time.Millisecond)
 		s.down(s.b, s.c)
 		s.expect(s.wait(c), "replica_failure unknown", "write_quorum_timeout unknown")
 	}},
-	{name: "a write sent twice", about: "the second time it is where it stands, and its answer covers nothing beside it",
+	{name: "a write sent twice", about: "the retry mints nothing, and its reply covers no other sibling",
 		bugs: []plant.Bug{plant.ResentContext, plant.ResentMintedAgain}, tell: func(s *script) {
 			s.acked(s.a, "sloppy", "v1", idOf(7))
 			s.acked(s.a, "sloppy", "v2", fresh)
@@ -350,7 +349,7 @@ func (s *script) expectMissing(r *core.Reply) {
 	}
 }
 
-// Every scenario that the code can reach, as a script.
+// TestScenarios runs every scripted scenario.
 func TestScenarios(t *testing.T) {
 	for i := range stories {
 		st := &stories[i]

@@ -83,7 +83,7 @@ func drawReply(c *call, r *core.Reply, wall int64) string {
 	return out
 }
 
-// valueName is the part of a value that is unique.
+// valueName returns the unique prefix of a value.
 func valueName(v []byte) string {
 	name, _, _ := strings.Cut(string(v), " ")
 	return name

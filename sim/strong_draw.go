@@ -8,17 +8,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// StrongDraw is what a seed made of strong mode's options.
+// StrongDraw is the random configuration of strong mode.
 type StrongDraw struct {
 	On         bool          `json:"on"` // there is a strong bucket
 	Heartbeat  time.Duration `json:"heartbeat_ns"`
-	Silence    time.Duration `json:"silence_ns"` // after which a primary is called silent
-	Window     time.Duration `json:"window_ns"`  // in which request ids are known
+	Silence    time.Duration `json:"silence_ns"` // timeout after which a primary is reported as silent
+	Window     time.Duration `json:"window_ns"`  // how long request ids are remembered
 	LogEntries int           `json:"log_entries"`
 	InFlight   int           `json:"in_flight"`
 	SliceRows  int           `json:"slice_rows"`
-	KeyWrites  int           `json:"key_writes"` // of one key that may wait
-	Lease      time.Duration `json:"lease_ns"`   // lent to primaries; 0: none
+	KeyWrites  int           `json:"key_writes"` // limit on pending writes per key
+	Lease      time.Duration `json:"lease_ns"`   // 0: no leases
 }
 
 func (s *StrongDraw) draw(r *rand.Rand) {
@@ -27,7 +27,7 @@ func (s *StrongDraw) draw(r *rand.Rand) {
 	s.Window = []time.Duration{10 * time.Minute, 10 * time.Minute, time.Minute, 15 * time.Second}[r.IntN(4)]
 	s.LogEntries = []int{8192, 200, 40, 12}[r.IntN(4)]
 	s.InFlight = []int{1024, 1024, 3, 1}[r.IntN(4)]
-	s.SliceRows = []int{256, 32, 8}[r.IntN(3)] // a scrub reads one slice a second, and must be through before the settling ends
+	s.SliceRows = []int{256, 32, 8}[r.IntN(3)] // a scrub reads one slice a second and must finish within settleBound
 	s.KeyWrites = []int{64, 64, 2}[r.IntN(3)]
 	s.Lease = []time.Duration{0, time.Second, 2 * time.Second}[r.IntN(3)]
 }
@@ -37,7 +37,7 @@ func (s *StrongDraw) options() strong.Options {
 		InFlight: s.InFlight, SliceRows: s.SliceRows, KeyInFlight: s.KeyWrites, Lease: s.Lease}
 }
 
-// hasStrong tells whether the world has a strong bucket: some workload uses it.
+// hasStrong reports whether any workload uses the strong bucket.
 func (d *Draw) hasStrong() bool {
 	return slices.ContainsFunc(strongWorkloads, func(l workload) bool { return d.Workloads[l.name] > 0 })
 }

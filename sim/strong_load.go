@@ -12,46 +12,46 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// strongBucket is there from the start in worlds that have strong mode.
+// strongBucket exists from the start in runs that use strong mode.
 const strongBucket = "strong"
 
-// strongTry is one operation of a client on a strong bucket, with all its copies.
+// strongTry is one client operation on a strong bucket, including its retries.
 type strongTry struct {
-	name      string // of its value, or what it does
+	name      string // the name of its value, or a description
 	key       string
 	partition uint32
-	op        int // in the history
+	op        int // index in the history
 	read      bool
 	level     core.Level
-	epoch     uint64 // of the active configuration when it began, 0: there was none
+	epoch     uint64 // the active epoch when it began; 0: none
 	id        strong.RequestID
-	copies    int // sent
-	waiting   int // of them, without an answer
-	refused   int // of them, answered "no"
+	copies    int // copies sent
+	waiting   int // copies not yet answered
+	refused   int // copies answered not_applied
 	decided   bool
 	code      core.Code
-	at        strong.Position // where it took effect, as seen from inside
+	at        strong.Position // the log position at which it took effect
 	lock      *lockOrder
 }
 
-// refusedAll: its client was told that it was not applied, and rightly took it for final.
+// refusedAll reports whether the client got a final refusal.
 func (s *strongTry) refusedAll() bool { return s.decided && s.code != core.OK }
 
 // strongSeen is what a client remembers of a key.
 type strongSeen struct {
 	version strong.Version
-	value   string // name; empty: nothing was there
+	value   string // the value's name; empty: not found
 	list    string // W2: the elements
 }
 
-// askStrong gives a request on the strong bucket to a node.
+// askStrong is ask for the strong bucket.
 func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *call {
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now}
 	if len(req.Key) == 0 {
 		l.send(w, c)
 		return c
 	}
-	if old := w.strong.byID[req.StrongID]; old != nil && !req.StrongID.IsZero() { // one more copy of it
+	if old := w.strong.byID[req.StrongID]; old != nil && !req.StrongID.IsZero() { // a retry
 		c.strong, c.op = old, old.op
 		l.copyStrong(w, c)
 		return c
@@ -109,7 +109,7 @@ func (l *load) copyStrong(w *World, c *call) {
 	l.send(w, c)
 }
 
-// strongAnswered: a copy of the operation has its answer, or with no reply never gets it.
+// strongAnswered completes one copy of an operation. r is nil if no reply arrived.
 func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	s.waiting--
@@ -166,27 +166,25 @@ func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
 	}
 }
 
-// lateAnswer: another copy was answered before. Copies of one request agree.
+// lateAnswer checks that a reply agrees with the earlier reply to another copy of the request.
 func (l *load) lateAnswer(w *World, c *call, r *core.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	switch {
 	case r == nil || r.Outcome == core.Unknown:
 	case r.Outcome == core.Applied && s.code != core.OK:
-		w.violate(w.strong.about(s, "S12", "one copy was answered %v, another is applied as %v", s.code, r.Strong.Version))
+		w.violate(w.strong.about(s, "S12", "one copy returned %v, but another was applied as %v", s.code, r.Strong.Version))
 	case r.Outcome == core.Applied && versionText(r.Strong.Version) != op.Version:
 		w.violate(w.strong.about(s, "S12", "one copy was applied as %s, another as %v", op.Version, r.Strong.Version))
 	case r.Code == core.PreconditionFailed && s.code == core.OK:
-		w.violate(w.strong.about(s, "S12", "it was applied as %s, and a copy of it is refused with %v (F22)", op.Version, r.Code))
+		w.violate(w.strong.about(s, "S12", "it was applied as %s, but a copy was refused with %v (F22)", op.Version, r.Code))
 	}
 }
 
-// strongTries is how many copies a client makes of a request that it gets no good answer
-// to.
+// strongTries is the number of copies after which a client stops retrying.
 const strongTries = 5
 
-// againStrong may send the operation again: under its id, through other nodes, and each
-// time twice. Without an id only what was refused for certain goes again, as a new
-// operation would; that is left to the workload.
+// againStrong may retry an operation that has a request id, sending two copies to random nodes. Operations
+// without an id are not retried.
 func (l *load) againStrong(w *World, c *call, open bool) {
 	s := c.strong
 	if s.id.IsZero() || s.copies >= strongTries || l.stopped || !open && !chance(l.rand, 0.5) {
@@ -207,7 +205,7 @@ func (l *load) againStrong(w *World, c *call, open bool) {
 		w.probe.hit(pStrongResent)
 		req := *c.req
 		next := &call{op: c.op, client: c.client, node: to, req: &req, strong: s, began: w.now}
-		if d := between(l.rand, 0, 2*time.Second); l.rand.IntN(3) == 0 { // after somebody else's write, perhaps (F23)
+		if d := between(l.rand, 0, 2*time.Second); l.rand.IntN(3) == 0 { // delay it, so that another write may come first (F23)
 			s.copies++
 			s.waiting++
 			w.do(d, func() { next.began = w.now; l.send(w, next) })
@@ -234,7 +232,7 @@ func (l *load) strongRead(w *World, c *call, r *core.Reply) {
 		op.Version = versionText(r.Strong.Version)
 	}
 	level := s.level
-	if level == core.LevelLease && r.Strong != nil { // how it was done
+	if level == core.LevelLease && r.Strong != nil { // the level that was actually used
 		level = r.Strong.Level
 	}
 	w.probe.n[pReadLeader+probe(min(max(level, core.LevelLeader)-core.LevelLeader, 4))]++
@@ -267,11 +265,11 @@ func versionText(v strong.Version) string {
 }
 
 func parseCount(b []byte) (n int64) {
-	_, _ = fmt.Sscan(string(b), &n) // what is no number counts as 0, and fails the sum
+	_, _ = fmt.Sscan(string(b), &n) // a malformed number counts as 0 and fails the sum check
 	return n
 }
 
-// newID is an Idempotency-Key as a client of this moment makes it.
+// newID returns a new Idempotency-Key stamped with n's wall clock.
 func (l *load) newID(w *World, n *node) strong.RequestID {
 	l.reqSeq++
 	text := fmt.Sprintf("%d-%x.%x", n.wall(), w.opt.Seed, l.reqSeq)

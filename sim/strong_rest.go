@@ -9,10 +9,10 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// What strong partitions come to at rest: an active primary, sets that are the first
-// stores of the list, nothing left to learn, and every store with the whole log applied.
+// A strong partition has settled when it has an active primary, one member set equal to its replica list,
+// no learners, and the whole log applied at every member.
 
-// strongPending names what keeps strong partitions from rest.
+// strongPending describes the strong partitions that have not settled.
 func (w *World) strongPending() (out []string) {
 	for p := range w.auth.state.Partitions {
 		part := &w.auth.state.Partitions[p]
@@ -28,10 +28,10 @@ func (w *World) strongPending() (out []string) {
 			say("it has no active primary")
 			continue
 		case len(c.Sets) > 1 || len(c.Learners) > 0:
-			say("a change of its stores is under way")
+			say("a membership change is in progress")
 			continue
 		case !sameStores(c.Sets[0], part.Replicas):
-			say("its set is not its list")
+			say("its member set differs from its replica list")
 			continue
 		}
 		sp := w.strong.part(uint32(p))
@@ -48,7 +48,7 @@ func (w *World) strongPending() (out []string) {
 				say("%s has applied %d of %d", n.name, applied, len(sp.log))
 				break
 			} else if r.hard.Diverged || r.rotten() > 0 || n.eng.drift.live() && n.eng.drift.p == uint32(p) {
-				say("%s has damaged values", n.name) // a damaged entry of the log is met when it is read
+				say("%s has damaged values", n.name) // damaged log entries are found only when read
 				break
 			}
 		}
@@ -60,7 +60,7 @@ func sameStores(a, b []hashring.SID) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(s hashring.SID) bool { return !slices.Contains(b, s) })
 }
 
-// verifyStrong holds what every member has applied against the committed sequence.
+// verifyStrong checks every member's applied state against the committed log.
 func (w *World) verifyStrong() {
 	for p := range w.auth.state.Partitions {
 		c := w.auth.state.Partitions[p].Strong
@@ -83,7 +83,7 @@ func (w *World) verifyStrong() {
 func (w *World) sameAsLog(n *node, p uint32, sp *strongPart, r *strongRows) {
 	values := r.values()
 	keys := make([]string, 0, len(sp.effects))
-	for key := range sp.effects { // order-free: they are sorted
+	for key := range sp.effects { // order-free: sorted below
 		keys = append(keys, key)
 	}
 	slices.Sort(keys)
@@ -94,22 +94,22 @@ func (w *World) sameAsLog(n *node, p uint32, sp *strongPart, r *strongRows) {
 			return
 		}
 	}
-	for k, v := range values { // order-free: any that is too much
+	for k, v := range values { // order-free: any extra key
 		if sp.valueAt(k.key, r.hard.Applied) == nil && v.Live() {
-			w.violate(Violation{Check: "strong", Kind: "PHANTOM", Bucket: strongBucket, Key: k.key, Detail: fmt.Sprintf("p%d: %s has %s, and the log has nothing", p, n.name, drawValue(v))})
+			w.violate(Violation{Check: "strong", Kind: "PHANTOM", Bucket: strongBucket, Key: k.key, Detail: fmt.Sprintf("p%d: %s has %s, which is not in the log", p, n.name, drawValue(v))})
 			return
 		}
 	}
 }
 
-// readStrong reads every key once more at every level: whoever has a majority serves (L1).
+// readStrong checks that every key is readable, cycling through the read levels (L1).
 func (w *World) readStrong() {
 	if w.strong.bucket == 0 {
 		return
 	}
 	var keys []string
 	for p := range w.draw.Partitions {
-		for key := range w.strong.part(uint32(p)).effects { // order-free: they are sorted
+		for key := range w.strong.part(uint32(p)).effects { // order-free: sorted below
 			keys = append(keys, key)
 		}
 	}
@@ -138,7 +138,7 @@ func (w *World) readStrong() {
 		}
 		keys = append(again, keys[len(batch):]...)
 		if w.now >= end && len(keys) > 0 {
-			w.violate(Violation{Check: "liveness", Kind: "L1", Bucket: strongBucket, Key: keys[0][1:], Detail: fmt.Sprintf("%d keys of the strong bucket cannot be read %v after the healing", len(keys), readBound)})
+			w.violate(Violation{Check: "liveness", Kind: "L1", Bucket: strongBucket, Key: keys[0][1:], Detail: fmt.Sprintf("%d keys of the strong bucket cannot be read %v after healing", len(keys), readBound)})
 		}
 	}
 }

@@ -11,36 +11,36 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongTruth watches strong partitions from outside: what every store stages, and what
-// that makes of the one committed sequence.
+// strongTruth is the ground truth for strong partitions. It observes what every store stages and
+// reconstructs the committed log.
 type strongTruth struct {
 	w      *World
 	bucket hashring.BucketID // 0: there is no strong bucket
 	parts  map[uint32]*strongPart
 	tries  map[string]*strongTry // writes by the name of their value
 	byID   map[strong.RequestID]*strongTry
-	names  map[versionOf]string // of values, as clients have seen them
-	// drifted are the values that have changed by themselves, in order.
+	names  map[versionOf]string // names of the values that clients have seen
+	// drifted lists the injected drifts in order.
 	drifted []*drift
 }
 
-// versionOf names a version: those of other partitions may be alike.
+// versionOf qualifies a version with its key, since versions repeat across partitions.
 type versionOf struct {
 	key string
 	strong.Version
 }
 
-// strongPart is what is known of one partition.
+// strongPart is the ground truth for one partition.
 type strongPart struct {
 	created  map[strong.Position]*strong.Entry
 	log      []*strong.Entry            // committed, from index 1
-	effects  map[string][]*strong.Entry // of them, by key
+	effects  map[string][]*strong.Entry // committed effects, by key
 	requests map[strong.RequestID]uint64
 	views    map[*node]*strongView
 	configs  map[uint64]*strongConfig // by epoch
-	epoch    uint64                   // the newest of them
-	alone    bool                     // some set was of one store
-	lost     map[hashring.SID]uint64  // stores that are gone, or have left: how far their logs were durable
+	epoch    uint64                   // the latest epoch
+	alone    bool                     // some set has had only one store
+	lost     map[hashring.SID]uint64  // last durable index of each store that was lost or has left
 }
 
 // strongConfig is a configuration that was committed.
@@ -49,11 +49,11 @@ type strongConfig struct {
 	primary hashring.SID
 }
 
-// strongView is the log of a running process as it has staged it.
+// strongView is a running process's log, including staged entries.
 type strongView struct {
 	entries map[uint64]*strong.Entry
 	hard    strong.Hard
-	seen    uint64 // committed entries that were looked at
+	seen    uint64 // highest committed index checked so far
 }
 
 func (t *strongTruth) init(w *World) {
@@ -70,7 +70,7 @@ func (t *strongTruth) part(p uint32) *strongPart {
 	return s
 }
 
-// published keeps the configurations that there were (S1).
+// published records and checks each new configuration (S1).
 func (t *strongTruth) published(s *hashring.State) {
 	for p := range s.Partitions {
 		c := s.Partitions[p].Strong
@@ -82,13 +82,13 @@ func (t *strongTruth) published(s *hashring.State) {
 		switch {
 		case old != nil && old.StrongConfig == c:
 		case c.Epoch < sp.epoch:
-			t.wrong(uint32(p), "S1", "the ring goes back to epoch %d, and has had %d", c.Epoch, sp.epoch)
+			t.wrong(uint32(p), "S1", "the ring went back to epoch %d from %d", c.Epoch, sp.epoch)
 		case old == nil:
 			sp.epoch = c.Epoch
 			sp.alone = sp.alone || slices.ContainsFunc(c.Sets, func(set []hashring.SID) bool { return len(set) == 1 })
 			sp.configs[c.Epoch] = &strongConfig{c, s.Partitions[p].Primary}
 		case old.primary != s.Partitions[p].Primary || !slices.EqualFunc(old.Sets, c.Sets, slices.Equal):
-			t.wrong(uint32(p), "S1", "two configurations of epoch %d: %s led the first one, and now %s", c.Epoch, t.w.name(old.primary), t.w.auth.drawConfig(uint32(p)))
+			t.wrong(uint32(p), "S1", "epoch %d has two configurations: the first had primary %s, the second is %s", c.Epoch, t.w.name(old.primary), t.w.auth.drawConfig(uint32(p)))
 		default:
 			old.StrongConfig = c
 		}
@@ -99,7 +99,7 @@ func (t *strongTruth) wrong(p uint32, rule, format string, args ...any) {
 	t.w.violate(Violation{Check: "strong", Kind: rule, Detail: fmt.Sprintf("p%d: ", p) + fmt.Sprintf(format, args...)})
 }
 
-// view of a process that has begun from what is on its disk.
+// view returns n's view of partition p, initializing it from disk.
 func (t *strongTruth) view(n *node, p uint32) *strongView {
 	sp := t.part(p)
 	v := sp.views[n]
@@ -116,12 +116,12 @@ func (t *strongTruth) view(n *node, p uint32) *strongView {
 
 // died forgets what a process had staged.
 func (t *strongTruth) died(n *node) {
-	for _, sp := range t.parts { // order-free: each by itself
+	for _, sp := range t.parts { // order-free: entries are independent
 		delete(sp.views, n)
 	}
 }
 
-// lostStore remembers how far a store that is gone had come: what it acked was acked.
+// lostStore records the log length of a lost store, whose earlier acks remain valid.
 func (t *strongTruth) lostStore(n *node, e *engine) {
 	for p := range e.parts {
 		if r := e.parts[p].strong; r != nil {
@@ -139,8 +139,8 @@ func (r *strongRows) lastIndex() uint64 {
 	return i
 }
 
-// stepped looks at what a step staged for strong partitions. It is called before the
-// engine knows of it, so that views begin from what was there before.
+// stepped checks what a step staged for strong partitions. It must run before the batch reaches the
+// engine, so that new views start from the previous state.
 func (t *strongTruth) stepped(n *node, c *core.Core, b *core.Batch) {
 	if b == nil {
 		b = &core.Batch{}
@@ -154,7 +154,7 @@ func (t *strongTruth) stepped(n *node, c *core.Core, b *core.Batch) {
 		from = to
 	}
 	c.StrongCommits(func(p uint32, commit uint64) {
-		if v := t.view(n, p); commit > v.hard.Commit { // what is held back says so later
+		if v := t.view(n, p); commit > v.hard.Commit { // the commit index may be written lazily
 			v.hard.Commit = commit
 			t.committed(n, p, v)
 		}
@@ -169,7 +169,7 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 		case strong.PutEntry:
 			t.create(n, p, w.Entry)
 			if c := t.part(p).configs[w.Entry.Epoch]; w.Entry.Kind == strong.Barrier && v.hard.Diverged && c != nil && c.primary == n.sid && v.hard.Promised == w.Entry.Epoch && v.entries[w.Entry.Index] == nil {
-				t.wrong(p, "D5", "%s leads epoch %d, and its values are wrong", n.name, w.Entry.Epoch)
+				t.wrong(p, "D5", "%s leads epoch %d although its values have diverged", n.name, w.Entry.Epoch)
 			}
 			v.entries[w.Entry.Index] = w.Entry
 		case strong.CutTail:
@@ -179,7 +179,7 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 			for i := range v.entries { // order-free: the greatest
 				had = max(had, i)
 			}
-			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i >= w.Index }) // order-free: each by itself
+			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i >= w.Index }) // order-free: entries are independent
 		case strong.PutHard:
 			if w.Hard.Promised < v.hard.Promised {
 				t.wrong(p, "S2", "%s promises %d after %d", n.name, w.Hard.Promised, v.hard.Promised)
@@ -187,16 +187,16 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 			if w.Hard.Diverged && !v.hard.Diverged {
 				t.foundOut(n, p)
 				if t.w.probe.n[pValueRot]+t.w.probe.n[pStrongDamage]+t.w.probe.n[pDrifted] == 0 {
-					t.wrong(p, "D5", "%s finds its values wrong, and nothing was damaged", n.name)
+					t.wrong(p, "D5", "%s reports diverged values, but no damage was injected", n.name)
 				}
 			}
 			if w.Hard.Generation != v.hard.Generation {
 				t.w.probe.hit(pSnapshot)
-				v.seen = w.Hard.Base.Index // what it had of the log before counts for nothing
+				v.seen = w.Hard.Base.Index // the snapshot replaces its log
 			}
-			if r := n.eng.parts[p].strong; r != nil && (w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)) { // it leaves, and drops what it had
+			if r := n.eng.parts[p].strong; r != nil && (w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)) { // the store leaves and drops its log
 				sp := t.part(p)
-				sp.lost[n.sid] = max(sp.lost[n.sid], r.lastIndex(), had) // some of it may be on its way to the disk
+				sp.lost[n.sid] = max(sp.lost[n.sid], r.lastIndex(), had) // include entries that are still being synced
 			}
 			v.hard, hard = w.Hard, true
 		}
@@ -204,9 +204,9 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 	if hard {
 		t.committed(n, p, v)
 	}
-	for i := range list { // last, since what is cut off may have been committed in this step
+	for i := range list { // last, because this step may have committed the entries it removes
 		if w := &list[i].Write; w.Kind == strong.CutHead {
-			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i <= w.Index }) // order-free: each by itself
+			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i <= w.Index }) // order-free: entries are independent
 			t.w.probe.hit(pLogCut)
 		}
 	}
@@ -216,18 +216,18 @@ func cutsTail(list []core.StrongWrite) bool {
 	return slices.ContainsFunc(list, func(w core.StrongWrite) bool { return w.Kind == strong.CutTail })
 }
 
-// installs: a store that takes a snapshot, or leaves, drops its whole log; anything else
-// must not truncate what is committed (S8).
+// installs checks a truncation of committed entries. Only a store that installs a snapshot or leaves the
+// partition may do that (S8).
 func (t *strongTruth) installs(n *node, p uint32, index uint64, v *strongView, list []core.StrongWrite) {
 	for i := range list {
 		if w := &list[i].Write; w.Kind == strong.PutHard && (w.Hard.Generation != v.hard.Generation || w.Hard.Base.Index >= index || w.Hard.Commit < index && w.Hard.Base.Index == 0) {
 			return
 		}
 	}
-	t.wrong(p, "S8", "%s truncates from %d, and knows %d to be committed", n.name, index, v.hard.Commit)
+	t.wrong(p, "S8", "%s truncates from index %d, but its commit index is %d", n.name, index, v.hard.Commit)
 }
 
-// create holds every entry ever made to S3.
+// create checks that no two different entries share a position (S3).
 func (t *strongTruth) create(n *node, p uint32, e *strong.Entry) {
 	sp := t.part(p)
 	old := sp.created[e.At()]
@@ -235,7 +235,7 @@ func (t *strongTruth) create(n *node, p uint32, e *strong.Entry) {
 	case old == nil:
 		sp.created[e.At()] = e
 	case old != e && !sameEntry(old, e):
-		t.wrong(p, "S3", "%s has %v, and %v was made before", n.name, e, old)
+		t.wrong(p, "S3", "%s has %v, but %v was already created at that position", n.name, e, old)
 	}
 }
 
@@ -256,27 +256,27 @@ func sameValue(a, b *strong.Value) bool {
 	return a.Version == b.Version && a.Counter == b.Counter && bytes.Equal(a.Data, b.Data)
 }
 
-// committed holds what a store takes for committed to the one sequence.
+// committed checks a store's committed entries against the committed log.
 func (t *strongTruth) committed(n *node, p uint32, v *strongView) {
 	sp := t.part(p)
 	for ; v.seen < v.hard.Commit; v.seen++ {
 		i := v.seen + 1
 		e := v.entries[i]
 		switch {
-		case e == nil && i <= v.hard.Base.Index: // cut off before this process began
+		case e == nil && i <= v.hard.Base.Index: // compacted before this process started
 			v.seen = v.hard.Base.Index - 1
 		case e == nil:
-			t.wrong(p, "S9", "%s knows %d to be committed and does not have it", n.name, i)
+			t.wrong(p, "S9", "%s considers entry %d committed but does not have it", n.name, i)
 			v.seen = v.hard.Commit
 			return
 		case int(i) <= len(sp.log):
 			if old := sp.log[i-1]; old != e && !sameEntry(old, e) {
-				t.wrong(p, "S5", "%s has committed %v, and %v was", n.name, e, old)
+				t.wrong(p, "S5", "%s committed %v, but %v was already committed there", n.name, e, old)
 			}
 		case int(i) == len(sp.log)+1:
 			t.commit(n, p, sp, v, e)
 		default:
-			t.wrong(p, "S5", "%s has committed %v, and nobody %d", n.name, e, len(sp.log)+1)
+			t.wrong(p, "S5", "%s committed %v, but no store has committed entry %d", n.name, e, len(sp.log)+1)
 			return
 		}
 	}
@@ -292,7 +292,7 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 		t.w.note("%s: p%d commits %v", n.name, p, e)
 	}
 	if !t.onMajority(p, e.At()) {
-		t.wrong(p, "S5", "%s takes %v for committed, and no configuration has it on a majority of the disks of each set", n.name, e)
+		t.wrong(p, "S5", "%s considers %v committed, but no configuration has it on a majority of the disks of each set", n.name, e)
 	}
 	if e.Kind != strong.Effect {
 		return
@@ -313,13 +313,13 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 	if try != nil {
 		try.at = e.At()
 		if try.refusedAll() {
-			t.w.violate(t.about(try, "S14", "it was answered %v, and took effect at %v", try.code, e.At()))
+			t.w.violate(t.about(try, "S14", "it returned %v but took effect at %v", try.code, e.At()))
 		}
 	}
 }
 
-// onMajority tells whether some configuration from the entry's epoch on has the entry on
-// a majority of the disks of each set.
+// onMajority reports whether some configuration of the entry's epoch or later has the entry on a majority
+// of the disks of each set.
 func (t *strongTruth) onMajority(p uint32, at strong.Position) bool {
 	sp := t.part(p)
 	for epoch, c := range sp.configs { // order-free: any of them
@@ -345,8 +345,7 @@ func (t *strongTruth) durableIn(p uint32, c *hashring.StrongConfig, at strong.Po
 	return true
 }
 
-// onDisk tells whether a store has an entry durably, or what came of it, or had it when
-// it was lost.
+// onDisk reports whether a store has an entry or its effect on disk, or had it when it was lost.
 func (t *strongTruth) onDisk(p uint32, sid hashring.SID, at strong.Position) bool {
 	n := t.w.holder(sid)
 	if n == nil || t.part(p).lost[sid] >= at.Index {
@@ -360,7 +359,7 @@ func (t *strongTruth) onDisk(p uint32, sid hashring.SID, at strong.Position) boo
 	return e != nil && e.Epoch == at.Epoch || r.hard.Applied >= at.Index && r.hard.Base.Index >= at.Index
 }
 
-// valueAt is what the key holds once the log up to index is applied.
+// valueAt returns the key's value after the log is applied up to index.
 func (sp *strongPart) valueAt(key string, index uint64) *strong.Value {
 	list := sp.effects[key]
 	for i := len(list) - 1; i >= 0; i-- {

@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// answered holds an answer against the committed sequence.
+// answered checks a reply against the committed log.
 func (t *strongTruth) answered(c *call, r *core.Reply) {
 	s, sp := c.strong, t.part(c.strong.partition)
 	switch {
@@ -18,18 +18,18 @@ func (t *strongTruth) answered(c *call, r *core.Reply) {
 		}
 		at := r.Strong.Applied
 		if int(at) > len(sp.log) {
-			t.w.violate(t.about(s, "S9", "a read at %d, and %d entries are committed", at, len(sp.log)))
+			t.w.violate(t.about(s, "S9", "served at index %d, but only %d entries are committed", at, len(sp.log)))
 			return
 		}
 		if want := sp.valueAt(s.key, at); !sameValue(want, r.Strong.Value) {
 			if t.excused(c, r.Strong.Value) {
-				c.reply = nil // as good as none
+				c.reply = nil // treat the read as unanswered
 				return
 			}
-			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d shows %s, the log says %s", s.level, at, drawValue(r.Strong.Value), drawValue(want)))
+			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s", s.level, at, drawValue(r.Strong.Value), drawValue(want)))
 		}
 	case r.Outcome == core.NotApplied && s.copies == 1 && s.at != (strong.Position{}):
-		t.w.violate(t.about(s, "S14", "it is answered %v, and took effect at %v", r.Code, s.at))
+		t.w.violate(t.about(s, "S14", "it returned %v but took effect at %v", r.Code, s.at))
 	case r.Outcome == core.Applied && r.Strong == nil:
 		t.w.violate(t.about(s, "FORM", "acked without a version"))
 	case r.Outcome == core.Applied:
@@ -42,11 +42,11 @@ func (t *strongTruth) answered(c *call, r *core.Reply) {
 	}
 }
 
-// durable: what is acked is on a majority of the disks of each set (D1, S5).
+// durable checks that an acked write is on a majority of the disks of each set (D1, S5).
 func (t *strongTruth) durable(s *strongTry, c *call, r *core.Reply, v strong.Version) {
 	at := strong.Position{Epoch: v.Epoch, Index: v.Index}
 	if !t.onMajority(s.partition, at) {
-		t.w.violate(t.about(s, "D1", "acked as %v, and no configuration has it on a majority of its disks", v))
+		t.w.violate(t.about(s, "D1", "acked as %v, but no configuration has it on a majority of its disks", v))
 	}
 	var stores uint64
 	for i, sid := range t.w.sids {
@@ -55,7 +55,7 @@ func (t *strongTruth) durable(s *strongTry, c *call, r *core.Reply, v strong.Ver
 		}
 	}
 	if bits.OnesCount64(stores) < r.Receipt.Acks {
-		t.w.violate(t.about(s, "D1", "acked as %v with %v, and %d stores have it on disk", v, r.Receipt, bits.OnesCount64(stores)))
+		t.w.violate(t.about(s, "D1", "acked as %v with %v, but only %d stores have it on disk", v, r.Receipt, bits.OnesCount64(stores)))
 	}
 }
 

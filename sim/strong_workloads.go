@@ -13,20 +13,20 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Workloads on the strong bucket. Every read kind is mixed on the same keys, and what
-// has an id is sent again, twice at a time, when no good answer comes.
+// strongWorkloads mix all read levels on the same keys. Failed writes that have a request id are retried,
+// two copies at a time.
 var strongWorkloads = []workload{
-	{"linear", "W1", "values of a strong bucket read, written, compared-and-set and deleted, by every kind of read", linear},
-	{"append", "W2", "lists in a strong bucket that grow by compare-and-set", appends},
-	{"create", "W3", "keys of a strong bucket created if absent, by several clients at once", creates},
-	{"count", "W4", "counters of a strong bucket, every retry sent twice", counts},
-	{"locks", "W5", "locks in a strong bucket, with fencing tokens", locks},
+	{"linear", "W1", "strong: reads at every level, writes, compare-and-set and deletes", linear},
+	{"append", "W2", "strong: append to lists with compare-and-set", appends},
+	{"create", "W3", "strong: several clients race to create a key", creates},
+	{"count", "W4", "strong: increment counters, sending every retry twice", counts},
+	{"locks", "W5", "strong: locks with fencing tokens", locks},
 }
 
-// counterKeys begin with it.
+// counterKeys is the prefix of counter keys.
 const counterKeys = "C"
 
-// onStrong picks a key of the workload's present set, and mostly a node that may lead it.
+// onStrong picks one of the workload's current keys and, usually, one of its owners.
 func (o *order) onStrong(set string, keys int) strongSeen {
 	o.req.Bucket = strongBucket
 	o.req.Key = fmt.Appendf(nil, "%s%d.%d", set, o.w.now/era, o.r.IntN(max(1, keys)))
@@ -44,7 +44,7 @@ func (o *order) onStrong(set string, keys int) strongSeen {
 	return o.client.strong[string(o.req.Key)]
 }
 
-// strongGet reads, at a level of some kind.
+// strongGet reads at a random level.
 func (o *order) strongGet() {
 	o.req.Op = core.OpGet
 	o.req.Level = []core.Level{core.LevelDefault, core.LevelLeader, core.LevelLeader, core.LevelQuorum, core.LevelQuorum, core.LevelReplica, core.LevelReplica, core.LevelStale}[o.r.IntN(8)]
@@ -56,7 +56,7 @@ func (o *order) strongGet() {
 	}
 }
 
-// identify gives a write an id in most cases; some are a little in the past.
+// identify gives most writes a request id, stamped by a random node's clock.
 func (o *order) identify(always bool) {
 	if !always && o.r.IntN(3) == 0 {
 		return
@@ -100,7 +100,7 @@ func linear(o *order) {
 	}
 }
 
-// appends: a value is its name, and behind it all names that were there before.
+// appends writes values that consist of a new name and the list of all names so far.
 func appends(o *order) {
 	seen := o.onStrong("L", max(1, o.w.draw.Keys/2))
 	if seen.value == "" && o.r.IntN(3) > 0 || o.r.IntN(5) == 0 {
@@ -118,7 +118,7 @@ func appends(o *order) {
 	o.identify(false)
 }
 
-// listOf is the list that a value of W2 carries.
+// listOf returns the list in a W2 value.
 func listOf(v []byte) string {
 	_, list, _ := bytes.Cut(v, []byte(" "))
 	return string(list)
@@ -135,7 +135,7 @@ func creates(o *order) {
 	o.identify(false)
 }
 
-// maxAdds of a counter: each adds another power of two.
+// maxAdds limits the increments of a counter. Each adds a different power of two.
 const maxAdds = 60
 
 func counts(o *order) {
@@ -150,8 +150,7 @@ func counts(o *order) {
 	o.identify(true)
 }
 
-// lockOrder is a lock as its holders see it: they bring their token to a resource that
-// takes nothing from tokens below the highest that it has seen.
+// lockOrder is a lock as its holder sees it, with its fencing token.
 type lockOrder struct {
 	holder *client
 	value  string
@@ -159,14 +158,14 @@ type lockOrder struct {
 	since  time.Duration
 }
 
-// holdMost is how long a client keeps a lock before it gives it back.
+// holdMost is the time after which a holder releases a lock at its next opportunity.
 const holdMost = 3 * time.Second
 
 func locks(o *order) {
 	seen := o.onStrong("K", max(1, o.w.draw.Keys/4))
 	key := string(o.req.Key)
 	if l := o.w.load.locks[key]; l != nil && l.holder == o.client && o.w.now-l.since > between(o.r, 0, holdMost) {
-		delete(o.w.load.locks, key) // it stops working before it lets go
+		delete(o.w.load.locks, key) // the holder stops using the lock before releasing it
 		o.client.saw(key, strongSeen{version: l.token, value: l.value})
 		o.del()
 		o.req.If.IfMatch = l.token
@@ -174,7 +173,7 @@ func locks(o *order) {
 		return
 	}
 	switch {
-	case seen.value != "" && o.r.IntN(20) == 0: // a holder that forgot it, or died
+	case seen.value != "" && o.r.IntN(20) == 0: // break the lock, as if its holder had died
 		o.del()
 		o.match(seen)
 		o.identify(true)
@@ -188,7 +187,7 @@ func locks(o *order) {
 	}
 }
 
-// granted: the client holds the lock now, and shows its token to the resource.
+// granted records that the client now holds the lock.
 func (k *lockOrder) granted(c *call, r *core.Reply) {
 	if k == nil {
 		return
@@ -199,8 +198,7 @@ func (k *lockOrder) granted(c *call, r *core.Reply) {
 	w.probe.hit(pLocked)
 }
 
-// appended holds the lists of W2 against what was acked: each element once, and all that
-// were acked before.
+// appended checks that the lists of W2 contain every acked element and no duplicates.
 func (w *World) appended() {
 	acked := map[string][]int{}
 	for i := range w.load.history {
@@ -219,16 +217,16 @@ func (w *World) appended() {
 		}
 		for _, i := range acked[key] {
 			if name := w.load.history[i].Value; !slices.Contains(names, name) {
-				w.violate(Violation{Check: "lists", Kind: "LOST", Bucket: strongBucket, Key: key, Detail: name + " was appended, and the list is " + list}.by(i))
+				w.violate(Violation{Check: "lists", Kind: "LOST", Bucket: strongBucket, Key: key, Detail: name + " was appended, but the list is " + list}.by(i))
 			}
 		}
 	}
 }
 
-// lists are those of W2 at the end of the committed sequence, by key.
+// lists returns the final committed lists of W2, by key.
 func (t *strongTruth) lists() map[string]string {
 	out := map[string]string{}
-	for _, sp := range t.parts { // order-free: each by itself
+	for _, sp := range t.parts { // order-free: entries are independent
 		for key, list := range sp.effects { // order-free: likewise
 			if v := list[len(list)-1].Value; strings.HasPrefix(key, "L") && v.Live() {
 				out[key] = listOf(v.Data)

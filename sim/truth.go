@@ -11,18 +11,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// truth is the causal ground truth of a run: who wrote what, having seen what, and
-// where it is on disk. It watches every step from outside and believes nothing that a
-// context says.
+// truth is the causal ground truth of a run: every write, the versions its writer had seen, and the disks
+// that hold it. It observes every step instead of trusting the contexts of requests.
 type truth struct {
 	w     *World
 	keys  map[truthKey]*keyTruth
 	order []*keyTruth
 	byID  map[version.RequestID]*attempt
-	vol   []map[hintKey]*version.Object // by node: rows as of the newest batch, where not on disk yet
-	stale map[staleKey]bool             // requests, and whether all of them came with an epoch older than their store's
-	older map[staleKey]bool             // those before them
-	last  *version.Object               // looked at last
+	vol   []map[hintKey]*version.Object // staged rows that are not on disk yet, by node
+	stale map[staleKey]bool             // whether every copy of a request had an older epoch than its receiver
+	older map[staleKey]bool             // the previous generation of stale
+	last  *version.Object               // the last object examined
 	acked [][]version.HLC               // by node and shard: greatest acked stamp (E9)
 }
 
@@ -31,71 +30,71 @@ type truthKey struct {
 	key    string
 }
 
-// keyTruth is all there is to know of one key.
+// keyTruth is the ground truth for one key.
 type keyTruth struct {
 	truthKey
-	name      string // of the bucket
+	name      string // bucket name
 	conflict  hashring.Conflict
 	partition uint32
 	attempts  []*attempt
 	mints     map[version.Dot]*mint
-	open      []*mint        // whose way to the disks still matters
-	hurt      []*mint        // lost by a machine that has not got it back
-	fixed     map[*mint]bool // below the purge clock, and looked at
+	open      []*mint        // versions whose replication is still tracked
+	hurt      []*mint        // versions that a machine has lost and not regained
+	fixed     map[*mint]bool // versions below the purge clock that were already checked
 	expires   bool
 	strict    bool // all reads and writes so far were strict
 	ackedSeen version.Vector
 	readSeen  version.Vector
-	stood     map[*node]time.Duration // when a stand-in held a hint last, if it does not now
+	stood     map[*node]time.Duration // when each fallback last held a hint for the key
 }
 
-// attempt is one client write, re-sent or not.
+// attempt is one client write, including its retries.
 type attempt struct {
 	key      *keyTruth
 	id       version.RequestID
-	op       int // in the history
+	op       int // index in the history
 	value    string
 	deletes  bool
-	has      bool    // it has a context,
-	knows    []*mint // which stands for these
+	has      bool    // it has a context
+	knows    []*mint // the versions that its context covers
 	mints    []*mint
 	need, pw int
 	sloppy   bool
-	waiting  int // tries that their client still waits for
+	waiting  int // copies that await a reply
 	answered bool
 	outcome  core.Outcome
 	nothing  bool   // acked as having nothing to delete
-	late     bool   // a version was made for it after its answer
-	forfeit  bool   // as many stores that held it were lost as acked it: nobody promises it any more
-	epoch    uint64 // that all nodes knew when it was asked for; 0: they differed
-	unheard  bool   // a try of it ended without an answer
+	late     bool   // a version was minted after the reply
+	forfeit  bool   // no longer guaranteed: W stores that held it were lost
+	epoch    uint64 // the epoch that all nodes knew when it was sent; 0: they disagreed
+	unheard  bool   // some copy got no reply
 	asked    time.Duration
-	ttl      time.Duration // 0: for ever
-	unsure   bool          // an earlier try may have been applied
+	ttl      time.Duration // 0: no expiry
+	unsure   bool          // an earlier copy may have been applied
 	seen     version.Vector
-	clock    []version.HLC // what each store had acked when it was asked for, by node and shard flattened
+	clock    []version.HLC // truth.acked when it was sent, flattened
 }
 
-// mint is one dot made for an attempt.
+// mint is one version (dot) minted for an attempt.
 type mint struct {
 	id     int
 	dot    version.Dot
 	hlc    version.HLC
 	by     *attempt
 	at     *node
-	store  int     // of at's, that minted it
-	covers []*mint // what it may rightly replace
-	coverd []*mint // by whom it may rightly be replaced
-	owners uint64  // stores that have it, or what replaced it, synced in a record
-	stands uint64  // or in a hint
-	lost   uint64  // by machine: its store held it and is gone
+	store  int     // the store that minted it
+	covers []*mint // versions that it may replace
+	coverd []*mint // versions that may replace it
+	owners uint64  // mask of stores that have synced it, or a successor, in a record
+	stands uint64  // the same for hints
+	lost   uint64  // mask of machines that lost their copy
 	expiry int64   // unix ms; 0: never
 	born   time.Duration
-	ahead  bool // stamped above what came from a clock far ahead, which moves no other (E9)
+	ahead  bool // stamped far ahead of the cluster time, which does not advance the store's clock (E9)
 	acked  bool
-	copied bool // by a copy of the store, see clone.go
-	mark   int  // the search that met it last
-	good   int  // the search that found it explained
+	copied bool // minted by a clone; see clone.go
+	mark   int  // id of the last search that visited it
+	good   int  // id of the last search that explained it
 }
 
 type staleKey struct {
@@ -140,9 +139,8 @@ func (t *truth) died(n *node) {
 	clear(t.vol[n.idx])
 }
 
-// handedOff: a store is about to drop a hint that its target has synced, or all other
-// full owners if it marks the target as lacking it (E3): then it is one store less that
-// holds it.
+// handedOff checks that a store may drop a hint (E3). Either the target has synced it, or all other full
+// owners have and the target is marked; the latter counts as losing one copy.
 func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 	n := s.n
 	t.w.probe.handedOff(n, kt.partition)
@@ -151,35 +149,34 @@ func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 	heir, _ := ring.Successor(target)
 	to, hint := t.w.holder(heir), t.row(n, kt, target)
 	if to == nil || to.back || hint == nil {
-		return // the target is lost, and nobody has its place yet
+		return // the target is lost and not yet replaced
 	}
 	record := t.row(to, kt, hashring.SID{})
 	t.w.probe.hitIf(record != nil && isTombstone(hint) && !isTombstone(record), pHintAfterRecreate)
 	onDisk := to.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}]
-	_, building := ring.Building(kt.partition, heir) // it may have got its place while the hint was on its way to the owners
+	_, building := ring.Building(kt.partition, heir) // it may have become an owner while the hint was in flight to the owners
 	switch {
 	case t.w.auth.has(kt.partition, onDisk, hint):
 		t.w.probe.hitIf(onDisk == nil || !onDisk.Context.Dominates(hint.Context), pHintAfterPurge)
 	case s.marks(kt.partition, target) && t.keptByOthers(n, kt, heir, hint):
 		t.w.probe.hit(pHintDropped)
 		t.lostRow(n, kt, hint)
-	case heir != target && t.lostWith(kt, to, hint): // the target had it, and is lost since
+	case heir != target && t.lostWith(kt, to, hint): // the target had it before it was lost
 	case (heir != target || building || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint),
-		!t.owns(n.ring, kt, heir) && t.ownersHave(kt, n.ring, hint): // the holder has not heard that the target has a place again
+		!t.owns(n.ring, kt, heir) && t.ownersHave(kt, n.ring, hint): // the holder does not know that the target is an owner again
 		t.w.probe.hit(pOrphanMerged)
 	default:
 		t.w.violate(t.wrong(kt, "hints", "E3", "%s drops its hint %v for %s, which has %v on disk", n.name, hint.Context, to.name, onDisk))
 	}
 }
 
-// owns tells whether a store has a place of the key. One that is only getting it has none.
+// owns reports whether a store has a place for the key. The destination of a move does not.
 func (t *truth) owns(ring *hashring.Ring, kt *keyTruth, sid hashring.SID) bool {
 	b, ok := ring.BucketByID(kt.bucket)
 	return ok && slices.Contains(ring.Partitions[kt.partition].Replicas[:ring.Counted(b, kt.partition)], sid)
 }
 
-// keptByOthers tells that every full owner of the key but one has the hint's object on
-// disk, as far as the ring of its holder goes.
+// keptByOthers reports whether every full owner in n's ring, except but, has the hint on disk.
 func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *version.Object) bool {
 	bucket, ok := n.ring.BucketByID(kt.bucket)
 	if !ok {
@@ -197,7 +194,7 @@ func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *vers
 	return others > 0
 }
 
-// standsDown notes when a store last held a hint of the key.
+// noteHintHeld records when n last held a hint for the key.
 func (kt *keyTruth) standsDown(n *node, now time.Duration) {
 	if kt.stood == nil {
 		kt.stood = map[*node]time.Duration{}
@@ -205,8 +202,7 @@ func (kt *keyTruth) standsDown(n *node, now time.Duration) {
 	kt.stood[n] = now
 }
 
-// stepped looks at what a step staged and sent, for dots that nobody has seen before:
-// they were minted in this step.
+// stepped checks what a step staged and sent. Any unknown dot was minted in this step.
 func (t *truth) stepped(s *shard, r *core.Ready) {
 	vol := t.vol[s.n.idx]
 	if b := r.Batch; b != nil {
@@ -234,7 +230,7 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 				if w.Object == nil {
 					t.handedOff(s, kt, w.Target)
 				} else if old := t.row(s.n, kt, w.Target); old != nil && !w.Object.Context.Dominates(old.Context) {
-					t.w.violate(t.wrong(kt, "hints", "2.3", "%s has a hint %v and makes it %v", s.n.name, old, w.Object))
+					t.w.violate(t.wrong(kt, "hints", "2.3", "%s replaces the hint %v with %v, which does not cover it", s.n.name, old, w.Object))
 				}
 				vol[hintKey{w.Bucket, w.Target, kt.key}] = w.Object
 			}
@@ -273,12 +269,11 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	w, n := t.w, s.n
 	a := t.byID[sib.Request]
 	if a == nil || a.key != kt {
-		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v of a request that nobody made", n.name, sib.Dot)})
+		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v, which no client wrote", n.name, sib.Dot)})
 		a = &attempt{key: kt, op: -1}
 	}
 	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterMS() > core.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
-	// What came in the same step after the minting is held by now: the object knows
-	// nothing of it.
+	// Exclude versions that arrived later in the same step: the object does not cover them.
 	held := slices.DeleteFunc(t.holding(n, kt, owner), func(old *mint) bool { return !o.Context.Covers(old.dot) })
 	if kt.conflict == hashring.LWW && owner {
 		t.skewed(n, kt, held, a)
@@ -287,7 +282,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	case a.has:
 	case !a.deletes:
 		m.covers = held
-	default: // it has read some stores: anything that is anywhere and that it left out
+	default: // a delete without a context reads first, so it may replace versions from any store
 		for _, c := range t.anywhere(kt) {
 			if o.Context.Covers(c.dot) && !holds(o, c.dot) {
 				m.covers = append(m.covers, c)
@@ -302,28 +297,27 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	a.mints = append(a.mints, m)
 	w.probe.minted(w, a, m, o, owner)
 	if len(a.mints) > 1 && slices.ContainsFunc(held, func(old *mint) bool { return old.by == a }) {
-		w.violate(t.wrong(kt, "requests", "E16", "%s mints %s again as %v, where it stands already", n.name, a.value, m.dot).by(a.op))
+		w.violate(t.wrong(kt, "requests", "E16", "%s mints %s again as %v, although it already holds that write", n.name, a.value, m.dot).by(a.op))
 	}
-	if len(a.clock) > 0 && !m.copied && !n.back && n.eng.since <= a.asked { // an older image knows no newer bound, until it is found out
+	if len(a.clock) > 0 && !m.copied && !n.back && n.eng.since <= a.asked { // a rolled back image has an old clock bound
 		if was := a.clock[n.idx*w.draw.Shards+s.idx]; sib.HLC <= was {
-			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, after it had acked one with %d before the write was asked for", n.name, sib.HLC, was).by(a.op))
+			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, but had acked one with %d before this one was sent", n.name, sib.HLC, was).by(a.op))
 		}
 	}
 	if sib.ExpiryMS != 0 && w.telling() {
 		w.note("%s: %v expires at %d", n.name, sib.Dot, sib.ExpiryMS)
 	}
 	if a.answered && a.outcome == core.NotApplied {
-		w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s was answered not_applied and is minted as %v", a.value, m.dot).by(a.op))
+		w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied but was then minted as %v", a.value, m.dot).by(a.op))
 	}
 	if a.answered && a.outcome == core.Applied {
 		t.mintedLate(n, kt, a, m)
 	}
 }
 
-// mintedLate: a version made for a write whose client has its answer. A client that
-// sent the write more than once, and was not answered each time, has itself to thank.
-// Nobody else makes copies that outlive the answer (E16), as long as the clocks go on:
-// on a machine that stood still no forward grows old.
+// mintedLate checks a version minted after its write was acked (E16). That is legal only if the client
+// sent another copy that is unanswered, or the machine was suspended: a forward does not age while the
+// clock is stopped.
 func (t *truth) mintedLate(n *node, kt *keyTruth, a *attempt, m *mint) {
 	t.w.probe.hit(pMintedAfterAck)
 	a.late = true

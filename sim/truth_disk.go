@@ -8,8 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// holding are the siblings that a store has of a key, as an owner or in hints, staged
-// ones included.
+// holding returns the siblings of a key in n's record (owner) or hints, including staged ones.
 func (t *truth) holding(n *node, kt *keyTruth, owner bool) []*mint {
 	if owner {
 		return kt.append(nil, t.row(n, kt, hashring.SID{}))
@@ -24,7 +23,7 @@ func (t *truth) holding(n *node, kt *keyTruth, owner bool) []*mint {
 	return kt.append(nil, all)
 }
 
-// anywhere are the siblings that any store has.
+// anywhere returns the siblings of a key on all stores.
 func (t *truth) anywhere(kt *keyTruth) (out []*mint) {
 	for _, n := range t.w.nodes {
 		out = kt.append(out, t.row(n, kt, hashring.SID{}))
@@ -60,7 +59,7 @@ func (t *truth) row(n *node, kt *keyTruth, target hashring.SID) *version.Object 
 	return rows.hints[k].object
 }
 
-// synced notes what a batch has brought to a store's disk.
+// synced records that a batch has reached n's disk.
 func (t *truth) synced(n *node, b *core.Batch) {
 	vol := t.vol[n.idx]
 	bit, machine := n.bit(), uint64(1)<<n.idx

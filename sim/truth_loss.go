@@ -10,22 +10,21 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// What the truth knows of lost stores, of replicas that are built, and of purges.
+// The ground truth for lost stores and building replicas.
 
-// lost: a store's disk is gone. What it held is held by one store less, until its
-// machine has it again. A write that was acked by W stores is promised while fewer
-// than W of those that held it are lost.
+// lost records the loss of a disk. Each version on it has one copy fewer until the machine regains it. A
+// write acked by W stores is guaranteed as long as fewer than W copies are lost.
 func (t *truth) lost(n *node, e *engine) {
 	t.w.strong.lostStore(n, e)
 	for _, kt := range t.order {
 		if t.standsIn(kt, e) {
-			kt.standsDown(n, t.w.now) // what it has said of it may be on its way still
+			kt.standsDown(n, t.w.now) // its read reply may still be in flight
 		}
 		t.lostRow(n, kt, t.inStore(kt, e))
 	}
 }
 
-// standsIn tells whether a store's disk has a hint of a key.
+// hasHint reports whether e holds a hint for the key.
 func (t *truth) standsIn(kt *keyTruth, e *engine) bool {
 	hints := e.parts[kt.partition].hints
 	return len(hints) > 0 && slices.ContainsFunc(t.w.sids, func(sid hashring.SID) bool {
@@ -53,7 +52,7 @@ func (t *truth) lostRow(n *node, kt *keyTruth, o *version.Object) {
 	}
 }
 
-// regained: the machine has on disk again what it had lost.
+// regained records that a machine again has the versions in o on disk.
 func (kt *keyTruth) regained(o *version.Object, machine uint64) {
 	if o == nil || len(kt.hurt) == 0 {
 		return
@@ -66,7 +65,7 @@ func (kt *keyTruth) regained(o *version.Object, machine uint64) {
 	})
 }
 
-// inStore joins what one store has of a key on its disk.
+// inStore returns the join of a key's record and hints in e.
 func (t *truth) inStore(kt *keyTruth, e *engine) *version.Object {
 	rows := &e.parts[kt.partition]
 	var o *version.Object
@@ -81,22 +80,21 @@ func (t *truth) inStore(kt *keyTruth, e *engine) *version.Object {
 	return o
 }
 
-// knows tells whether an answer stands for what was to be seen: what is below the
-// newest purge clock that any node knows and is not there was deleted. The node that
-// was asked may not know it yet.
+// knows reports whether a reply covers must. An absent version at or below the newest purge clock counts
+// as deleted, even if the coordinator does not know that clock yet.
 func (t *truth) knows(c *call, r *core.Reply, must version.Vector) bool {
 	if r.Context.Seen.Dominates(must) {
 		return true
 	}
 	if r.Receipt.Owners == 0 {
-		return false // what a stand-in does not hold may live all the same
+		return false // absence from a fallback proves nothing
 	}
 	ring := t.newest()
 	return ring != nil && c.key != nil && r.Context.Seen.Join(vectorOf(ring.PurgeClock(c.key.partition))).Dominates(must)
 }
 
-// newest is the newest ring that any node knows: what it has dropped or converted by
-// that, others may hear of before they know the ring.
+// newest returns the newest ring that any node knows. Its effects, such as purged or expired values, may
+// reach other nodes before the ring itself does.
 func (t *truth) newest() (ring *hashring.Ring) {
 	for _, n := range t.w.nodes {
 		if n.ring != nil && (ring == nil || n.ring.Version > ring.Version) {
@@ -106,7 +104,7 @@ func (t *truth) newest() (ring *hashring.Ring) {
 	return ring
 }
 
-// agreed is the epoch of a partition if all running nodes know it, else 0.
+// agreed returns a partition's epoch if all running nodes know it, and 0 otherwise.
 func (a *authority) agreed(p uint32) uint64 {
 	epoch := a.state.Partitions[p].PlanEpoch()
 	for _, n := range a.w.nodes {
@@ -117,9 +115,9 @@ func (a *authority) agreed(p uint32) uint64 {
 	return epoch
 }
 
-// counting is how many acks a write needed, and whose count: those of full owners,
-// where all knew who they were from the asking to the answer.
-// joint are the two that share a place.
+// counting returns the number of acks that a write needed and the mask of stores whose acks count: the
+// full owners, if all nodes agreed on them throughout the request. joint is the mask of the two stores
+// that share a place.
 func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uint64) {
 	p := a.key.partition
 	part := &t.w.auth.state.Partitions[p]
@@ -128,7 +126,7 @@ func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uin
 	}
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
 	for _, sid := range ring.Full(p, len(part.Replicas)) {
-		stores |= t.bit(sid) // lost ones too: they acked before they went
+		stores |= t.bit(sid) // including stores that were lost after they acked
 	}
 	b, _ := ring.BucketByID(a.key.bucket)
 	if from, to := ring.Joint(p, ring.Counted(b, p)); !from.IsZero() {
@@ -139,8 +137,8 @@ func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uin
 
 func (t *truth) bit(sid hashring.SID) uint64 { return 1 << slices.Index(t.w.sids, sid) }
 
-// filled: a store counts as full from now on. Then every read quorum of full owners
-// has a store with every strict write that was acked (E13).
+// filled checks, when a store becomes full, that every read quorum of full owners includes every acked
+// strict write (E13).
 func (t *truth) filled(pl hashring.Place) {
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
 	t.w.note("%s is full in p%d", t.w.name(pl.SID), pl.Partition)
@@ -150,7 +148,7 @@ func (t *truth) filled(pl hashring.Place) {
 			continue
 		}
 		b, ok := ring.BucketByID(kt.bucket)
-		if !ok || len(ring.Missing(kt.partition, b)) > 0 { // no strict read is answered
+		if !ok || len(ring.Missing(kt.partition, b)) > 0 { // strict reads are refused
 			continue
 		}
 		n := ring.Counted(b, kt.partition)
@@ -161,7 +159,7 @@ func (t *truth) filled(pl hashring.Place) {
 				continue
 			}
 			if t.lacking(kt, a, full) >= read {
-				t.w.violate(t.wrong(kt, "fill", "E13", "%s is full, and of %d full owners %d lack the acked %s: a read asks %d",
+				t.w.violate(t.wrong(kt, "fill", "E13", "%s became full, but of %d full owners %d lack the acked %s, and a read asks only %d",
 					t.w.name(pl.SID), len(full), t.lacking(kt, a, full), a.value, read).by(a.op))
 				return
 			}
@@ -169,14 +167,13 @@ func (t *truth) filled(pl hashring.Place) {
 	}
 }
 
-// lacking counts the stores that have no version of a write on disk, nor one that had
-// seen it, and where no purge has dropped it.
+// lacking counts the stores whose disks have neither the write nor a successor, unless it was purged.
 func (t *truth) lacking(kt *keyTruth, a *attempt, stores []hashring.SID) (lack int) {
 	purge := t.w.auth.purge(kt.partition)
 	for _, sid := range stores {
 		n := t.w.holder(sid)
 		if n == nil || n.back {
-			continue // lost: what that costs is counted by writes
+			continue // lostRow accounts for lost stores
 		}
 		rows := &n.ownDisk().parts[kt.partition]
 		o := rows.records[recordKey{kt.bucket, kt.key}]
@@ -187,7 +184,7 @@ func (t *truth) lacking(kt *keyTruth, a *attempt, stores []hashring.SID) (lack i
 	return lack
 }
 
-// marks tells whether a mark for the target stands, staged or on disk.
+// marks reports whether the shard has a mark for the target, staged or on disk.
 func (s *shard) marks(p uint32, target hashring.SID) bool {
 	lines, staged := s.lines[p]
 	if !staged {
@@ -196,11 +193,11 @@ func (s *shard) marks(p uint32, target hashring.SID) bool {
 	return slices.ContainsFunc(lines, func(l antientropy.HintLine) bool { return l.Target == target && l.Dirty != 0 })
 }
 
-// ownersHave tells whether all full owners of a key have an object on disk.
+// ownersHave reports whether all full owners of the key have o on disk.
 func (t *truth) ownersHave(kt *keyTruth, ring *hashring.Ring, o *version.Object) bool {
 	b, ok := ring.BucketByID(kt.bucket)
 	if !ok {
-		return true // it went with its bucket
+		return true // the bucket was deleted
 	}
 	for _, sid := range ring.Full(kt.partition, ring.Counted(b, kt.partition)) {
 		n := t.w.holder(sid)
@@ -214,7 +211,7 @@ func (t *truth) ownersHave(kt *keyTruth, ring *hashring.Ring, o *version.Object)
 	return true
 }
 
-// lostWith tells whether a machine's lost store had all siblings of an object.
+// lostWith reports whether n's lost store held all siblings of o.
 func (t *truth) lostWith(kt *keyTruth, n *node, o *version.Object) bool {
 	for i := range o.Siblings {
 		if m := kt.mints[o.Siblings[i].Dot]; m == nil || m.lost&(1<<n.idx) == 0 {
@@ -224,20 +221,19 @@ func (t *truth) lostWith(kt *keyTruth, n *node, o *version.Object) bool {
 	return true
 }
 
-// replaced tells whether something that had seen a version is within a context or on a
-// disk, or a purge has dropped it somewhere.
+// replaced reports whether version d was purged, or has a successor that is in by or on some disk.
 func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 	m := kt.mints[d]
 	purge := t.w.auth.purge(kt.partition)
 	return m == nil || purge.settled(m) || slices.ContainsFunc(m.coverd, func(c *mint) bool { return by.Covers(c.dot) || c.owners|c.stands != 0 })
 }
 
-// skewed: in a last-write-wins bucket nothing is written over a stamp far ahead of the
-// cluster's time at the store that mints (E9).
+// skewed checks that no last-write-wins write is accepted over a timestamp far ahead of n's cluster time
+// (E9).
 func (t *truth) skewed(n *node, kt *keyTruth, held []*mint, a *attempt) {
 	for _, old := range held {
 		if ahead := old.hlc.MS() - n.clusterMS(); ahead > core.MaxSkew.Milliseconds() && old.by != a {
-			t.w.violate(t.wrong(kt, "clock", "E9", "%s takes %s, %d ms behind the stamp of %s", n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
+			t.w.violate(t.wrong(kt, "clock", "E9", "%s accepts %s with a clock %d ms behind the timestamp of %s", n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
 			return
 		}
 	}

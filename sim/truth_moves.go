@@ -7,17 +7,16 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// What the truth knows of places that move.
+// The ground truth for moves.
 
-// given is what the giver of a shared place held when the stage began: the pass that ends it
-// brings all of that to the newcomer.
+// jointStart is what the old owner held when the joint stage began. The stage's pass must bring all of it
+// to the new owner.
 type given struct {
 	session uint64
 	held    []*mint
 }
 
-// shares notes for each partition in which a stage with a shared place has just begun what
-// its giver has on disk.
+// shares records a jointStart for each partition that has just entered the joint stage.
 func (t *truth) shares() {
 	a := &t.w.auth
 	for p := range a.state.Partitions {
@@ -47,7 +46,7 @@ func (t *truth) shares() {
 	}
 }
 
-// stepped looks at a change of a place, if it was carried out.
+// stepped updates the probes and the ground truth if a place change was applied.
 func (a *authority) stepped(c *hashring.PlaceChange, before *hashring.State) {
 	was, is := &before.Partitions[c.Partition], &a.state.Partitions[c.Partition]
 	switch c.Kind {
@@ -61,7 +60,7 @@ func (a *authority) stepped(c *hashring.PlaceChange, before *hashring.State) {
 	if is.PlanEpoch() == was.PlanEpoch() {
 		return
 	}
-	a.w.note("p%d: %s of the place of %s to %s", c.Partition, c.Kind, a.w.name(c.From), a.w.name(c.To))
+	a.w.note("p%d: place change %s, from %s to %s", c.Partition, c.Kind, a.w.name(c.From), a.w.name(c.To))
 	switch c.Kind {
 	case hashring.PlaceCopy:
 		a.w.probe.hit(pMoveBegun)
@@ -93,8 +92,8 @@ func (a *authority) stepped(c *hashring.PlaceChange, before *hashring.State) {
 	a.shake()
 }
 
-// gone: the place is the newcomer's, which holds all that the giver held when the last stage
-// began (V2).
+// gone checks, when a move completes, that the new owner has everything that the old owner held at the
+// start of the joint stage (V2).
 func (t *truth) gone(c *hashring.PlaceChange) {
 	to := t.w.holder(c.To)
 	if to == nil || to.back {
@@ -104,13 +103,13 @@ func (t *truth) gone(c *hashring.PlaceChange) {
 	for _, m := range t.w.auth.gives[c.Partition].held {
 		kt := m.by.key
 		if o := to.ownDisk().parts[c.Partition].records[recordKey{kt.bucket, kt.key}]; (o == nil || !o.Context.Covers(m.dot)) && !purge.clock.Covers(m.dot) {
-			t.w.violate(t.wrong(kt, "moves", "V2", "%s has the place of %s and lacks %s, which that one held when they began to share it; it has %v", to.name, t.w.name(c.From), m.by.value, o).by(m.by.op))
+			t.w.violate(t.wrong(kt, "moves", "V2", "%s took over from %s but lacks %s, which predates the joint stage; it has %v", to.name, t.w.name(c.From), m.by.value, o).by(m.by.op))
 			return
 		}
 	}
 }
 
-// fewerOwners: keys of a partition may have fewer owners from now on.
+// fewerOwners applies limitCopies to all writes in a partition.
 func (t *truth) fewerOwners(p uint32) {
 	for _, kt := range t.order {
 		if kt.partition == p {
@@ -121,7 +120,7 @@ func (t *truth) fewerOwners(p uint32) {
 	}
 }
 
-// limitCopies: a write is promised no more copies than an operator has left its key.
+// limitCopies caps a write's guaranteed copies at the key's current number of owners.
 func (t *truth) limitCopies(a *attempt) {
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
 	if b, ok := ring.BucketByID(a.key.bucket); ok {
@@ -129,17 +128,17 @@ func (t *truth) limitCopies(a *attempt) {
 	}
 }
 
-// leftovers names what keeps the lists from rest: stores that have left and have not said
-// that they dropped their data, and records where no list has their store.
+// leftovers describes unfinished ownership changes: pending resizes, former owners that have not reported
+// dropping their data, and records on stores that do not own them.
 func (w *World) leftovers() (out []string) {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	if ring.Resizing != 0 || ring.Fewer != 0 {
-		return []string{fmt.Sprintf("%d partitions that lack a bucket's n, %d places too many", ring.ResizeLeft(), ring.TooLong())}
+		return []string{fmt.Sprintf("%d partitions still to resize, %d surplus places", ring.ResizeLeft(), ring.TooLong())}
 	}
 	for p := range w.auth.state.Partitions {
 		part := &w.auth.state.Partitions[p]
 		for _, sid := range part.Left {
-			out = append(out, fmt.Sprintf("p%d: %s has left and has not dropped its data", p, w.name(sid)))
+			out = append(out, fmt.Sprintf("p%d: %s has left but has not dropped its data", p, w.name(sid)))
 		}
 		for _, n := range w.nodes {
 			kept := 0

@@ -10,9 +10,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// purgeOf is what the rounds of one partition have settled.
+// purgeOf is a partition's committed purge state.
 type purgeOf struct {
-	at         time.Duration // virtual, of the newest round
+	at         time.Duration // virtual time of the latest round
 	generation uint64
 	clock      version.Vector
 	timeMS     int64
@@ -20,7 +20,7 @@ type purgeOf struct {
 
 func (a *authority) purge(p uint32) purgeOf { return a.purges[p] }
 
-// settled: the version is a tombstone that a round has dropped, or may have.
+// settled reports whether m is a tombstone or expired value that a purge may have dropped.
 func (p *purgeOf) settled(m *mint) bool {
 	return len(p.clock) > 0 && p.clock.Covers(m.dot) && (m.by.deletes || m.expiry != 0 && m.expiry <= p.timeMS)
 }
@@ -33,7 +33,7 @@ func vectorOf(c hashring.Clock) version.Vector {
 	return out
 }
 
-// has tells whether a record stands for all that an object has seen, or a purge does.
+// has reports whether record, together with the purge clock, covers o's context.
 func (a *authority) has(p uint32, record, o *version.Object) bool {
 	var seen version.Vector
 	if record != nil {
@@ -42,8 +42,8 @@ func (a *authority) has(p uint32, record, o *version.Object) bool {
 	return seen.Dominates(o.Context) || seen.Join(a.purge(p).clock).Dominates(o.Context)
 }
 
-// purged: a round was committed. What is at or below its clock is at every full owner,
-// or nowhere (PROTOCOLS.md, 2.1).
+// purged checks a committed purge round: every version at or below its clock must be at all full owners or
+// at no store (PROTOCOLS.md, 2.1).
 func (t *truth) purged(c *hashring.PurgeRound) {
 	a := &t.w.auth
 	now := a.state.Partitions[c.Partition].Purge
@@ -83,19 +83,18 @@ func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
 	for _, sid := range ring.Full(kt.partition, n) {
 		holder := t.w.holder(sid)
 		if holder == nil || holder.back {
-			continue // it is lost, and nobody knows yet
+			continue // lost, but not yet detected
 		}
 		rows := &holder.ownDisk().parts[kt.partition]
 		k := recordKey{kt.bucket, kt.key}
 		o := rows.records[k]
 		if o == nil || !o.Context.Covers(m.dot) {
-			t.w.violate(t.wrong(kt, "purge", "2.1", "a round cuts at %v (%s), which is held somewhere, and %s has %v", m.dot, m.by.value, holder.name, o).by(m.by.op))
+			t.w.violate(t.wrong(kt, "purge", "2.1", "the purge clock covers %v (%s), which some store holds, but %s has %v", m.dot, m.by.value, holder.name, o).by(m.by.op))
 		}
 	}
 }
 
-// back tells which acked delete below a purge clock had seen a version that stands in
-// an object which does not know the delete; nil: none.
+// purgedBy returns an acked delete that replaced m, is covered by clock and is unknown to o, or nil.
 func (kt *keyTruth) back(m *mint, o *version.Object, clock hashring.Clock) *mint {
 	for _, d := range m.coverd {
 		if d.by.deletes && d.acked && !d.by.forfeit && clock.Covers(hashring.Dot{Actor: uint64(d.dot.Actor), Counter: d.dot.Counter}) && !o.Context.Covers(d.dot) {
@@ -105,8 +104,7 @@ func (kt *keyTruth) back(m *mint, o *version.Object, clock hashring.Clock) *mint
 	return nil
 }
 
-// purgedShown: no answer shows what an acked delete had seen, once a round has purged
-// the delete and the node that was asked knew so.
+// purgedShown checks that a read returns no value whose delete the coordinator knew to be purged.
 func (t *truth) purgedShown(kt *keyTruth, c *call, r *core.Reply) {
 	if r.Object == nil || c.ring == nil || len(c.ring.PurgeClock(kt.partition)) == 0 {
 		return
@@ -117,15 +115,15 @@ func (t *truth) purgedShown(kt *keyTruth, c *call, r *core.Reply) {
 			continue
 		}
 		if d := kt.back(m, r.Object, c.ring.PurgeClock(kt.partition)); d != nil {
-			t.w.violate(t.wrong(kt, "reads", "RESURRECTED", "a read shows %s, which the purged delete %v had seen", m.by.value, d.dot).by(c.op, m.by.op, d.by.op))
+			t.w.violate(t.wrong(kt, "reads", "RESURRECTED", "a read returned %s, which the purged delete %v had removed", m.by.value, d.dot).by(c.op, m.by.op, d.by.op))
 		}
 	}
 }
 
-// raised: no full owner stages what a purged delete had seen.
+// checkResurrection checks that no full owner stages a value that a purged delete removed.
 func (t *truth) raised(n *node, kt *keyTruth, o *version.Object) {
 	if o == nil || n.back || n.original != nil || n.ring == nil || len(n.ring.PurgeClock(kt.partition)) == 0 {
-		return // an older image is found out and set aside
+		return // an older image will be detected and set aside
 	}
 	if role, ok := n.ring.Role(kt.partition, n.sid); !ok || role != hashring.Full {
 		return
@@ -137,19 +135,19 @@ func (t *truth) raised(n *node, kt *keyTruth, o *version.Object) {
 			continue
 		}
 		if d := kt.back(m, o, n.ring.PurgeClock(kt.partition)); d != nil {
-			t.w.violate(t.wrong(kt, "guard", "RESURRECTED", "%s stages %s, which the purged delete %v had seen", n.name, m.by.value, d.dot).by(m.by.op, d.by.op))
+			t.w.violate(t.wrong(kt, "guard", "RESURRECTED", "%s stages %s, which the purged delete %v had removed", n.name, m.by.value, d.dot).by(m.by.op, d.by.op))
 		}
 	}
 }
 
-// expiredAndPurged are the versions of a key that are gone because they expired: to
-// the checker, which knows of no expiry, they are there.
+// expiredAndPurged returns the versions of a key that expired and were purged. The checker does not model
+// expiry, so it is told that they are still present.
 func (t *truth) expiredAndPurged(kt *keyTruth, left *version.Object) (ids []string) {
 	if !kt.expires {
 		return nil
 	}
 	purge := t.w.auth.purge(kt.partition)
-	replaced := map[*mint]bool{} // by something acked, or by what that had replaced
+	replaced := map[*mint]bool{} // directly or transitively, by an acked or surviving version
 	var seen func(m *mint)
 	seen = func(m *mint) {
 		for _, c := range m.covers {
@@ -174,7 +172,7 @@ func (t *truth) expiredAndPurged(kt *keyTruth, left *version.Object) (ids []stri
 			}
 		}
 	}
-	slices.SortFunc(gone, func(a, b *mint) int { return b.id - a.id }) // what replaced another is newer
+	slices.SortFunc(gone, func(a, b *mint) int { return b.id - a.id }) // newest first, so successors come first
 	for _, m := range gone {
 		if !replaced[m] {
 			ids = append(ids, strconv.Itoa(m.id))
@@ -184,8 +182,7 @@ func (t *truth) expiredAndPurged(kt *keyTruth, left *version.Object) (ids []stri
 	return ids
 }
 
-// midPurge: a read of a key while one owner has dropped its tombstone and another has
-// not (F74).
+// midPurge detects a read while one owner has dropped the key's tombstone and another has not (F74).
 func (t *truth) midPurge(kt *keyTruth) {
 	purge := t.w.auth.purge(kt.partition)
 	if purge.generation == 0 || t.w.now-purge.at > 5*time.Second {
@@ -201,8 +198,8 @@ func (t *truth) midPurge(kt *keyTruth) {
 	t.w.probe.hitIf(here && gone, pReadMidPurge)
 }
 
-// dropped: a record goes only by a purge that this node knows of (E5), and a value that
-// expired becomes a tombstone only by such a purge's time (E8).
+// dropped checks what a staged record removes. Only a purge that n knows may drop a record (E5) or turn an
+// expired value into a tombstone (E8), and only a successor may replace a sibling.
 func (t *truth) dropped(n *node, kt *keyTruth, o *version.Object) {
 	rows := &n.eng.parts[kt.partition]
 	k := recordKey{kt.bucket, kt.key}
@@ -226,14 +223,14 @@ func (t *truth) dropped(n *node, kt *keyTruth, o *version.Object) {
 		expired := s.Tombstone || s.ExpiryMS != 0 && s.ExpiryMS <= purge.TimeMS
 		switch {
 		case o == nil && !(expired && clock.Dominates(old.Context)):
-			t.w.violate(t.wrong(kt, "purge", "E5", "%s drops %v, and the purge clock is %v at %d", n.name, old, clock, purge.TimeMS))
+			t.w.violate(t.wrong(kt, "purge", "E5", "%s drops %v, but the purge clock is %v at %d", n.name, old, clock, purge.TimeMS))
 			return
-		case o != nil && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= t.newest().Purge(kt.partition).TimeMS: // it came from a node that knows
+		case o != nil && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= t.newest().Purge(kt.partition).TimeMS: // it came from a node with a newer ring
 		case o != nil && !s.Tombstone && !expired && becameTombstone(o, s.Dot):
-			t.w.violate(t.wrong(kt, "purge", "E8", "%s takes %v for expired, and the purge time is %d", n.name, s.Dot, purge.TimeMS))
+			t.w.violate(t.wrong(kt, "purge", "E8", "%s treats %v as expired, but the purge time is %d", n.name, s.Dot, purge.TimeMS))
 			return
 		case o != nil && kt.conflict != hashring.LWW && !holds(o, s.Dot) && !t.replaced(kt, s.Dot, o.Context):
-			t.w.violate(t.wrong(kt, "joins", "2.3", "%s drops %v of %v, and nothing in %v had seen it", n.name, s.Dot, old, o))
+			t.w.violate(t.wrong(kt, "joins", "2.3", "%s drops %v from %v, but nothing in %v replaces it", n.name, s.Dot, old, o))
 			return
 		}
 	}

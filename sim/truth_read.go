@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// mustSee is what a strict read that begins now has to include: what was acked, and
-// what other strict reads have shown (R+W>N; E11).
+// mustSee returns what a strict read that begins now must include: acked writes and, if steady, the
+// results of earlier strict reads (R+W>N; E11).
 func (kt *keyTruth) mustSee(steady bool) version.Vector {
 	if !steady {
 		return kt.ackedSeen
@@ -17,7 +17,7 @@ func (kt *keyTruth) mustSee(steady bool) version.Vector {
 	return kt.ackedSeen.Join(kt.readSeen)
 }
 
-// read holds the answer of a read against what it may show and what it must.
+// read checks the reply to a read.
 func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 	if r.Object != nil {
 		for i := range r.Object.Siblings {
@@ -25,9 +25,9 @@ func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 			m := kt.mints[d]
 			switch {
 			case m == nil:
-				t.w.violate(t.wrong(kt, "reads", "PHANTOM", "a read shows %v, which nobody minted", d).by(c.op))
+				t.w.violate(t.wrong(kt, "reads", "PHANTOM", "a read returned %v, which was never minted", d).by(c.op))
 			case m.owners|m.stands == 0:
-				t.w.violate(t.wrong(kt, "reads", "DIRTY", "a read at %s shows %v (%s), which is on no disk", c.node.name, d, m.by.value).by(c.op, m.by.op))
+				t.w.violate(t.wrong(kt, "reads", "DIRTY", "a read at %s returned %v (%s), which is not on any disk", c.node.name, d, m.by.value).by(c.op, m.by.op))
 			}
 		}
 	}
@@ -35,14 +35,14 @@ func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 	t.midPurge(kt)
 	t.purgedShown(kt, c, r)
 	if r.Code == core.OK && !anyLive(r.Object, r.AtMS) {
-		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s shows only what has expired or was deleted: %v", c.node.name, r.Object).by(c.op))
+		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s returned only expired or deleted values: %v", c.node.name, r.Object).by(c.op))
 	}
 	t.expiry(kt, c, r.Object, r.AtMS)
 	if c.req.HasAfter && !t.knows(c, r, c.req.After.Seen) {
-		t.w.violate(t.wrong(kt, "session", "SESSION", "a read asked for %v and knows %v", c.req.After.Seen, r.Context.Seen).by(c.op))
+		t.w.violate(t.wrong(kt, "session", "SESSION", "a read required %v but covers only %v", c.req.After.Seen, r.Context.Seen).by(c.op))
 	}
 	if c.strict && kt.strict && !t.knows(c, r, c.mustSee) {
-		t.w.violate(t.wrong(kt, "strict", "STALE", "a strict read begun at %v knows %v, acked or shown before was %v", c.began, r.Context.Seen, c.mustSee).by(c.op))
+		t.w.violate(t.wrong(kt, "strict", "STALE", "a strict read sent at %v covers %v, but %v was acked or read before", c.began, r.Context.Seen, c.mustSee).by(c.op))
 	}
 	if c.steady && kt.strict {
 		kt.readSeen = kt.readSeen.Join(r.Context.Seen)
@@ -58,7 +58,7 @@ func anyLive(o *version.Object, wall int64) bool {
 	return false
 }
 
-// standIns: a store outside the owners counts as a reply only for what it holds.
+// checkFallbacks checks that a fallback counts as a reply only if it holds the key.
 func (t *truth) standIns(kt *keyTruth, c *call, r *core.Reply) {
 	if r.Receipt.Fallbacks == 0 {
 		return
@@ -70,23 +70,23 @@ func (t *truth) standIns(kt *keyTruth, c *call, r *core.Reply) {
 		}
 	}
 	if held < r.Receipt.Fallbacks {
-		t.w.violate(t.wrong(kt, "reads", "E6", "a read counts %d stand-ins, and only %d held anything of the key", r.Receipt.Fallbacks, held).by(c.op))
+		t.w.violate(t.wrong(kt, "reads", "E6", "a read counted %d fallbacks, but only %d held the key", r.Receipt.Fallbacks, held).by(c.op))
 	}
 }
 
-// search is one look for explanations: what it has found is not looked for again.
+// search is one memoized traversal of the version graph.
 type search struct {
 	present func(*mint) bool
 	id      int
 }
 
-// explained: the version is present, or one that had seen it is, or is explained itself.
+// explained reports whether m, or a direct or transitive successor, is present.
 func (s *search) explained(m *mint) bool {
 	if m.good == s.id {
 		return true
 	}
 	if m.mark == s.id {
-		return false // under way, or found wanting
+		return false // in progress, or already found unexplained
 	}
 	m.mark = s.id
 	if s.present(m) {
@@ -102,9 +102,8 @@ func (s *search) explained(m *mint) bool {
 	return false
 }
 
-// account holds what is left of a key against all that was written to it: LOST is an
-// acked write that is neither there nor replaced by one that had seen it; RESURRECTED
-// is a sibling beside an acked write that had seen it.
+// account checks a key's state against all its writes. An acked write is LOST if it is neither present nor
+// replaced. A sibling is RESURRECTED if it is present although an acked write replaced it.
 func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 	if kt.conflict == hashring.LWW {
 		t.accountLWW(kt, last, when)
@@ -123,7 +122,7 @@ func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 			kept = look.explained(m) || kept
 		}
 		if !kept {
-			t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v, is gone; left is %v", a.value, a.dots(), last).by(a.op))
+			t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v, is gone; the key holds %v", a.value, a.dots(), last).by(a.op))
 			return
 		}
 		for _, m := range a.mints {
@@ -132,7 +131,7 @@ func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 			}
 			for _, c := range m.covers {
 				if present(c) && when == "final" {
-					t.w.violate(t.wrong(kt, when, "RESURRECTED", "%v (%s) is there, and acked %v (%s) had overwritten it; left is %v", c.dot, c.by.value, m.dot, a.value, last).by(a.op, c.by.op))
+					t.w.violate(t.wrong(kt, when, "RESURRECTED", "%v (%s) is present, but the acked %v (%s) overwrote it; the key holds %v", c.dot, c.by.value, m.dot, a.value, last).by(a.op, c.by.op))
 					return
 				}
 			}
@@ -140,7 +139,7 @@ func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 	}
 }
 
-// accountLWW: what is left is at least as new as every acked write (E10).
+// accountLWW checks that the surviving value is at least as new as every acked write (E10).
 func (t *truth) accountLWW(kt *keyTruth, last *version.Object, when string) {
 	if last != nil && len(last.Siblings) > 1 {
 		t.w.violate(t.wrong(kt, when, "SIBLINGS", "a last-write-wins key has %v", last))
@@ -162,7 +161,7 @@ func (t *truth) accountLWW(kt *keyTruth, last *version.Object, when string) {
 		}
 		for _, m := range a.mints {
 			if m.acked && newer(m, &newest) {
-				t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v at %d, is newer than what is left: %v", a.value, m.dot, m.hlc, last).by(a.op))
+				t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v at %d, is newer than the surviving %v", a.value, m.dot, m.hlc, last).by(a.op))
 				return
 			}
 		}
@@ -180,8 +179,7 @@ func (a *attempt) dots() (out []version.Dot) {
 	return out
 }
 
-// onDisks joins what all stores have of a key on their disks: what would be left if
-// all lost power now.
+// onDisks returns the join of a key across all disks: what would survive a power loss now.
 func (t *truth) onDisks(kt *keyTruth) *version.Object {
 	var o *version.Object
 	for _, n := range t.w.nodes {
@@ -196,7 +194,7 @@ func (t *truth) onDisks(kt *keyTruth) *version.Object {
 	return o
 }
 
-// durable holds every key against the disks: acked is never lost, whatever dies.
+// durable checks that every acked write would survive a power loss.
 func (t *truth) durable(when string) {
 	for _, kt := range t.order {
 		t.account(kt, t.onDisks(kt), when)
@@ -206,7 +204,7 @@ func (t *truth) durable(when string) {
 	}
 }
 
-// converged: all owners of the key hold the same version.
+// converged checks that all owners of the key hold the same object, and returns it.
 func (t *truth) converged(kt *keyTruth, r *hashring.Ring) (*version.Object, bool) {
 	b, ok := r.BucketByID(kt.bucket)
 	if !ok {
@@ -216,7 +214,7 @@ func (t *truth) converged(kt *keyTruth, r *hashring.Ring) (*version.Object, bool
 	for i, sid := range r.Owners(kt.partition, r.N(b, kt.partition)) {
 		n := t.w.holder(sid)
 		if n == nil {
-			t.w.violate(t.wrong(kt, "convergence", "NO_OWNER", "the store %s is lost, and nobody has its place", sid.Short()))
+			t.w.violate(t.wrong(kt, "convergence", "NO_OWNER", "store %s is lost and was not replaced", sid.Short()))
 			return nil, false
 		}
 		o := n.eng.parts[kt.partition].records[recordKey{kt.bucket, kt.key}]

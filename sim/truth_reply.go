@@ -11,8 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// delivered notes requests that were planned under an older epoch than their store
-// knows: they must be refused.
+// delivered records requests planned under an older epoch than n knows. n must refuse them.
 func (t *truth) delivered(n *node, m *core.Message) {
 	var reply core.Kind
 	switch m.Kind {
@@ -27,7 +26,7 @@ func (t *truth) delivered(n *node, m *core.Message) {
 		reply = core.MsgReadReply
 	case core.MsgForward:
 		if m.Request != nil && m.Request.Bucket == strongBucket {
-			return // it goes by epochs of its own
+			return // strong partitions have their own epochs
 		}
 		reply = core.MsgForwarded
 	case core.MsgScan:
@@ -49,8 +48,8 @@ func (t *truth) delivered(n *node, m *core.Message) {
 	}
 }
 
-// planned tells whether all copies of a request that have come were planned under an
-// older epoch. A late copy says nothing of the first one, which may have been in time.
+// planned reports whether every copy of a request was stale on arrival. A stale duplicate is not enough,
+// because the first copy may have arrived in time.
 func (t *truth) planned(k staleKey) (old, known bool) {
 	if old, known = t.stale[k]; !known {
 		old, known = t.older[k]
@@ -58,10 +57,10 @@ func (t *truth) planned(k staleKey) (old, known bool) {
 	return old, known
 }
 
-// maxStale bounds what is remembered of requests and their epochs; twice as many are.
+// maxStale limits each of the two generations of remembered requests.
 const maxStale = 1 << 14
 
-// sent holds the promises of a reply against what the store may promise.
+// sent checks that n is entitled to send a successful reply.
 func (t *truth) sent(n *node, m *core.Message) {
 	if !m.Kind.IsReply() || m.Reason != quorum.ReasonNone {
 		if m.Kind.IsReply() {
@@ -82,7 +81,7 @@ func (t *truth) sent(n *node, m *core.Message) {
 		}
 	}
 	if word && !n.confirmed {
-		t.w.violate(Violation{Check: "owner", Kind: "UNCONFIRMED", Detail: fmt.Sprintf("%s gives an owner's word (%s) before its start is confirmed", n.name, m.Kind)})
+		t.w.violate(Violation{Check: "owner", Kind: "UNCONFIRMED", Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind)})
 	}
 }
 
@@ -90,7 +89,7 @@ func (t *truth) wrong(kt *keyTruth, check, kind, format string, args ...any) Vio
 	return Violation{Check: check, Kind: kind, Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf(format, args...)}
 }
 
-// by names the operations that a violation is about, the guilty one first.
+// by attaches operations to a violation, the offending one first.
 func (v Violation) by(ops ...int) Violation {
 	for _, i := range ops {
 		if i >= 0 {
@@ -100,7 +99,7 @@ func (v Violation) by(ops ...int) Violation {
 	return v
 }
 
-// answered holds the answer to a write against what is on disk (D1, E2).
+// answered checks the reply to a write against what is on disk (D1, E2).
 func (t *truth) answered(a *attempt, r *core.Reply, began time.Duration) {
 	first := !a.answered
 	a.answered, a.outcome, a.nothing, a.seen = true, r.Outcome, r.NothingWritten, r.Context.Seen
@@ -110,12 +109,12 @@ func (t *truth) answered(a *attempt, r *core.Reply, began time.Duration) {
 	}
 	switch {
 	case r.Outcome == core.NotApplied && len(a.mints) > 0 && first:
-		t.w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s is answered not_applied (%v) and was minted as %v", a.value, r.Code, a.mints[0].dot).by(a.op))
+		t.w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied (%v) but was minted as %v", a.value, r.Code, a.mints[0].dot).by(a.op))
 	case r.Outcome != core.Applied || r.NothingWritten:
 	default:
 		t.onDisk(a, r, began)
 	}
-	kt.has(&version.Object{}, 0, true) // forget what need not be followed any more
+	kt.has(&version.Object{}, 0, true) // prunes kt.open
 }
 
 func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
@@ -127,19 +126,19 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 		}
 	}
 	if best == nil {
-		t.w.violate(t.wrong(kt, "durability", "ACKED_NOT_MINTED", "%s is acked, and the answer's context covers no version of it", a.value).by(a.op))
+		t.w.violate(t.wrong(kt, "durability", "ACKED_NOT_MINTED", "%s was acked, but the reply's context covers no version of it", a.value).by(a.op))
 		return
 	}
 	owners, all := 0, 0
 	need, counts, joint := t.counting(a, r)
-	a.need = min(a.need, need) // as many may be lost: its coordinator's ring had fewer full owners
-	t.limitCopies(a)           // or more than an operator has left the key since
+	a.need = min(a.need, need) // the coordinator's ring may have had fewer full owners
+	t.limitCopies(a)           // the key may have lost owners since
 	for _, m := range a.mints {
 		has := m.owners & counts
-		if has&joint != joint { // E4: half of a place is none
+		if has&joint != joint { // E4: a joint place counts only if both stores have it
 			has &^= joint
 		}
-		has &^= joint & -joint // two stores are one
+		has &^= joint & -joint // and then it counts once
 		owners = max(owners, bits.OnesCount64(has))
 		all = max(all, bits.OnesCount64(has|m.stands))
 	}
@@ -148,13 +147,13 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 		count = owners
 	}
 	if count < need || owners < a.pw || count < r.Receipt.Acks {
-		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY", "%s is acked (need %d, %v); %d owners and %d stores in all have it on disk", a.value, need, r.Receipt, owners, all).by(a.op))
+		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY", "%s was acked (need %d, %v), but only %d owners and %d stores in total have it on disk", a.value, need, r.Receipt, owners, all).by(a.op))
 	}
 	if by := t.w.bySID[r.ServedBy]; by.up && by.born < began && !by.confirmed && r.Receipt.Owners > bits.OnesCount64(best.owners&^by.bit()) {
 		t.w.violate(t.wrong(kt, "owner", "UNCONFIRMED", "%s counts its own copy of %s before its start is confirmed", by.name, a.value).by(a.op))
 	}
 	i, s := best.at.idx, int(kt.partition)%t.w.draw.Shards
-	if !best.copied && !best.ahead && best.at.store == best.store { // a copy's clock is not the store's, nor that of the store before
+	if !best.copied && !best.ahead && best.at.store == best.store { // clones and earlier stores have their own clocks
 		t.acked[i][s] = max(t.acked[i][s], best.hlc)
 	}
 	if len(a.mints) == 1 {

@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// workload is one way to use the store, with its number in the project's list of
-// workloads if it has one.
+// workload generates client operations. number is its id in docs/SCENARIOS.md, if it has one.
 type workload struct {
 	name   string
 	number string
@@ -21,7 +20,7 @@ type workload struct {
 	make   func(o *order)
 }
 
-// order is one operation that a workload wants.
+// order is an operation that a workload is building.
 type order struct {
 	w      *World
 	r      *rand.Rand
@@ -36,18 +35,18 @@ type order struct {
 var workloads = slices.Concat(eventualWorkloads, strongWorkloads)
 
 var eventualWorkloads = []workload{
-	{"register", "", "values read and written without contexts, on every kind of eventual bucket", register},
-	{"strict", "", "the same where R+W>N and stand-ins do not count", strictRegister},
-	{"sets", "W6", "siblings added and removed with contexts, fresh and stale", sets},
-	{"churn", "W7", "keys deleted and created anew", churn},
-	{"ttl", "W8", "values that expire", ttl},
-	{"sessions", "W9", "reads at any node after a token of a write or a read", sessions},
-	{"durable", "W10", "sloppy writes at W=2 and more while owners die", durable},
-	{"late", "W13", "buckets that were made a moment ago, some nodes know them and some do not", late},
-	{"stale_map", "W16", "writes that name no owner, with many hops and old ring states", staleMap},
-	{"pile", "", "writes that keep every sibling, until there is no room for more (F71)", pile},
-	{"retries", "", "the same write sent to two nodes under one request id", retries},
-	{"survey", "", "listings and inspections beside everything else", survey},
+	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
+	{"strict", "", "read and write with R+W>N and no fallbacks", strictRegister},
+	{"sets", "W6", "add and remove siblings with fresh and stale contexts", sets},
+	{"churn", "W7", "delete and re-create keys", churn},
+	{"ttl", "W8", "write values that expire", ttl},
+	{"sessions", "W9", "read at any node with the session token of an earlier write or read", sessions},
+	{"durable", "W10", "write with a sloppy quorum of two or more while owners crash", durable},
+	{"late", "W13", "use new buckets that some nodes do not know yet", late},
+	{"stale_map", "W16", "send requests to any node, which may forward them using an old ring", staleMap},
+	{"pile", "", "add siblings until the limit is reached (F71)", pile},
+	{"retries", "", "send one write to two nodes with the same request id", retries},
+	{"survey", "", "list and inspect keys", survey},
 }
 
 func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
@@ -67,7 +66,7 @@ func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
 			d.Workloads[w.name] = weight
 		}
 	}
-	if o.Workloads == nil && r.IntN(3) == 0 { // one world in three has no strong bucket
+	if o.Workloads == nil && r.IntN(3) == 0 { // one run in three has no strong bucket
 		for i := range strongWorkloads {
 			delete(d.Workloads, strongWorkloads[i].name)
 		}
@@ -77,16 +76,16 @@ func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
 	}
 }
 
-// era is how long a set of keys is used: contexts grow with the process starts that a
-// key has seen, and old keys are what a store mostly holds.
+// era is how long a set of keys stays in use. Contexts grow with every restart that a key sees, and real
+// stores hold mostly old keys.
 const era = time.Minute
 
-// on picks a key of the workload's present set in a bucket.
+// on picks one of the workload's current keys in a bucket.
 func (o *order) on(bucket string, set byte) *keyTruth {
 	return o.at(bucket, fmt.Appendf(nil, "%c%d.%d", set, o.w.now/era, o.r.IntN(o.w.draw.Keys)))
 }
 
-// at names the key, and mostly a node that owns it.
+// at sets the key and usually picks one of its owners.
 func (o *order) at(bucket string, key []byte) *keyTruth {
 	o.req.Bucket, o.req.Key = bucket, key
 	ring := o.w.auth.ringAt(o.w.auth.state.Version)
@@ -119,7 +118,7 @@ func (o *order) put() {
 
 func (o *order) del() { o.req.Op = core.OpDelete }
 
-// with sends the client's context of the key along, if it has one.
+// with attaches the client's context for the key, if it has one.
 func (o *order) with(kt *keyTruth) {
 	if t := o.client.tokens[kt]; t != nil && t.text != "" {
 		o.having(t)
@@ -129,13 +128,13 @@ func (o *order) with(kt *keyTruth) {
 func (o *order) having(t *token) {
 	c, err := version.ParseContext(t.text)
 	if err != nil {
-		o.w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "a context token of ours is refused: " + err.Error()})
+		o.w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "cannot parse a context token that a node issued: " + err.Error()})
 		return
 	}
 	o.req.HasContext, o.req.Context, o.token = true, c, t
 }
 
-// fresh is a context that has seen nothing: the write keeps every sibling there is.
+// fresh attaches an empty context, so that the write replaces no sibling.
 func (o *order) fresh(kt *keyTruth) {
 	o.req.HasContext = true
 	o.req.Context = version.Context{Bucket: uint64(kt.bucket), KeyHash: hashring.Hash(kt.name, []byte(kt.key))}
@@ -187,10 +186,10 @@ func sets(o *order) {
 	case k < 7:
 		o.get()
 		o.req.R = core.Count(o.r.IntN(3))
-	case k < 13: // what the client saw last becomes one value
+	case k < 13: // replace what the client last saw
 		o.put()
 		o.with(kt)
-	case k < 17: // one more value
+	case k < 17: // add a sibling
 		o.put()
 		o.fresh(kt)
 	default:
@@ -309,7 +308,7 @@ func staleMap(o *order) {
 }
 
 func pile(o *order) {
-	kt := o.at("sloppy", []byte("pile")) // one key, the whole run long
+	kt := o.at("sloppy", []byte("pile")) // one key for the whole run
 	switch k := o.r.IntN(100); {
 	case k < 90:
 		o.put()

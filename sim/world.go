@@ -14,7 +14,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// World is one cluster and all that surrounds it. One goroutine.
+// World is a simulated cluster and its environment. It is not safe for concurrent use.
 type World struct {
 	opt  Options
 	draw Draw
@@ -22,15 +22,15 @@ type World struct {
 	now   time.Duration
 	queue queue
 	trace uint64
-	// misled is when a node last knew clocks most of which were wrong.
+	// clocksWrong is the last time that a node did not see a majority of accurate clocks.
 	misled time.Duration
 	story  io.Writer
 	steps  int
 
 	nodes  []*node
-	bySID  map[hashring.SID]*node // those of lost stores too, see holder
-	sids   []hashring.SID         // of all stores there were, in order
-	pairs  []pair                 // of nodes i < j, at pairIndex
+	bySID  map[hashring.SID]*node // includes lost stores; see holder
+	sids   []hashring.SID         // all stores, in order of creation
+	pairs  []pair                 // see link
 	wire   wireFaults
 	auth   authority
 	truth  truth
@@ -44,11 +44,11 @@ type World struct {
 	violations []Violation
 	buf        []byte
 
-	// onSend, when set by a scenario, decides over each message between two nodes.
+	// onSend lets a scenario deliver, drop or hold each message between nodes.
 	onSend func(from, to *node, m *core.Message) verdict
 }
 
-// newWorld has its nodes made and nothing started.
+// newWorld creates the nodes without starting them.
 func newWorld(o Options, d Draw) *World {
 	w := &World{opt: o, draw: d, story: o.Story, bySID: map[hashring.SID]*node{}, trace: o.Seed | 1,
 		netRand: stream(o.Seed, forNetwork), diskRand: stream(o.Seed, forDisks), coreRand: stream(o.Seed, forCores), ctlRand: stream(o.Seed, forControl)}
@@ -63,7 +63,7 @@ func newWorld(o Options, d Draw) *World {
 	return w
 }
 
-// at lets e happen after d.
+// after schedules e to happen after d.
 func (w *World) after(d time.Duration, e event) {
 	e.at = w.now + max(d, 0)
 	w.queue.put(e)
@@ -72,7 +72,7 @@ func (w *World) after(d time.Duration, e event) {
 // do calls f after d.
 func (w *World) do(d time.Duration, f func()) { w.after(d, event{kind: evDo, p: f}) }
 
-// mix adds a word to the trace: two runs with one trace hash did the same.
+// mix adds v to the trace hash. Runs with equal hashes did the same things.
 func (w *World) mix(v uint64) {
 	w.trace = bits.RotateLeft64((w.trace^v)*0x9e3779b97f4a7c15, 29)
 }
@@ -81,16 +81,16 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (w *World) mixBytes(b []byte) { w.mix(uint64(len(b))<<32 | uint64(crc32.Checksum(b, castagnoli))) }
 
-// note tells the story; callers that have to compute what they tell ask telling first.
+// note writes a line to the event log. Callers with expensive arguments check logging first.
 func (w *World) note(format string, args ...any) {
 	if w.story != nil {
-		_, _ = fmt.Fprintf(w.story, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...)) // a story that nobody can hear stops nothing
+		_, _ = fmt.Fprintf(w.story, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...)) // a failing log must not affect the run
 	}
 }
 
 func (w *World) telling() bool { return w.story != nil }
 
-// runUntil lets everything happen up to virtual time end, or until stop.
+// runUntil processes events until virtual time end, or until stop returns true.
 func (w *World) runUntil(end time.Duration, stop func() bool) {
 	for len(w.queue.heap) > 0 && w.queue.heap[0].at <= end && len(w.violations) < maxViolations {
 		e := w.queue.take()
@@ -145,7 +145,7 @@ func (w *World) happen(e *event) {
 	}
 }
 
-// maxViolations ends a run: one is enough to look into, a few show the pattern.
+// maxViolations is the number of violations that ends a run: enough to show a pattern.
 const maxViolations = 5
 
 func (w *World) violate(v Violation) {
@@ -158,7 +158,7 @@ func (w *World) violate(v Violation) {
 	}
 }
 
-// guard calls f and turns a broken invariant of production code into a violation.
+// guard calls f and turns a failed assertion or other panic into a violation.
 func (w *World) guard(where string, f func()) {
 	defer func() {
 		switch p := recover().(type) {

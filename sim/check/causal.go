@@ -2,12 +2,11 @@ package check
 
 import "slices"
 
-// Causal is Eventual from inside the store, and exact: every write names the versions
-// that were made for it and what each of them may rightly replace (Op.Mints), and
-// final names the ids of the versions that are left, tombstones included as far as
-// they were not purged. It reports Lost, Resurrected, Phantom and RefusedYetSeen (a
-// version was made for a write that was refused for certain). An acked delete without
-// versions had nothing to delete; any other acked write without is lost.
+// Causal is an exact form of Eventual for histories recorded inside the store. Every write lists its
+// versions and what each may replace (Op.Mints). final holds the ids of the surviving versions, including
+// unpurged tombstones. It reports Lost, Resurrected, Phantom and RefusedYetSeen (a definitely refused
+// write has a version). An acked delete without versions had nothing to delete; any other acked write
+// without versions is lost.
 func Causal(ops []Op, final map[KeyRef][]string) []Violation {
 	h := newHistory("causal", ops)
 	if h.broken() {
@@ -25,21 +24,21 @@ func Causal(ops []Op, final map[KeyRef][]string) []Violation {
 	return h.found.done()
 }
 
-// newMintWeb is the web of a key's versions, nil if their ids are not unique.
+// newMintGraph returns the graph of a key's versions, or nil if their ids are not unique.
 func newMintWeb(h *history, k KeyRef) *web {
 	w := &web{h: h, key: k, byID: map[string]int{}}
 	var covers [][]string
 	for _, i := range h.byKey[k] {
 		o := &h.ops[i]
 		if len(o.Mints) > 0 && (o.Kind == Read || !o.applicable()) {
-			h.found.add(RefusedYetSeen, k, []int{i}, "%d versions were made for an operation that ended as %v", len(o.Mints), o.Outcome)
+			h.found.add(RefusedYetSeen, k, []int{i}, "%d versions were minted for an operation that ended as %v", len(o.Mints), o.Outcome)
 		}
 		if o.Outcome == OK && (o.Kind == Write || o.Kind == CAS) && len(o.Mints) == 0 {
-			h.found.add(Lost, k, []int{i}, "%s was acked, and no version was made for it", o.Value)
+			h.found.add(Lost, k, []int{i}, "%s was acked, but no version was minted for it", o.Value)
 		}
 		for _, m := range o.Mints {
 			if _, known := w.byID[m.ID]; known || m.ID == "" {
-				h.found.add(BrokenHistory, k, []int{i}, "version id %q is empty or was there before", m.ID)
+				h.found.add(BrokenHistory, k, []int{i}, "version id %q is empty or a duplicate", m.ID)
 				return nil
 			}
 			w.byID[m.ID] = len(w.nodes)
@@ -59,16 +58,15 @@ func (w *web) judgeMints(left []string) {
 		if x, known := w.byID[id]; known {
 			present = append(present, x)
 		} else {
-			w.h.found.add(Phantom, w.key, nil, "version %s is left, and no operation made it", id)
+			w.h.found.add(Phantom, w.key, nil, "version %s is present, but no operation minted it", id)
 		}
 	}
 	w.lostMints(w.ground(present))
 	w.resurrected(present)
 }
 
-// lostMints reports acked writes of which no version is explained, but not those that
-// another of them had replaced: they are gone with it. If re-sent ones replaced each
-// other, so that nobody is left to blame, all are.
+// lostMints reports acked writes that have no explained version, except those replaced by another lost
+// write. If retried writes replaced each other in a cycle, it reports all of them.
 func (w *web) lostMints(g *grounding) {
 	kept := map[int]bool{}
 	for x, ok := range g.explained {
@@ -93,6 +91,6 @@ func (w *web) lostMints(g *grounding) {
 	}
 	for _, i := range first {
 		o := &w.h.ops[i]
-		w.h.found.add(Lost, w.key, []int{i}, "a %v of %q, acked at %v, is gone, and nothing that had seen it replaced it", o.Kind, o.Value, o.Return)
+		w.h.found.add(Lost, w.key, []int{i}, "a %v of %q, acked at %v, is gone, but no write replaced it", o.Kind, o.Value, o.Return)
 	}
 }

@@ -6,12 +6,11 @@ import (
 	"slices"
 )
 
-// Counters tells whether counters (Add, Total) are what their increments make of them:
-// each acked one is in every sum that was asked for later, none that was not asked for
-// yet, and each once; sums never go back, in real time or in the order of versions. It
-// reports Miscount, Disorder and Duplicate. Where the increments of a counter are
-// different powers of two a sum tells which of them are in it, and an increment that was
-// made twice shows; otherwise only sums outside of what is possible do. Time n log n.
+// Counters checks counters (Add, Total). A sum must include every increment acked before it was requested,
+// no increment from the future, and none twice. Sums never decrease, in real time or in version order. It
+// reports Miscount, Disorder and Duplicate. If the increments are distinct powers of two, a sum shows
+// exactly which ones it includes; otherwise only sums outside the possible range are detected. It takes
+// O(n log n) time.
 func Counters(ops []Op) []Violation {
 	h := newHistory("counters", ops)
 	if h.broken() {
@@ -33,10 +32,10 @@ type counter struct {
 	ops []int
 }
 
-// told: the operation gave a sum.
+// returnedSum reports whether the operation returned a counter's value.
 func (o *Op) told() bool { return o.counts() && o.Outcome == OK }
 
-// sums holds each sum against what must and what may be in it by real time.
+// sums checks each sum against the bounds that real-time order gives.
 func (c *counter) sums() {
 	exact := c.powers()
 	calls := slices.Clone(c.ops)
@@ -64,14 +63,14 @@ func (c *counter) sums() {
 		}
 		switch {
 		case exact && (o.Count&least != least || o.Count&^most != 0), o.Count < least, o.Count > most:
-			c.h.found.add(Miscount, c.key, []int{i}, "a counter is %d for one who asked at %v: what was acked before makes %d, all that was asked for %d", o.Count, o.Call, least, most)
+			c.h.found.add(Miscount, c.key, []int{i}, "the counter is %d for a call at %v, but earlier acked increments total %d and all requested ones %d", o.Count, o.Call, least, most)
 		case o.Level != Past && o.Count < floor+o.Delta:
-			c.h.found.add(Disorder, c.key, []int{i, floorBy}, "a counter is %d for one who asked at %v, and was %d before", o.Count, o.Call, floor)
+			c.h.found.add(Disorder, c.key, []int{i, floorBy}, "the counter is %d for a call at %v, but was already %d", o.Count, o.Call, floor)
 		}
 	}
 }
 
-// askedBy is, for each operation that gave a sum, all that had been asked for by its end.
+// askedBy maps each operation in ends to the total of the increments requested before it returned.
 func (c *counter) askedBy(calls, ends []int) map[int]int64 {
 	out := make(map[int]int64, len(ends))
 	var sum int64
@@ -86,7 +85,7 @@ func (c *counter) askedBy(calls, ends []int) map[int]int64 {
 	return out
 }
 
-// powers tells whether all increments are different powers of two.
+// powers reports whether all increments are distinct powers of two.
 func (c *counter) powers() bool {
 	var all int64
 	for _, i := range c.ops {
@@ -102,7 +101,7 @@ func (c *counter) powers() bool {
 	return true
 }
 
-// versions holds the sums against the order of versions.
+// versions checks that sums increase in version order.
 func (c *counter) versions() {
 	type place struct {
 		at stamp
@@ -120,9 +119,9 @@ func (c *counter) versions() {
 		same := list[n-1].at == list[n].at
 		switch ops := []int{list[n].op, list[n-1].op}; {
 		case same && (a.Count != b.Count || a.Kind == Add && b.Kind == Add):
-			c.h.found.add(Duplicate, c.key, ops, "version %s of a counter is %d and %d", b.Version, a.Count, b.Count)
+			c.h.found.add(Duplicate, c.key, ops, "version %s of the counter was returned as both %d and %d", b.Version, a.Count, b.Count)
 		case !same && a.Count >= b.Count:
-			c.h.found.add(Disorder, c.key, ops, "version %s of a counter is %d, and %s is %d", a.Version, a.Count, b.Version, b.Count)
+			c.h.found.add(Disorder, c.key, ops, "version %s of the counter is %d, but the later %s is %d", a.Version, a.Count, b.Version, b.Count)
 		}
 	}
 }

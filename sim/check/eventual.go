@@ -2,24 +2,22 @@ package check
 
 import "slices"
 
-// Eventual holds a bucket that keeps siblings to its promises, as far as clients can
-// know them. final is what is left of each key after everything is quiet, with all
-// that replicas hold joined; keys that it does not name are judged by their reads
-// alone. It reports
+// Eventual checks a bucket that keeps siblings, from the clients' point of view. final holds each key's
+// values after the cluster has settled, joined across replicas. For keys not in final, only the reads are
+// checked. It reports:
 //
-//	Lost            an acked write is gone and nobody replaced it
-//	Resurrected     a value is left, or shown, beside a write that had seen it
-//	Phantom         a value that nobody wrote to that key, or not yet
-//	RefusedYetSeen  a value whose write was refused for certain
+//	Lost            an acked write is gone although no write replaced it
+//	Resurrected     a value is present although a write replaced it
+//	Phantom         a value was never written to that key, or not yet
+//	RefusedYetSeen  a value is present although its write was definitely refused
 //
-// A write without a context replaces whatever its coordinator held: it may have
-// replaced anything written before it ended, except what some answer shows beside it,
-// and need not have replaced anything. So with such writes a loss can hide behind a
-// later one; Causal, from inside the store, is exact. Acked writes are taken to be
-// durable: call the outcome of one unknown if all stores that acked it were lost.
-// Values of Resent writes are never called resurrected. Not for buckets where the
-// last write wins or values expire: there values may go without having been replaced.
-// Time n log n.
+// A write without a context replaces whatever its coordinator held. It may have replaced anything written
+// before it ended, except values that some read returned together with it. Such a write can therefore hide
+// an earlier loss; Causal is exact.
+//
+// Acked writes are assumed to be durable: mark a write Unknown if all stores that acked it were lost.
+// Values of Resent writes are never reported as resurrected. Do not use Eventual where the last write wins
+// or values expire, since values then disappear without being replaced. It takes O(n log n) time.
 func Eventual(ops []Op, final map[KeyRef][]string) []Violation {
 	h := newHistory("eventual", ops)
 	if h.broken() {
@@ -37,11 +35,10 @@ func Eventual(ops []Op, final map[KeyRef][]string) []Violation {
 	return h.found.done()
 }
 
-// Durability tells whether every acked write is left, or was replaced: the part of
-// Eventual that holds even before replicas have met, if final joins what all stores
-// have on disk. For after a power cut of all of them. It reports Lost, Phantom and
-// RefusedYetSeen. For registers too: a CAS has seen what it compares with, and a
-// plain write replaces anything.
+// Durability checks that every acked write is present or was replaced. This part of Eventual holds before
+// replicas converge, for example after a power loss, if final joins all disks. It reports Lost, Phantom
+// and RefusedYetSeen. It also works for registers: a CAS replaces the value it compares with, and a plain
+// write replaces anything.
 func Durability(ops []Op, final map[KeyRef][]string) []Violation {
 	h := newHistory("durability", ops)
 	if h.broken() {
@@ -56,7 +53,7 @@ func Durability(ops []Op, final map[KeyRef][]string) []Violation {
 	return h.found.done()
 }
 
-// keysWith are the keys of the history and those of the final state.
+// keysWith returns the keys that occur in the history or in final.
 func (h *history) keysWith(final map[KeyRef][]string) []KeyRef {
 	out := slices.Clone(h.keys)
 	for k := range final {
@@ -68,7 +65,7 @@ func (h *history) keysWith(final map[KeyRef][]string) []KeyRef {
 	return out
 }
 
-// present are the nodes of what is left.
+// present returns the nodes of the surviving values.
 func (w *web) present(left []string) (out []int) {
 	for _, v := range left {
 		if !w.h.phantom(w.key, v, -1) {
@@ -78,21 +75,20 @@ func (w *web) present(left []string) (out []int) {
 	return out
 }
 
-// lost reports the latest of the lost writes, and what only that one can have
-// replaced is not lost by itself, and so on.
+// lost reports lost writes, latest first. It omits those that a reported write may have replaced.
 func (w *web) lost(present []int) {
 	g := w.ground(present)
 	for x := len(w.nodes) - 1; x >= 0; x-- {
 		if n := &w.nodes[x]; n.proven && !g.explained[x] {
 			o := &w.h.ops[n.op]
-			w.h.found.add(Lost, w.key, []int{n.op}, "%s, acked at %v, is gone, and no write that had seen it replaced it; left are %d values", n.id, o.Return, len(present))
+			w.h.found.add(Lost, w.key, []int{n.op}, "%s, acked at %v, is gone, but no write replaced it; %d values remain", n.id, o.Return, len(present))
 			g.add(x)
 			g.run()
 		}
 	}
 }
 
-// resurrected: acked writes and those that are left stand for all they have seen.
+// resurrected reports surviving values that an acked or surviving write had seen.
 func (w *web) resurrected(present []int) {
 	from := slices.Clone(present)
 	for x := range w.nodes {
@@ -104,13 +100,12 @@ func (w *web) resurrected(present []int) {
 	for _, u := range present {
 		n := &w.nodes[u]
 		if by := seenBy[u]; by >= 0 && !n.resent {
-			w.h.found.add(Resurrected, w.key, []int{n.op, w.nodes[by].op}, "%s is left, and a %v that had seen it replaced it", n.id, w.h.ops[w.nodes[by].op].Kind)
+			w.h.found.add(Resurrected, w.key, []int{n.op, w.nodes[by].op}, "%s is present, but a %v replaced it", n.id, w.h.ops[w.nodes[by].op].Kind)
 		}
 	}
 }
 
-// reads judges single answers: what is in one object has not been replaced by
-// anything else in it.
+// reads checks that no read returned both a value and its replacement.
 func (w *web) reads() {
 	for _, i := range w.h.byKey[w.key] {
 		o := &w.h.ops[i]
@@ -128,17 +123,17 @@ func (w *web) reads() {
 		}
 		for _, u := range shown {
 			if by := w.hasSeen(shown, u); by >= 0 && !w.nodes[u].resent {
-				w.h.found.add(Resurrected, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read shows %s beside %s, which had replaced it", w.nodes[u].id, w.nodes[by].id)
+				w.h.found.add(Resurrected, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read returned %s together with %s, which had replaced it", w.nodes[u].id, w.nodes[by].id)
 			}
 		}
 	}
 }
 
-// pastMax is how many steps into the past a single answer is followed. Siblings are
-// nearly of one age, so a few steps tell; the final state is followed to the end.
+// pastMax limits the ancestors visited for one read. Siblings are of similar age, so a few suffice. The
+// check of the final state has no limit.
 const pastMax = 64
 
-// hasSeen is one of from that has seen u, or has seen one that has, or -1.
+// hasSeen returns a node in from that has seen u, directly or transitively, or -1.
 func (w *web) hasSeen(from []int, u int) int {
 	steps := 0
 	var visit func(x int) bool

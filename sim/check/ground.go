@@ -5,22 +5,20 @@ import (
 	"slices"
 )
 
-// grounding explains absences in a final state. A node is explained if it is there,
-// or if an explained one replaced it, or may have; deletions leave nothing and need
-// no explanation. Whoever is not explained is lost: in a join of versions a value is
-// missing only where something that had seen it is known, and that is there itself or
-// was replaced in turn.
+// grounding explains why values are absent from a final state. A node is explained if it is present, is a
+// delete, or may have been replaced by an explained node. An unexplained node is lost, because a join
+// drops a value only in favour of one that had seen it.
 type grounding struct {
 	w         *web
 	explained []bool
 	queue     []int
 	blind     []int // explained blind nodes
 	limit     Time  // the latest end among them
-	next      int   // nodes before this one were tried against some limit
-	waiting   []int // tried, and seen beside what would have explained them
+	next      int   // nodes before this index were already compared with limit
+	waiting   []int // nodes that a read returned together with their candidate replacement
 }
 
-// ground is the explanation that a final state gives by itself.
+// ground explains as many nodes as possible from the present ones.
 func (w *web) ground(present []int) *grounding {
 	g := &grounding{w: w, explained: make([]bool, len(w.nodes)), limit: -1}
 	for _, x := range present {
@@ -35,7 +33,7 @@ func (w *web) ground(present []int) *grounding {
 	return g
 }
 
-// run follows what was added to the end.
+// run propagates explanations until nothing changes.
 func (g *grounding) run() {
 	for len(g.queue) > 0 {
 		for len(g.queue) > 0 {
@@ -54,8 +52,8 @@ func (g *grounding) add(x int) {
 	}
 }
 
-// spread explains what x replaced. Blind nodes replace a prefix of the nodes by call,
-// so it is enough to move one limit up.
+// spread explains the nodes that x replaced. A blind node replaces a prefix of the nodes in call order, so
+// it only has to raise the limit.
 func (g *grounding) spread(x int) {
 	n := &g.w.nodes[x]
 	for _, u := range n.covers {
@@ -80,7 +78,7 @@ func (g *grounding) spread(x int) {
 	}
 }
 
-// retry looks for another blind node for those that were seen beside the latest.
+// retry looks for other blind nodes that explain the waiting ones.
 func (g *grounding) retry() {
 	if len(g.waiting) == 0 {
 		return

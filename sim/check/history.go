@@ -1,16 +1,12 @@
-// Package check judges histories: what clients of a store saw, against what the
-// store promises. It is pure (no clock, no goroutine of its own, no disk) and knows
-// nothing of quorate's insides, so it can judge the simulator's runs, runs against
-// real processes, and any other store's.
+// Package check verifies client histories against a store's guarantees. It is pure (no clock, goroutines
+// or disk) and independent of quorate's internals, so it works for simulated runs, real processes and
+// other stores.
 //
-// A history is a slice of Op in any order. Every checker first tests its own
-// assumptions (Validate) and answers with BrokenHistory if they do not hold: a
-// verdict on a broken history would be worth nothing. A write that failed without a
-// definite refusal stays open: it may take effect at any time after its call, or
-// never. A failed read says nothing.
+// A history is a slice of Op in any order. Every checker first tests its assumptions (Validate) and
+// reports only BrokenHistory if they do not hold. A write that failed without a definite refusal stays
+// open: it may take effect at any time after its call, or never. Failed reads are ignored.
 //
-// No checker ever blames a legal history; each says how much of an illegal one it
-// can miss.
+// No checker rejects a legal history. Each documents which illegal histories it can miss.
 package check
 
 import (
@@ -24,21 +20,21 @@ import (
 // Time is virtual or real time since the start of the run.
 type Time = time.Duration
 
-// Forever is when an operation of unknown outcome ends.
+// Forever is the end time of an operation whose outcome is unknown.
 const Forever = Time(math.MaxInt64)
 
-// Kind is what an operation asks for.
+// Kind is the type of an operation.
 type Kind uint8
 
 const (
-	// Read asks for all values of a key.
+	// Read returns all values of a key.
 	Read Kind = iota
 	// Write stores a value.
 	Write
-	// Delete removes what is there.
+	// Delete removes a key's values.
 	Delete
-	// CAS stores a value, or with an empty one deletes, if the key holds just what
-	// Context names: one value, or none at all.
+	// CAS stores a value, or deletes if Value is empty, provided that the key holds exactly Context: one
+	// value or none.
 	CAS
 	// Add changes a counter by Op.Delta; Op.Count is the counter after it.
 	Add
@@ -50,16 +46,15 @@ const (
 type Outcome uint8
 
 const (
-	// OK: a read's answer, or an acknowledged write.
+	// OK is a successful read or an acknowledged write.
 	OK Outcome = iota
-	// NotApplied: a write that was refused for certain, whatever the reason.
+	// NotApplied is a write that was definitely refused, for any reason.
 	NotApplied
-	// Unknown: a write without an answer. It may take effect any time after its call.
+	// Unknown is a write that may take effect at any time after its call.
 	Unknown
-	// Failed: a read without an answer. It is dropped.
+	// Failed is a read without a result. Checkers ignore it.
 	Failed
-	// Mismatch: a CAS that compared and was refused; unlike NotApplied this says
-	// something about what the key held.
+	// Mismatch is a CAS whose comparison failed. Unlike NotApplied, it reveals something about the key.
 	Mismatch
 )
 
@@ -67,17 +62,17 @@ const (
 type Level uint8
 
 const (
-	// One store.
+	// One requires one store.
 	One Level = iota
-	// Quorum may be sloppy: stand-ins count.
+	// Quorum may be sloppy: fallbacks count.
 	Quorum
-	// All owners.
+	// All requires all owners.
 	All
-	// Strict: owners only, R+W>N. Reads see every strict write acked before them.
+	// Strict counts only owners, with R+W>N. Reads see every strict write acked before them.
 	Strict
-	// Session: the request carried a token, Op.Session says of what.
+	// Session means that the request carried a token; see Op.Session.
 	Session
-	// Past: a read of a strong bucket that may show any committed state of the past.
+	// Past is a read of a strong bucket that may return any earlier committed state.
 	Past
 )
 
@@ -93,10 +88,9 @@ type Op struct {
 	// Value is what a Write or CAS stores: not empty, and unique over the history. A
 	// CAS with an empty value deletes; a Delete has none.
 	Value string
-	// Context, with HasContext, names the values that the writer's token covered as
-	// far as the client knows: those of the answer that the token came with. What
-	// their writers had seen in turn follows from their own contexts and need not be
-	// named. Without HasContext a write replaces whatever its coordinator held.
+	// Context, if HasContext is set, lists the values in the reply that the writer got its token from.
+	// Their ancestors follow from their own contexts and need not be listed. Without HasContext, a write
+	// replaces whatever its coordinator held.
 	Context    []string
 	HasContext bool
 	// Read is what a read returned: all live siblings, none if not found.
@@ -105,26 +99,25 @@ type Op struct {
 	// Session names, as Context does, what the read's session token covers.
 	// SessionGone names values that the token covers as deleted or overwritten.
 	Session, SessionGone []string
-	// Version of the value written or returned, of the tombstone if that is known, or
-	// empty where there are none: one to four decimal numbers joined by dots, compared
-	// number by number, as many for all operations of a key. See FormatVersion.
+	// Version is the version of the value or tombstone written or returned, or empty if unknown. It
+	// consists of one to four decimal numbers joined by dots, compared in order. All operations on a key
+	// use the same count. See FormatVersion.
 	Version string
-	// Delta of an Add; Count that an Add or a Total tells.
+	// Delta is an Add's increment. Count is the value that an Add or Total returned.
 	Delta, Count int64
 	Node         string
-	// Resent marks a write that somebody on the way may have sent twice, so that it
-	// may be carried out again after others have overwritten it (rule E16).
+	// Resent marks a write that a client or node may have sent twice, so that it may be applied again
+	// after being overwritten (rule E16).
 	Resent bool
-	// Mints are the versions that the store really made for a write, if the history
-	// was taken inside it. Only Causal looks at them.
+	// Mints lists the versions that the store minted for a write, if known. Only Causal uses it.
 	Mints []Mint
 }
 
-// Mint is one version made for a write, seen from inside the store.
+// Mint is one version that the store minted for a write.
 type Mint struct {
 	ID     string   // unique over the history: the dot
-	Covers []string // ids of the versions that it may rightly replace
-	Acked  bool     // this is the version that the client's answer stands for
+	Covers []string // ids of the versions that it may replace
+	Acked  bool     // the client's reply covers this version
 }
 
 // KeyRef names a key of a bucket.
@@ -139,25 +132,25 @@ func (k KeyRef) compare(o KeyRef) int {
 	return strings.Compare(k.Key, o.Key)
 }
 
-// Ref is the key that the operation is about.
+// Ref returns the operation's key.
 func (o *Op) Ref() KeyRef { return KeyRef{o.Bucket, o.Key} }
 
 func (o *Op) deletes() bool { return o.Kind == Delete || o.Kind == CAS && o.Value == "" }
 
-// applicable: the write took effect, or may have, or still may.
+// applicable reports whether o is a write that took effect, may have, or still may.
 func (o *Op) applicable() bool { return o.writes() && (o.Outcome == OK || o.Outcome == Unknown) }
 
 func (o *Op) writes() bool { return o.Kind != Read && o.Kind != Total }
 
-// counts: the operation is about a counter, which only Counters looks at.
+// counts reports whether o is a counter operation. Only Counters checks those.
 func (o *Op) counts() bool { return o.Kind == Add || o.Kind == Total }
 
-// observed: the operation tells something about the key's state.
+// observed reports whether o reveals something about the key's state.
 func (o *Op) observed() bool {
 	return o.Kind == Read && o.Outcome == OK || o.Kind == CAS && o.Outcome == Mismatch
 }
 
-// end is the latest time at which the operation can take effect.
+// end returns the latest time at which o can take effect.
 func (o *Op) end() Time {
 	if o.Outcome == Unknown {
 		return Forever
@@ -182,44 +175,44 @@ func parseName(names []string, text []byte) (uint8, error) {
 	if i := slices.Index(names, string(text)); i >= 0 {
 		return uint8(i), nil
 	}
-	return 0, fmt.Errorf("%q is none of %s", text, strings.Join(names, ", "))
+	return 0, fmt.Errorf("%q is not one of %s", text, strings.Join(names, ", "))
 }
 
 func (k Kind) String() string    { return nameOf(kindNames, uint8(k)) }
 func (o Outcome) String() string { return nameOf(outcomeNames, uint8(o)) }
 func (l Level) String() string   { return nameOf(levelNames, uint8(l)) }
 
-// MarshalText gives the name, so that a history can be kept as JSON.
+// MarshalText implements encoding.TextMarshaler, so that a history can be stored as JSON.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// MarshalText gives the name.
+// MarshalText implements encoding.TextMarshaler.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
-// MarshalText gives the name.
+// MarshalText implements encoding.TextMarshaler.
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
-// UnmarshalText takes the name.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (k *Kind) UnmarshalText(text []byte) error {
 	i, err := parseName(kindNames, text)
 	*k = Kind(i)
 	return err
 }
 
-// UnmarshalText takes the name.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (o *Outcome) UnmarshalText(text []byte) error {
 	i, err := parseName(outcomeNames, text)
 	*o = Outcome(i)
 	return err
 }
 
-// UnmarshalText takes the name.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (l *Level) UnmarshalText(text []byte) error {
 	i, err := parseName(levelNames, text)
 	*l = Level(i)
 	return err
 }
 
-// String draws the operation on one line.
+// String formats the operation on one line.
 func (o *Op) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "client %d %v", o.Client, o.Kind)

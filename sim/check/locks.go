@@ -5,11 +5,10 @@ import (
 	"slices"
 )
 
-// Locks tells whether keys that are used as locks have one holder at a time. Who creates
-// the key by a CAS over nothing has the lock; it is free again when a deletion, or
-// another write, may have taken effect. Tokens (the versions of the creations) must grow
-// from holder to holder. It reports TwoHolders and Disorder. Keys without such a CAS are
-// passed over. Time n log n.
+// Locks checks that a key used as a lock has one holder at a time. A client acquires the lock by creating
+// the key with a CAS. The lock is free once a delete or another write may have taken effect. Fencing
+// tokens (the versions of the creations) must increase. It reports TwoHolders and Disorder, skips keys
+// without such a CAS, and takes O(n log n) time.
 func Locks(ops []Op) []Violation {
 	h := newHistory("locks", ops)
 	if h.broken() {
@@ -21,11 +20,10 @@ func Locks(ops []Op) []Violation {
 	return h.found.done()
 }
 
-// holders follows one lock. Only who was let in before another asked for it was surely
-// there first.
+// holders checks one lock. Two acquisitions are ordered only if one returned before the other was called.
 func (h *history) holders(k KeyRef) {
-	var taken, open []int      // creations that were acked; writes that end anybody's time
-	freed := map[string]bool{} // holders whose own time somebody may have ended
+	var taken, open []int      // acked acquisitions; unconditional writes, which release any holder
+	freed := map[string]bool{} // holders that a CAS may have released
 	for _, i := range h.byKey[k] {
 		switch o := &h.ops[i]; {
 		case o.Kind == CAS && o.HasContext && len(o.Context) == 0 && o.Value != "":
@@ -43,7 +41,7 @@ func (h *history) holders(k KeyRef) {
 	slices.SortStableFunc(taken, byCall)
 	slices.SortStableFunc(open, byCall)
 	slices.SortStableFunc(ends, func(a, b int) int { return cmp.Compare(h.ops[a].Return, h.ops[b].Return) })
-	latest := Time(-1) // end of those of open that were asked for by then
+	latest := Time(-1) // latest end among the unconditional writes called so far
 	held, last := -1, -1
 	var token stamp
 	for _, i := range taken {
@@ -62,11 +60,11 @@ func (h *history) holders(k KeyRef) {
 		}
 		if held >= 0 && latest < h.ops[held].Call {
 			a := &h.ops[held]
-			h.found.add(TwoHolders, k, []int{i, held}, "%s is let in at %v, and %s has held it since %v", b.Value, b.Return, a.Value, a.Return)
+			h.found.add(TwoHolders, k, []int{i, held}, "%s acquired the lock at %v, but %s has held it since %v", b.Value, b.Return, a.Value, a.Return)
 		}
 		if s, _, ok := parseVersion(b.Version); ok && last >= 0 && s.compare(token) <= 0 {
 			a := &h.ops[last]
-			h.found.add(Disorder, k, []int{i, last}, "the token %s of %s is not above %s of %s, which held the lock before", b.Version, b.Value, a.Version, a.Value)
+			h.found.add(Disorder, k, []int{i, last}, "the token %s of %s is not greater than the token %s of the earlier holder %s", b.Version, b.Value, a.Version, a.Value)
 		}
 	}
 }

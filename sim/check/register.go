@@ -19,15 +19,15 @@ type register struct {
 const (
 	anything = -1
 	absent   = 0
-	never    = -2 // a set of siblings: no register answers that
+	never    = -2 // several siblings, which a register never returns
 )
 
-// action is an operation in numbers.
+// action is an operation whose values are replaced by numbers.
 type action struct {
 	kind     Kind
 	outcome  Outcome
 	value    int // written or read
-	expected int // CAS: compared with, anything if unconditional
+	expected int // the value that a CAS compares with; anything if unconditional
 	op       *Op
 }
 
@@ -74,7 +74,7 @@ func (m *register) action(o *Op) action {
 	return a
 }
 
-// operations are the window for porcupine.
+// operations converts a window to porcupine's format.
 func (m *register) operations(h *history, w window) []porcupine.Operation {
 	out := make([]porcupine.Operation, 0, len(w.at))
 	for _, i := range w.at {
@@ -91,7 +91,7 @@ func (m *register) operations(h *history, w window) []porcupine.Operation {
 	return out
 }
 
-// model is for one search; past most steps every step fails, so that it ends.
+// model returns the model for one search. Beyond the step limit every step fails, ending the search.
 func (m *register) model(most int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return m.start },
@@ -109,7 +109,7 @@ func (m *register) model(most int) porcupine.Model {
 	}
 }
 
-// apply is one operation on one register.
+// apply runs the operation on a register in the given state.
 func (a action) apply(state int) (ok bool, next int) {
 	switch {
 	case a.kind == Read && state == anything:
@@ -123,7 +123,7 @@ func (a action) apply(state int) (ok bool, next int) {
 	case state == anything || state == a.expected:
 		return true, a.value
 	}
-	return a.outcome == Unknown, state // an open CAS may as well have been refused
+	return a.outcome == Unknown, state // a CAS of unknown outcome may have been refused
 }
 
 func (m *register) describe(state int) string {

@@ -8,21 +8,19 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// RegisterOptions bound the search of Registers. The zero value is right for tests.
+// RegisterOptions limits the search of Registers. The zero value suits tests.
 type RegisterOptions struct {
-	// MaxOps is the most operations of one search, 0: 200. A longer history of a key
-	// is cut into windows; where that needs operations left out, only such are that
-	// cannot make a legal history look wrong.
+	// MaxOps limits the operations in one search (default 200). Longer histories are split into windows.
+	// Operations are omitted only where that cannot make a legal history look illegal.
 	MaxOps int
-	// MaxWindows is the most searches for one key, spread evenly, 0: 8.
+	// MaxWindows limits the searches per key, which are sampled evenly (default 8).
 	MaxWindows int
-	// MaxKeys is the most keys looked at, spread evenly, 0: all.
+	// MaxKeys limits the keys checked, which are sampled evenly (default: all).
 	MaxKeys int
-	// MaxSteps bounds one search, 0: 200,000, about 0.2 s. It counts steps and not
-	// time so that the same history always gets the same verdict. A search that would
-	// need more counts as unknown: the problem is NP-hard.
+	// MaxSteps limits one search, since the problem is NP-hard (default 200,000, about 0.2 s). A search
+	// that exceeds it is inconclusive. Counting steps instead of time keeps the result deterministic.
 	MaxSteps int
-	// Plain takes a CAS for a blind write: right where contexts are no conditions.
+	// Plain treats a CAS as a blind write, for stores whose contexts are not conditions.
 	Plain bool
 	// AnyStart lets keys hold anything at first; otherwise they begin absent.
 	AnyStart bool
@@ -43,19 +41,18 @@ func (o RegisterOptions) filled() RegisterOptions {
 // RegisterReport is the result of SearchRegisters.
 type RegisterReport struct {
 	Violations []Violation
-	Keys       int // looked at
+	Keys       int // keys checked
 	Windows    int // searches made
 	Ops        int // operations in them
-	Unknown    int // searches that ran out of steps: neither right nor wrong
+	Unknown    int // searches that ran out of steps
 }
 
-// Registers tells whether every key behaves as one linearizable register (read,
-// write, delete, CAS), by porcupine. It reports NotLinearizable; in the window where
-// an order exists up to some operation and not with it, that operation comes first.
-// It misses what lies outside its windows and what it has no steps for.
+// Registers uses porcupine to check that every key is a linearizable register (read, write, delete, CAS).
+// It reports NotLinearizable, citing first the earliest operation that cannot be linearized. It misses
+// violations outside its windows or beyond its step limit.
 func Registers(h []Op, o RegisterOptions) []Violation { return SearchRegisters(h, o).Violations }
 
-// SearchRegisters is Registers with an account of how far it looked.
+// SearchRegisters is like Registers, but also reports how much it searched.
 func SearchRegisters(ops []Op, o RegisterOptions) RegisterReport {
 	h := newHistory("registers", ops)
 	var out RegisterReport
@@ -74,7 +71,7 @@ func SearchRegisters(ops []Op, o RegisterOptions) RegisterReport {
 	return out
 }
 
-// sample keeps n of s, spread evenly, the first among them.
+// sample returns n evenly spaced elements of s, starting with the first.
 func sample[T any](s []T, n int) []T {
 	if len(s) <= n {
 		return s
@@ -86,8 +83,8 @@ func sample[T any](s []T, n int) []T {
 	return out
 }
 
-// search looks for an order of a window, and without one for the operation that
-// spoils it: orders are prefix-closed, so that can be bisected.
+// search checks one window. If it fails, search bisects for the first offending operation, which works
+// because linearizability is prefix-closed.
 func (h *history) search(k KeyRef, w window, o RegisterOptions, out *RegisterReport) {
 	switch h.linearizable(w, o) {
 	case porcupine.Unknown:
@@ -103,8 +100,8 @@ func (h *history) search(k KeyRef, w window, o RegisterOptions, out *RegisterRep
 		}
 		return -1
 	})
-	if guilty == len(ends) { // no steps left to tell which
-		h.found.add(NotLinearizable, k, w.at, "no order of these %d operations explains their answers", len(w.at))
+	if guilty == len(ends) { // the bisection ran out of steps
+		h.found.add(NotLinearizable, k, w.at, "no order of these %d operations explains their results", len(w.at))
 		return
 	}
 	at := ends[guilty]
@@ -114,10 +111,10 @@ func (h *history) search(k KeyRef, w window, o RegisterOptions, out *RegisterRep
 			ops = append(ops, i)
 		}
 	}
-	h.found.add(NotLinearizable, k, ops, "operations that ended before %v can be put in order, with this one they cannot: %s", h.ops[at].Return, h.ops[at].String())
+	h.found.add(NotLinearizable, k, ops, "the history is linearizable until this operation ends at %v: %s", h.ops[at].Return, h.ops[at].String())
 }
 
-// ends are the operations of known end, by it.
+// ends returns the completed operations, sorted by return time.
 func (h *history) ends(w window) []int {
 	out := slices.DeleteFunc(slices.Clone(w.at), func(i int) bool { return h.ops[i].Outcome == Unknown })
 	slices.SortStableFunc(out, func(a, b int) int { return cmp.Compare(h.ops[a].Return, h.ops[b].Return) })

@@ -5,11 +5,10 @@ import (
 	"slices"
 )
 
-// Sessions tells whether answered reads at Level Session are not behind their token:
-// each value that it covers is there or may have been replaced by something that is
-// itself there or replaced (read your writes, monotonic reads), and nothing is there
-// that it covers as replaced or deleted. It reports SessionBroken. A 503 is a failed
-// read and right. Long chains of replacements are given the benefit of the doubt.
+// Sessions checks that reads at level Session are not behind their tokens (read your writes, monotonic
+// reads). Each value that the token covers must be returned or possibly replaced, and no value that it
+// covers as replaced or deleted may be returned. It reports SessionBroken. A 503 is a failed read, which
+// is legal. Very long chains of replacements are assumed to be legal.
 func Sessions(ops []Op) []Violation {
 	h := newHistory("sessions", ops)
 	if h.broken() {
@@ -33,17 +32,17 @@ func Sessions(ops []Op) []Violation {
 	return h.found.done()
 }
 
-// forgets: a value of the token is not there and not replaced.
+// forgets reports values of read i's token that are neither returned nor replaced.
 func (w *web) forgets(i int) {
 	o := &w.h.ops[i]
 	for _, v := range o.Session {
 		if x, known := w.byID[v]; known && !slices.Contains(o.Read, v) && !w.excused(x, o) {
-			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[x].op}, "a read with a token that covers %s shows %v", v, o.Read)
+			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[x].op}, "a read whose token covers %s returned %v", v, o.Read)
 		}
 	}
 }
 
-// goesBack: a value is there that the token covers as gone.
+// goesBack reports values that read i returned although its token covers their removal.
 func (w *web) goesBack(i int) {
 	o := &w.h.ops[i]
 	if len(o.Session)+len(o.SessionGone) == 0 {
@@ -61,18 +60,18 @@ func (w *web) goesBack(i int) {
 			continue
 		}
 		if by := w.hasSeen(token, u); by >= 0 {
-			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read shows %s, and its token covers %s, which had replaced it", v, w.nodes[by].id)
+			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read returned %s, but its token covers %s, which had replaced it", v, w.nodes[by].id)
 		} else if slices.Contains(o.SessionGone, v) {
-			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op}, "a read shows %s, which its token covers as gone", v)
+			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op}, "a read returned %s, but its token covers that value's removal", v)
 		}
 	}
 }
 
-// excusesMax is how many possible replacements are looked at for one missing value.
+// excusesMax limits the possible replacements examined for one missing value.
 const excusesMax = 256
 
-// excused: u was replaced by something called before the read ended that is in the
-// answer, or is a deletion, or is excused itself.
+// excused reports whether u may have been replaced by a write, called before the read ended, that the read
+// returned, is a delete, or is itself excused.
 func (w *web) excused(u int, read *Op) bool {
 	steps := 0
 	tried := map[int]bool{}
@@ -94,7 +93,7 @@ func (w *web) excused(u int, read *Op) bool {
 				return true
 			}
 		}
-		// The latest are the likeliest to be there still.
+		// Try the latest first: they are the most likely to have survived.
 		at, _ := slices.BinarySearchFunc(w.blind, read.Return, func(x int, t Time) int {
 			if w.nodes[x].call <= t {
 				return -1
@@ -111,8 +110,8 @@ func (w *web) excused(u int, read *Op) bool {
 	return visit(u)
 }
 
-// SiblingCaps tells whether no answer shows more than most values, or one value
-// twice. It reports TooManySiblings.
+// SiblingCaps checks that no read returns a value twice, or more values than the limit most. It reports
+// TooManySiblings.
 func SiblingCaps(ops []Op, most int) []Violation {
 	h := newHistory("siblings", ops)
 	if h.broken() {
@@ -126,17 +125,16 @@ func SiblingCaps(ops []Op, most int) []Violation {
 		sorted := slices.Sorted(slices.Values(o.Read))
 		switch {
 		case len(slices.Compact(sorted)) < len(o.Read):
-			h.found.add(TooManySiblings, o.Ref(), []int{i}, "a read shows one value twice: %v", o.Read)
+			h.found.add(TooManySiblings, o.Ref(), []int{i}, "a read returned a value twice: %v", o.Read)
 		case len(o.Read) > most:
-			h.found.add(TooManySiblings, o.Ref(), []int{i}, "a read shows %d values, the cap is %d", len(o.Read), most)
+			h.found.add(TooManySiblings, o.Ref(), []int{i}, "a read returned %d values, but the limit is %d", len(o.Read), most)
 		}
 	}
 	return h.found.done()
 }
 
-// Convergence tells whether all replicas of each key hold the same: values, or
-// whatever stands for them, as version hashes, in any order. For after healing. It
-// reports Diverged.
+// Convergence checks, after healing, that all replicas of each key hold the same values (or version
+// hashes), in any order. It reports Diverged.
 func Convergence(replicas map[KeyRef]map[string][]string) []Violation {
 	f := findings{check: "convergence"}
 	keys := make([]KeyRef, 0, len(replicas))

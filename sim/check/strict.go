@@ -5,13 +5,11 @@ import (
 	"slices"
 )
 
-// StrictReads tells whether strict reads (Level Strict, R+W>N with owners only) see every
-// strict write that was acked, and every value that another strict read had shown,
-// before they were called, or something that may have replaced it by the time they
-// ended; and whether they show nothing that such a write had replaced. It reports
-// Stale. Other operations only count as possible replacements. What a later write
-// without a context may have replaced is excused. Time n log n for histories whose
-// keys have a bounded number of siblings.
+// StrictReads checks reads at level Strict. Such a read must return every strict write acked before its
+// call and every value that an earlier strict read returned, or a possible replacement. It must not return
+// a value that such a write replaced. Other operations, including writes without a context, count only as
+// possible replacements. StrictReads reports Stale. It takes O(n log n) time if the number of siblings is
+// bounded.
 func StrictReads(ops []Op) []Violation {
 	h := newHistory("strict", ops)
 	if h.broken() {
@@ -25,18 +23,18 @@ func StrictReads(ops []Op) []Violation {
 	return h.found.done()
 }
 
-// settled says that from a time on every strict read must know a node.
+// settled records the time from which every strict read must reflect a node.
 type settled struct {
 	at   Time
 	node int
-	by   int // the write that was acked, or the read that showed it
+	by   int // the write that was acked, or the read that returned it
 }
 
 func (w *web) strict() {
 	due := w.settling()
 	reads := slices.DeleteFunc(slices.Clone(w.h.byKey[w.key]), func(i int) bool { return !w.strictly(i) || w.h.ops[i].Kind != Read })
 	slices.SortStableFunc(reads, func(a, b int) int { return cmp.Compare(w.h.ops[a].Call, w.h.ops[b].Call) })
-	var current []settled // not yet replaced when the read is called, at the latest
+	var current []settled // settled nodes that cannot have been replaced before the read's call
 	known := make([]bool, len(w.nodes))
 	for _, i := range reads {
 		o := &w.h.ops[i]
@@ -49,7 +47,7 @@ func (w *web) strict() {
 		current = slices.DeleteFunc(current, func(s settled) bool { return w.replacedFrom(s.node) <= o.Call })
 		for _, s := range current {
 			if id := w.nodes[s.node].id; w.replacedFrom(s.node) > o.Return && !slices.Contains(o.Read, id) {
-				w.h.found.add(Stale, w.key, []int{i, s.by, w.nodes[s.node].op}, "a strict read called at %v misses %s, settled since %v", o.Call, id, s.at)
+				w.h.found.add(Stale, w.key, []int{i, s.by, w.nodes[s.node].op}, "a strict read called at %v missed %s, which was acked or read at %v", o.Call, id, s.at)
 			}
 		}
 		w.showsReplaced(i)
@@ -60,7 +58,7 @@ func (w *web) strictly(i int) bool {
 	return w.h.ops[i].Level == Strict && w.h.ops[i].Outcome == OK
 }
 
-// settling lists, by time, when values become known to all strict reads.
+// settling returns the settled nodes in time order.
 func (w *web) settling() (out []settled) {
 	for x := range w.nodes {
 		if n := &w.nodes[x]; !n.tomb && w.strictly(n.op) {
@@ -80,8 +78,8 @@ func (w *web) settling() (out []settled) {
 	return out
 }
 
-// replacersMax is how many replacements of one value are looked at. They are
-// concurrent with each other, so there are few, and the first ones end first.
+// replacersMax limits the replacements examined for one value. They are concurrent, so there are few, and
+// the earliest tend to finish first.
 const replacersMax = 16
 
 func (w *web) showsReplaced(i int) {
@@ -94,7 +92,7 @@ func (w *web) showsReplaced(i int) {
 		over := w.nodes[u].over
 		for _, x := range over[:min(len(over), replacersMax)] {
 			if by := w.nodes[x].op; w.strictly(by) && w.h.ops[by].Return < o.Call {
-				w.h.found.add(Stale, w.key, []int{i, by, w.nodes[u].op}, "a strict read called at %v shows %s, replaced at %v", o.Call, v, w.h.ops[by].Return)
+				w.h.found.add(Stale, w.key, []int{i, by, w.nodes[u].op}, "a strict read called at %v returned %s, which was replaced at %v", o.Call, v, w.h.ops[by].Return)
 				break
 			}
 		}

@@ -2,25 +2,23 @@ package check
 
 import "slices"
 
-// Validate tests what all checkers rely on: operations end after they begin, values
-// are unique, versions are well formed, contexts and sessions name values of the same
-// key that had been written by then. It reports BrokenHistory only. Every checker
-// calls it first.
+// Validate tests the assumptions of all checkers: operations end after they begin, values are unique,
+// versions are well formed, and contexts and sessions name earlier values of the same key. It reports only
+// BrokenHistory. Every checker runs it first.
 func Validate(h []Op) []Violation { return newHistory("validate", h).found.done() }
 
 // history is an indexed and validated history.
 type history struct {
 	ops    []Op
 	writer map[string]int // value -> its write
-	keys   []KeyRef       // sorted, so that verdicts come in one order
+	keys   []KeyRef       // sorted, for deterministic output
 	byKey  map[KeyRef][]int
 	// counters are the operations on counters, which are not in byKey.
 	counters map[KeyRef][]int
 	found    findings
 }
 
-// newHistory indexes and validates. If something is broken, found says so and the
-// index is not to be used.
+// newHistory indexes and validates ops. The index must not be used if the history is broken.
 func newHistory(check string, ops []Op) *history {
 	h := &history{ops: ops, writer: make(map[string]int, len(ops)), byKey: map[KeyRef][]int{}, counters: map[KeyRef][]int{}, found: findings{check: check}}
 	for i := range ops {
@@ -65,16 +63,16 @@ func (h *history) validateShape(i int) {
 		h.bad(i, "called at %v and returned at %v", o.Call, o.Return)
 	}
 	if !o.HasContext && len(o.Context) > 0 {
-		h.bad(i, "it names a context and has none")
+		h.bad(i, "Context is set without HasContext")
 	}
 	if o.Kind == Add && o.Delta <= 0 {
-		h.bad(i, "an add of %d: only what grows can be told apart", o.Delta)
+		h.bad(i, "an add of %d: increments must be positive", o.Delta)
 	}
 	if o.Kind == CAS && len(o.Context) > 1 {
 		h.bad(i, "a CAS compares with %d values", len(o.Context))
 	}
 	if slices.Contains(o.Read, "") {
-		h.bad(i, "a read shows an empty value")
+		h.bad(i, "a read returned an empty value")
 	}
 }
 
@@ -113,17 +111,17 @@ func (h *history) validateVersions() {
 			case parts == 0:
 				parts = n
 			case parts != n:
-				h.bad(i, "version %q has %d numbers, others of this key have %d", o.Version, n, parts)
+				h.bad(i, "version %q has %d numbers, but other versions of this key have %d", o.Version, n, parts)
 			}
 		}
 		if parts > 0 && unversioned >= 0 {
-			h.bad(unversioned, "an acked write has no version, others of this key have")
+			h.bad(unversioned, "an acked write has no version, unlike other operations on this key")
 		}
 	}
 }
 
-// validateReferences: what a client says to have seen was written to that key by
-// then, or some read invented it, which is the store's fault and not the history's.
+// validateReferences checks that every value a client has seen was written to that key earlier. Values
+// that a read invented are exempt: they are the store's fault, not the history's.
 func (h *history) validateReferences() {
 	invented := map[string]bool{}
 	for i := range h.ops {
@@ -141,19 +139,19 @@ func (h *history) validateReferences() {
 				switch {
 				case invented[v]:
 				case !known:
-					h.bad(i, "it has seen %s, which nobody wrote", v)
+					h.bad(i, "it has seen %s, which was never written", v)
 				case h.ops[j].Ref() != o.Ref():
 					h.bad(i, "it has seen %s, which was written to %v", v, h.ops[j].Ref())
 				case h.ops[j].Call > o.Call:
-					h.bad(i, "called at %v it has seen %s, written from %v on", o.Call, v, h.ops[j].Call)
+					h.bad(i, "it was called at %v but has seen %s, whose write began at %v", o.Call, v, h.ops[j].Call)
 				}
 			}
 		}
 	}
 }
 
-// phantom reports a value in a read, or with read < 0 in the final state, that
-// cannot be there, and tells whether it did.
+// phantom records a violation and returns true if value cannot legally appear in the given read, or in the
+// final state if read < 0.
 func (h *history) phantom(key KeyRef, value string, read int) bool {
 	ops := []int{read}
 	if read < 0 {
@@ -161,16 +159,16 @@ func (h *history) phantom(key KeyRef, value string, read int) bool {
 	}
 	i, known := h.writer[value]
 	if !known || h.ops[i].Ref() != key {
-		h.found.add(Phantom, key, ops, "%s is there, and nobody wrote it to this key", value)
+		h.found.add(Phantom, key, ops, "%s is present, but was never written to this key", value)
 		return true
 	}
 	w := &h.ops[i]
 	ops = append(ops, i)
 	switch {
 	case w.Outcome == NotApplied || w.Outcome == Mismatch:
-		h.found.add(RefusedYetSeen, key, ops, "%s is there, and its write was refused (%v)", value, w.Outcome)
+		h.found.add(RefusedYetSeen, key, ops, "%s is present, but its write was refused (%v)", value, w.Outcome)
 	case read >= 0 && w.Call > h.ops[read].Return:
-		h.found.add(Phantom, key, ops, "a read that ended at %v shows %s, written from %v on", h.ops[read].Return, value, w.Call)
+		h.found.add(Phantom, key, ops, "a read that ended at %v returned %s, whose write began at %v", h.ops[read].Return, value, w.Call)
 	default:
 		return false
 	}

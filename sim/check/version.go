@@ -6,17 +6,16 @@ import (
 	"strings"
 )
 
-// versionParts is the most numbers in a version: (bucket incarnation, epoch, index)
-// and one to spare.
+// versionParts is the maximum length of a version: (bucket incarnation, epoch, index) and one spare.
 const versionParts = 4
 
-// stamp is a parsed version; stamps with equally many parts compare as arrays.
+// stamp is a parsed version. Stamps of equal length compare lexicographically.
 type stamp [versionParts]uint64
 
 func (s stamp) compare(o stamp) int { return slices.Compare(s[:], o[:]) }
 
-// FormatVersion is the Version of these numbers, the most significant first, as
-// (epoch, index). At most four, and at least one of them above 0.
+// FormatVersion formats an Op.Version, most significant number first, for example (epoch, index). It takes
+// at most four numbers, at least one of which must be nonzero.
 func FormatVersion(numbers ...uint64) string {
 	b := make([]byte, 0, 24)
 	for i, n := range numbers {
@@ -28,8 +27,7 @@ func FormatVersion(numbers ...uint64) string {
 	return string(b)
 }
 
-// parseVersion is false for anything that FormatVersion cannot have made. All zeros
-// is kept for what was there before any write.
+// parseVersion accepts only valid output of FormatVersion. All zeros is reserved for the initial state.
 func parseVersion(s string) (out stamp, parts int, ok bool) {
 	for {
 		part, rest, more := strings.Cut(s, ".")

@@ -5,11 +5,10 @@ import (
 	"slices"
 )
 
-// VersionOrder tells whether every key with versions (Op.Version) is linearizable,
-// in time n log n and exactly: versions give the order, so nothing has to be searched.
-// It reports Disorder, Stale, Duplicate, Phantom, RefusedYetSeen, LostUpdate,
-// FalseMismatch and TooManySiblings. Keys without versions are passed over. Where a
-// deletion's version is not known, a read that finds nothing can hide behind it.
+// VersionOrder checks that every key with versions (Op.Version) is linearizable, and skips other keys. The
+// versions give the order, so it needs no search and takes O(n log n) time. It reports Disorder, Stale,
+// Duplicate, Phantom, RefusedYetSeen, LostUpdate, FalseMismatch and TooManySiblings. It is exact, except
+// that a delete of unknown version can hide a read that wrongly finds nothing.
 func VersionOrder(ops []Op) []Violation {
 	h := newHistory("versions", ops)
 	if h.broken() {
@@ -30,14 +29,14 @@ func VersionOrder(ops []Op) []Violation {
 	return h.found.done()
 }
 
-// versioned is what is known of the versions of one key.
+// versioned holds the known versions of one key.
 type versioned struct {
 	h      *history
 	key    KeyRef
 	slots  map[stamp]*slot
 	parts  int
 	of     map[int]stamp // operation -> version that it wrote or saw
-	hidden []int         // deletions whose version is not known, by call
+	hidden []int         // deletes of unknown version, in call order
 }
 
 // slot is one version.
@@ -51,7 +50,7 @@ func (v *versioned) add(kind string, ops []int, format string, args ...any) {
 	v.h.found.add(kind, v.key, ops, format, args...)
 }
 
-// writes gives the acked writes their slots.
+// writes creates a slot for each acked write.
 func (v *versioned) writes() {
 	for _, i := range v.h.byKey[v.key] {
 		o := &v.h.ops[i]
@@ -60,7 +59,7 @@ func (v *versioned) writes() {
 		}
 		s, _, ok := parseVersion(o.Version)
 		switch {
-		case !ok && o.deletes(): // open, or nothing was there to delete
+		case !ok && o.deletes(): // the outcome is unknown, or there was nothing to delete
 			v.hidden = append(v.hidden, i)
 		case !ok:
 		case v.slots[s] != nil:
@@ -73,7 +72,7 @@ func (v *versioned) writes() {
 	slices.SortStableFunc(v.hidden, func(a, b int) int { return cmp.Compare(v.h.ops[a].Call, v.h.ops[b].Call) })
 }
 
-// reads fits what was seen into the slots, and learns those of open writes from it.
+// reads matches the reads to slots, which also reveals the versions of open writes.
 func (v *versioned) reads() {
 	for _, i := range v.h.byKey[v.key] {
 		o := &v.h.ops[i]
@@ -83,18 +82,18 @@ func (v *versioned) reads() {
 		s, _, ok := parseVersion(o.Version)
 		switch {
 		case len(o.Read) > 1:
-			v.add(TooManySiblings, []int{i}, "a versioned key shows %d values", len(o.Read))
+			v.add(TooManySiblings, []int{i}, "a read of a versioned key returned %d values", len(o.Read))
 		case len(o.Read) == 1:
 			v.value(i, s, ok)
 		case ok && o.Kind == Read:
 			v.tombstone(i, s)
-		case ok: // a refused CAS that tells the version alone
+		case ok: // a refused CAS reveals only the version
 			v.of[i] = s
 		}
 	}
 }
 
-// value fits a read's value; without a version it has that of the value's write.
+// value matches read i's value to a slot. A read without a version gets that of the value's write.
 func (v *versioned) value(i int, s stamp, ok bool) {
 	o := &v.h.ops[i]
 	if v.h.phantom(v.key, o.Read[0], i) {
@@ -109,10 +108,10 @@ func (v *versioned) value(i int, s stamp, ok bool) {
 	case !ok:
 		s = known
 	case at != nil && at.value != o.Read[0]:
-		v.add(Duplicate, []int{i, at.by}, "version %s is %s here, and %q elsewhere", o.Version, o.Read[0], at.value)
+		v.add(Duplicate, []int{i, at.by}, "version %s is %s here but %q elsewhere", o.Version, o.Read[0], at.value)
 		return
 	case written && known != s:
-		v.add(Duplicate, []int{i, w}, "%s is version %s here, and another elsewhere: its write took effect twice, or its version changed", o.Read[0], o.Version)
+		v.add(Duplicate, []int{i, w}, "%s has version %s here but another elsewhere: its write took effect twice, or its version changed", o.Read[0], o.Version)
 		return
 	case at == nil:
 		v.slots[s] = &slot{o.Read[0], i, v.h.ops[w].Call}
@@ -121,20 +120,20 @@ func (v *versioned) value(i int, s stamp, ok bool) {
 	v.of[i] = s
 }
 
-// tombstone fits a read that found a deletion and tells its version.
+// tombstone matches a read that returned a tombstone's version to a slot.
 func (v *versioned) tombstone(i int, s stamp) {
 	o, at := &v.h.ops[i], v.slots[s]
 	switch {
 	case at != nil && at.value != "":
-		v.add(Duplicate, []int{i, at.by}, "version %s is a deletion here, and %s elsewhere", o.Version, at.value)
+		v.add(Duplicate, []int{i, at.by}, "version %s is a delete here but %s elsewhere", o.Version, at.value)
 		return
 	case at == nil && (len(v.hidden) == 0 || v.h.ops[v.hidden[0]].Call > o.Return):
-		v.add(Phantom, []int{i}, "version %s is a deletion that nobody asked for", o.Version)
+		v.add(Phantom, []int{i}, "version %s is a delete that no client requested", o.Version)
 		return
 	case at == nil:
 		v.slots[s] = &slot{"", i, v.h.ops[v.hidden[0]].Call}
 	case at.call > o.Return:
-		v.add(Phantom, []int{i, at.by}, "a read that ended at %v shows a deletion called at %v", o.Return, at.call)
+		v.add(Phantom, []int{i, at.by}, "a read that ended at %v saw a delete called at %v", o.Return, at.call)
 		return
 	}
 	v.of[i] = s

@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// sweep holds the order of versions against real time. An operation's floor is the
-// highest version that anybody had written or seen before it was called: a read must
-// be at it or above, a write above it. Both orders together have a cycle exactly if
-// two operations contradict each other like that (real time is an interval order), so
-// this is all there is to linearizability once versions are known. Reads of the past
-// have no floor, and raise it: what they show is committed.
+// sweep checks the version order against real time. An operation's floor is the highest version written or
+// read before its call. A read must be at or above its floor, and a write above it. Real time is an
+// interval order, so the two orders form a cycle only if some pair of operations breaks this rule; the
+// check is therefore complete. Past reads have no floor, but they raise it because they return committed
+// state.
 func (v *versioned) sweep() {
 	calls := slices.Clone(v.h.byKey[v.key])
 	slices.SortStableFunc(calls, func(a, b int) int { return cmp.Compare(v.h.ops[a].Call, v.h.ops[b].Call) })
@@ -36,18 +35,17 @@ func (v *versioned) sweep() {
 		switch {
 		case !known:
 		case o.applicable() && s.compare(floor) <= 0:
-			v.add(Disorder, []int{i, floorBy}, "a write called at %v got version %s, and %s was there before", o.Call, v.text(s), v.text(floor))
+			v.add(Disorder, []int{i, floorBy}, "a write called at %v got version %s, but %s already existed", o.Call, v.text(s), v.text(floor))
 		case o.observed() && o.Level != Past && s.compare(floor) < 0:
-			v.add(Stale, []int{i, floorBy}, "a read called at %v shows version %s, and %s was there before", o.Call, v.text(s), v.text(floor))
+			v.add(Stale, []int{i, floorBy}, "a read called at %v returned version %s, but %s already existed", o.Call, v.text(s), v.text(floor))
 		}
 	}
 }
 
-// text shows a stamp with as many numbers as the key's versions have.
+// text formats a stamp like the key's other versions.
 func (v *versioned) text(s stamp) string { return FormatVersion(s[:v.parts]...) }
 
-// deletions are the versions of the tombstones, in order, and before them the time
-// before all writes.
+// deletions returns the zero version followed by the sorted versions of the tombstones.
 func (v *versioned) deletions() []stamp {
 	out := []stamp{{}}
 	for s, at := range v.slots {
@@ -59,7 +57,7 @@ func (v *versioned) deletions() []stamp {
 	return out
 }
 
-// absent finds the earliest deletion that a read which found nothing can have seen.
+// absent matches a read that found nothing to the earliest delete that can explain it.
 func (v *versioned) absent(i int, floor stamp, floorBy int, gone []stamp) {
 	o := &v.h.ops[i]
 	if v.mayBeGone(o.Return) {
@@ -72,15 +70,15 @@ func (v *versioned) absent(i int, floor stamp, floorBy int, gone []stamp) {
 			return
 		}
 	}
-	v.add(Stale, []int{i, floorBy}, "a read called at %v finds nothing, version %s was there before, and no deletion explains it", o.Call, v.text(floor))
+	v.add(Stale, []int{i, floorBy}, "a read called at %v found nothing, but version %s already existed and no delete explains it", o.Call, v.text(floor))
 }
 
-// mayBeGone: a deletion of unknown version can have taken effect by then.
+// mayBeGone reports whether a delete of unknown version may have taken effect by the given time.
 func (v *versioned) mayBeGone(by Time) bool {
 	return len(v.hidden) > 0 && v.h.ops[v.hidden[0]].Call <= by
 }
 
-// compareAndSet: a CAS must be the next version after the one it compared with.
+// compareAndSet checks that each CAS directly follows the version it compared with.
 func (v *versioned) compareAndSet() {
 	order := make([]stamp, 0, len(v.slots)+1)
 	order = append(order, stamp{})
@@ -99,7 +97,7 @@ func (v *versioned) compareAndSet() {
 		case !known:
 		case o.Outcome == Mismatch:
 			if seen && expected == s {
-				v.add(FalseMismatch, []int{i}, "a CAS that compares with version %s was refused, and told that version", o.Version)
+				v.add(FalseMismatch, []int{i}, "a CAS on version %s was refused, although the reply names that version as current", o.Version)
 			}
 		default:
 			at, _ := slices.BinarySearchFunc(order, s, stamp.compare)
@@ -108,7 +106,7 @@ func (v *versioned) compareAndSet() {
 	}
 }
 
-// expected is the version of the value that a CAS compares with.
+// expected returns the version of the value that a CAS compares with.
 func (v *versioned) expected(o *Op) (s stamp, known bool) {
 	if len(o.Context) == 0 {
 		return stamp{}, false
@@ -120,14 +118,14 @@ func (v *versioned) expected(o *Op) (s stamp, known bool) {
 	return s, known
 }
 
-// successor judges a CAS that took effect right after version before.
+// successor checks a CAS that took effect directly after the version before.
 func (v *versioned) successor(i int, before, expected stamp, seen bool) {
 	o := &v.h.ops[i]
 	at := v.slots[before]
 	switch {
 	case len(o.Context) > 0 && seen && before != expected:
-		v.add(LostUpdate, []int{i}, "a CAS over %s, version %s, took effect after version %s", o.Context[0], v.text(expected), v.text(before))
+		v.add(LostUpdate, []int{i}, "a CAS that expected %s, version %s, took effect after version %s", o.Context[0], v.text(expected), v.text(before))
 	case len(o.Context) == 0 && at != nil && at.value != "" && !v.mayBeGone(o.end()):
-		v.add(LostUpdate, []int{i, at.by}, "a CAS over nothing took effect after version %s, which is %s", v.text(before), at.value)
+		v.add(LostUpdate, []int{i, at.by}, "a CAS that expected no value took effect after version %s, which is %s", v.text(before), at.value)
 	}
 }

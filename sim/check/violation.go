@@ -4,55 +4,54 @@ import "fmt"
 
 // The kinds of violation.
 const (
-	// BrokenHistory: the history itself contradicts what checkers rely on.
+	// BrokenHistory: the history violates the checkers' assumptions.
 	BrokenHistory = "BROKEN_HISTORY"
-	// NotLinearizable: no order of the operations explains the answers.
+	// NotLinearizable: no order of the operations explains their results.
 	NotLinearizable = "NOT_LINEARIZABLE"
-	// Stale: a read misses what it had to see.
+	// Stale: a read missed a write that it had to see.
 	Stale = "STALE"
-	// Disorder: a write got a version below one that was there before it was called.
+	// Disorder: a write got a version below one that existed before it was called.
 	Disorder = "ORDER"
-	// Duplicate: two values under one version, or one write under two.
+	// Duplicate: two values share a version, or one write has two.
 	Duplicate = "DUPLICATE"
-	// Phantom: a value that nobody wrote there, or not yet.
+	// Phantom: a value was never written to the key, or not yet.
 	Phantom = "PHANTOM"
-	// RefusedYetSeen: the effect of a write that was refused for certain.
+	// RefusedYetSeen: a definitely refused write took effect.
 	RefusedYetSeen = "REFUSED_YET_SEEN"
-	// LostUpdate: a CAS succeeded over something else than it compared with.
+	// LostUpdate: a CAS succeeded although the key did not hold the expected value.
 	LostUpdate = "LOST_UPDATE"
 	// FalseMismatch: a CAS was refused though it named the current value.
 	FalseMismatch = "FALSE_MISMATCH"
-	// Lost: an acked write is gone, and no write that had seen it replaced it.
+	// Lost: an acked write is gone, although no write that had seen it replaced it.
 	Lost = "LOST"
-	// Resurrected: a value is there beside a write that had replaced it.
+	// Resurrected: a value is present although a write replaced it.
 	Resurrected = "RESURRECTED"
 	// Diverged: replicas of a key differ.
 	Diverged = "DIVERGED"
-	// SessionBroken: a read went behind what its token covers.
+	// SessionBroken: a read returned older state than its token covers.
 	SessionBroken = "SESSION"
-	// Miscount: no set of the increments that may be in it makes a counter's sum.
+	// Miscount: no legal set of increments adds up to a counter's value.
 	Miscount = "MISCOUNT"
-	// TwoHolders: a lock was given away while somebody held it.
+	// TwoHolders: a lock was granted while another client held it.
 	TwoHolders = "TWO_HOLDERS"
 	// TooManySiblings: more values than the cap, or one of them twice.
 	TooManySiblings = "SIBLINGS"
 )
 
-// Violation is one broken promise.
+// Violation is one broken guarantee.
 type Violation struct {
 	Check       string // the checker: "registers", "versions", "eventual", ...
 	Kind        string // one of the constants of this package
 	Bucket, Key string
-	Detail      string // one sentence for a person
-	Ops         []int  // positions in the history, the guilty one first
+	Detail      string // a human-readable sentence
+	Ops         []int  // indexes into the history, the offending operation first
 }
 
 func (v Violation) String() string {
 	return fmt.Sprintf("%s: %s of %s/%s: %s %v", v.Check, v.Kind, v.Bucket, v.Key, v.Detail, v.Ops)
 }
 
-// MaxViolations is the most that one checker reports: after the first few the rest
-// is noise, and a store that is broken everywhere must not fill the memory.
+// MaxViolations limits the violations that one checker reports, to bound noise and memory.
 const MaxViolations = 100
 
 // findings gathers the violations of one checker.

@@ -5,41 +5,40 @@ import (
 	"slices"
 )
 
-// web is who replaced whom among the writes of one key. A node is a write that took
-// effect or may have, or, seen from inside the store, one version that it made.
+// graph records which writes of one key replaced which. A node is a write that may have taken effect or,
+// for Causal, one version that a write minted.
 type web struct {
 	h     *history
 	key   KeyRef
 	nodes []node         // sorted by call
 	byID  map[string]int // value, or id of a version -> node
-	blind []int          // nodes without a context, by call
-	// reach is, for each of blind, the least call among it and all that can take
-	// effect as late: they by their end, and that least call.
+	blind []int          // nodes without a context, in call order
+	// reach has one entry per blind node, sorted by end time.
 	reach []reached
-	// beside are pairs (node, blind node) that one answer showed together: the blind
-	// one has not replaced the other.
+	// beside holds the pairs (node, blind node) that a read returned together, which proves that the blind
+	// node did not replace the other.
 	beside map[[2]int]bool
 }
 
 type reached struct {
 	end  Time
-	call Time // the least call of the blind nodes with that end or a later one
+	call Time // earliest call among the blind nodes that end at this time or later
 }
 
 type node struct {
 	op     int
 	id     string
 	covers []int // nodes that it has seen and so replaced
-	over   []int // the other way round: nodes that have seen it, by call
+	over   []int // nodes that have seen it, in call order
 	call   Time
 	end    Time // latest time of taking effect
 	tomb   bool
 	blind  bool // it replaced whatever its coordinator held: any node called before its end
-	resent bool // it may be made again later
+	resent bool // it may be applied again later
 	proven bool // it took effect and is durable
 }
 
-// newWeb is the web of a key as clients know it.
+// newGraph builds a key's graph from the clients' point of view.
 func newWeb(h *history, k KeyRef) *web {
 	w := &web{h: h, key: k, byID: map[string]int{}, beside: map[[2]int]bool{}}
 	for _, i := range h.byKey[k] {
@@ -94,8 +93,8 @@ func (w *web) reaches() {
 	}
 }
 
-// togetherMax is how many values of one answer are paired: it only sharpens verdicts,
-// and answers with more are rare.
+// togetherMax limits how many values of one read are paired. Larger reads are rare, and omitting pairs
+// only makes the check more lenient.
 const togetherMax = 16
 
 func (w *web) seenTogether() {
@@ -121,12 +120,12 @@ func (w *web) seenTogether() {
 	}
 }
 
-// mayReplace: blind node x may have replaced u.
+// mayReplace reports whether blind node x may have replaced u.
 func (w *web) mayReplace(x, u int) bool {
 	return x != u && w.nodes[u].call <= w.nodes[x].end && !w.beside[[2]int{u, x}]
 }
 
-// replacedFrom is the earliest time at which something can have replaced u.
+// replacedFrom returns the earliest time at which u may have been replaced.
 func (w *web) replacedFrom(u int) Time {
 	at := Forever
 	if over := w.nodes[u].over; len(over) > 0 {
@@ -142,14 +141,13 @@ func (w *web) replacedFrom(u int) Time {
 	return min(at, w.blindAfter(u))
 }
 
-// blindAfter is replacedFrom for a blind node, which does not replace itself: the
-// first of the others, and only the first few can end before u is called.
+// blindAfter returns the earliest time at which another blind node may have replaced blind node u.
 func (w *web) blindAfter(u int) Time {
 	i, _ := slices.BinarySearchFunc(w.reach, w.nodes[u].call, func(r reached, t Time) int { return cmp.Compare(r.end, t) })
 	if i == len(w.reach) {
 		return Forever
 	}
-	if w.reach[i].call < w.nodes[u].call { // somebody else's
+	if w.reach[i].call < w.nodes[u].call { // another node's call
 		return w.reach[i].call
 	}
 	at, _ := slices.BinarySearch(w.blind, u)
@@ -162,8 +160,7 @@ func (w *web) blindAfter(u int) Time {
 	return Forever
 }
 
-// past marks what the given nodes have seen, and what those have seen, and so on:
-// the result is, for each node, one that has seen it, or -1.
+// past maps each ancestor of the given nodes to a node that has seen it, and all other nodes to -1.
 func (w *web) past(from []int) []int {
 	seenBy := make([]int, len(w.nodes))
 	for i := range seenBy {

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// window is a stretch of a key's history that is searched by itself.
+// window is a section of a key's history that is searched independently.
 type window struct {
-	at   []int // operations, by call
+	at   []int // operations, in call order
 	any  bool  // the register may hold anything at first
 	stop Time  // operations that end later are open (writes) or left out (reads)
 }
 
-// windows cuts a key's history where no write of known end is under way: then all
-// writes of a window took effect after all of the one before, except open ones,
-// which every later window gets too if one of its answers can need them.
+// windows splits a key's history at moments when no acked write is in progress, so that a window's writes
+// all follow those of the previous one. Open writes are the exception: they are added to every later
+// window whose results may depend on them.
 func (h *history) windows(k KeyRef, o RegisterOptions) (out []window) {
 	ops := h.registerOps(k)
 	var open []int
@@ -25,7 +25,7 @@ func (h *history) windows(k KeyRef, o RegisterOptions) (out []window) {
 		if from+next < len(ops) {
 			w.stop = h.ops[ops[from+next]].Call - 1
 		}
-		if to < next { // no place to cut: the window is a prefix of its stretch
+		if to < next { // the section is too long, so search only a prefix
 			w.stop = min(w.stop, h.ops[ops[from+to]].Call-1)
 		}
 		w.at = h.within(ops[from:from+to], open, begin, w.stop)
@@ -40,7 +40,7 @@ func (h *history) windows(k KeyRef, o RegisterOptions) (out []window) {
 	return out
 }
 
-// registerOps are the operations that tell or do something now, by call.
+// registerOps returns the operations that observe or change the current state, in call order.
 func (h *history) registerOps(k KeyRef) (out []int) {
 	for _, i := range h.byKey[k] {
 		if o := &h.ops[i]; o.applicable() || o.observed() && o.Level != Past {
@@ -51,14 +51,13 @@ func (h *history) registerOps(k KeyRef) (out []int) {
 	return out
 }
 
-// cut takes from ops, which are sorted by call, a stretch up to a quiet moment: the
-// last one within the first most operations, or else the first one after. The first
-// to operations of the stretch fit, the stretch has next.
+// cut finds where to split ops, which are in call order: at the last quiet moment within the limit most,
+// or else the first one beyond it. The section is ops[:next], of which ops[:to] fits the limit.
 func (h *history) cut(ops []int, most int) (to, next int) {
 	if len(ops) <= most {
 		return len(ops), len(ops)
 	}
-	var busy Time // until then a write is under way
+	var busy Time // a write is in progress until this time
 	last := 0
 	for n, i := range ops {
 		o := &h.ops[i]
@@ -83,9 +82,9 @@ func (h *history) cut(ops []int, most int) (to, next int) {
 	return min(last, most), last
 }
 
-// within is the window of ops that ends at stop, with those open writes, earlier ones
-// among them, that its answers can need. An open write that no answer shows and no
-// CAS compares with can come last, so it matters only where a CAS was refused.
+// within returns the operations that end by stop, plus the open writes that their results may depend on.
+// An open write that no read returns and no CAS expects can be ordered last, so it matters only if a CAS
+// was refused.
 func (h *history) within(ops, open []int, begin, stop Time) (out []int) {
 	shown, absent, refused := map[string]bool{}, false, false
 	for _, i := range slices.Concat(open, ops) {
@@ -112,7 +111,7 @@ func (h *history) within(ops, open []int, begin, stop Time) (out []int) {
 	return out
 }
 
-// until is the part of the window that was known at a time.
+// until returns the part of the window that was known at time stop.
 func (h *history) until(w window, stop Time) window {
 	out := window{any: w.any, stop: min(stop, w.stop)}
 	for _, i := range w.at {

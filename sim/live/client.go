@@ -17,45 +17,45 @@ import (
 )
 
 const (
-	// bodyMax bounds an answer: 8 MiB of siblings, a third more in base64, and JSON.
+	// bodyMax limits a response: 8 MiB of siblings plus base64 and JSON overhead.
 	bodyMax = 16 << 20
-	// answerGrace lets the node's own verdict arrive after its deadline.
+	// answerGrace is the extra time allowed for the node's own timeout response to arrive.
 	answerGrace = 500 * time.Millisecond
 	dialTimeout = time.Second
 )
 
 // server is one node as clients see it.
 type server struct {
-	name    string // as it calls itself
+	name    string // as reported by the node
 	base    string // http://host:port
-	process *child // nil in a cluster that is not ours
+	process *child // nil for an external cluster
 }
 
-// request is one attempt of an operation. Its bytes are the same at every attempt.
+// request is an HTTP request that can be sent repeatedly with the same bytes.
 type request struct {
 	method, path string
 	query        url.Values
 	body         []byte
-	token        string // Quorate-Context, or with GET Quorate-Read-After
+	token        string // Quorate-Context, or Quorate-Read-After for GET
 	hasToken     bool
 	idem         string // Idempotency-Key
-	ownerOnly    bool   // no node on the way may send it again
+	ownerOnly    bool   // forbid forwarding, which could duplicate the request
 	match        string // If-Match
 	absent       bool   // If-None-Match: *
 	timeout      time.Duration
 }
 
-// answer is what became of an attempt.
+// answer is the result of one attempt.
 type answer struct {
 	outcome   check.Outcome
 	values    [][]byte // of a read
 	token     string
 	etag      string
-	how       string // of a read of a strong bucket: as the answer says it was done
+	how       string // the consistency level that a strong read actually used
 	count     int64  // of a counter
 	servedBy  string
-	standIns  bool   // no owner has acknowledged the write, by its receipt
-	code      string // of a problem, or the kind of silence
+	standIns  bool   // the receipt counts no owner
+	code      string // error code, or why there was no response
 	retryable bool
 	body      []byte // of control requests
 }
@@ -105,7 +105,7 @@ func (r *request) http(ctx context.Context, s server) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.GetBody = nil // or the HTTP client might send a write twice by itself
+	req.GetBody = nil // prevents net/http from retrying a write
 	req.Header.Set("Quorate-Timeout", r.timeout.String())
 	switch {
 	case r.hasToken && r.method == http.MethodGet:
@@ -128,7 +128,7 @@ func (r *request) http(ctx context.Context, s server) (*http.Request, error) {
 	return req, nil
 }
 
-// silence is the outcome of a request without an answer.
+// silence returns the outcome of an unanswered request. left is true if it may have been sent.
 func (r *request) silence(left bool) check.Outcome {
 	switch {
 	case r.method == http.MethodGet:
@@ -162,7 +162,7 @@ func (a *answer) judge(r *request, status int) {
 	}
 	a.code, a.retryable, a.outcome = p.Code, p.Retryable, check.Failed
 	switch {
-	case read && (p.Code == "siblings" || status == http.StatusMultipleChoices): // an older build says 300
+	case read && (p.Code == "siblings" || status == http.StatusMultipleChoices): // older builds return 300
 		a.siblings()
 	case read && p.Code == "key_not_found":
 		a.outcome = check.OK
@@ -176,7 +176,7 @@ func (a *answer) judge(r *request, status int) {
 	}
 }
 
-// counted takes the value of a counter.
+// counted parses a counter's value.
 func (a *answer) counted(read bool) {
 	var c struct {
 		Value *int64 `json:"value"`
@@ -204,8 +204,7 @@ func (a *answer) siblings() {
 	}
 }
 
-// A value is the name of its write, unique in the history, then bytes that follow
-// from the name, so that a damaged one shows.
+// makeValue returns the write's unique name, padded with bytes derived from it to expose corruption.
 func makeValue(name string, pad int) []byte {
 	b := append([]byte(name), ' ')
 	for len(b) < len(name)+1+pad {
@@ -214,7 +213,7 @@ func makeValue(name string, pad int) []byte {
 	return b
 }
 
-// nameOf is the write that a value comes from.
+// nameOf verifies a value and returns the name of its write.
 func nameOf(value []byte) (string, error) {
 	name, pad, ok := strings.Cut(string(value), " ")
 	if !ok || name == "" || !bytes.Equal(makeValue(name, len(pad)), value) {

@@ -20,12 +20,12 @@ import (
 // cluster is the nodes that this process runs, and their links.
 type cluster struct {
 	children []*child
-	spares   []*child // join later
+	spares   []*child // nodes that join later
 	links    *Links
 	end      func() // of the spawner
 
 	mu   sync.Mutex
-	died []string // what ended by itself, with the end of its log
+	died []string // unexpected exits, with the tails of their logs
 }
 
 // newCluster prepares the nodes in dir; nothing runs yet.
@@ -56,7 +56,7 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 		n.args = []string{"serve", "--name", n.name, "--data", filepath.Join(dir, n.name), "--api", n.api, "--gossip", n.at.Gossip,
 			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864",
 			"--partitions", "64"} // fewer than the default, so that membership changes finish within a short run
-		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // elsewhere there is no clock for it
+		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // other systems lack a suitable clock
 			n.args = append(n.args, "--strong-lease", "1s")
 		}
 		if nodes > 1 {
@@ -76,8 +76,7 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 	return c, nil
 }
 
-// Ports are taken below the range that systems hand out by themselves, so that a
-// port stays free while its node is dead.
+// Ports come from below the ephemeral range, so that they stay free while a node is down.
 const (
 	portLow  = 22000
 	portHigh = 31000
@@ -116,10 +115,10 @@ func portFree(port int) bool {
 func (c *cluster) surprise(n *child, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.died = append(c.died, fmt.Sprintf("%s ended by itself (%v):\n%s", n.name, err, n.tail()))
+	c.died = append(c.died, fmt.Sprintf("%s exited unexpectedly (%v):\n%s", n.name, err, n.tail()))
 }
 
-// dead tells what ended by itself so far.
+// dead returns the unexpected exits so far.
 func (c *cluster) dead() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +146,7 @@ func (c *cluster) heal() error {
 			errs = append(errs, err)
 		}
 		if n.runs() {
-			if err := n.pause(false); !n.leaving() { // else it may have ended just now
+			if err := n.pause(false); !n.leaving() { // a leaving node may have just exited
 				errs = append(errs, err)
 			}
 		} else {
@@ -157,7 +156,7 @@ func (c *cluster) heal() error {
 	return errors.Join(errs...)
 }
 
-// stop ends everything and waits for it.
+// stop shuts down all nodes and links and waits for them.
 func (c *cluster) stop() error {
 	var wg sync.WaitGroup
 	nodes := slices.Concat(c.children, c.spares)

@@ -7,19 +7,18 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// fate is what is known of a write after several copies of it were answered. Copies
-// with an id are one write, so one answer that is certain speaks for all of them: it was
-// done, or compared and refused. Without an id only one copy may have arrived.
+// fate combines the responses to several copies of a write. Copies with an id are one write, so one
+// definite response (applied, or condition failed) decides for all. Without an id, at most one copy may
+// have arrived.
 type fate struct {
 	known         bool
 	outcome       check.Outcome
 	version       string
 	count         int64
-	contradiction string // two certain answers that differ
+	contradiction string // set if two definite responses differ
 }
 
-// take adds answers, and tells whether one of them says that the write may be tried
-// again.
+// take adds responses and reports whether any of them is retryable.
 func (f *fate) take(answers []answer) (retryable bool) {
 	for i := range answers {
 		f.one(&answers[i])
@@ -28,7 +27,7 @@ func (f *fate) take(answers []answer) (retryable bool) {
 	return retryable
 }
 
-// settled tells that an answer was certain.
+// settled reports whether a definite response has arrived.
 func (f *fate) settled() bool {
 	return f.known && (f.outcome == check.OK || f.outcome == check.Mismatch)
 }
@@ -47,10 +46,10 @@ func (f *fate) one(a *answer) {
 	case certain:
 		f.version, f.count = a.version(), a.count
 	case f.known && f.outcome == check.Unknown:
-		return // it may still be, whatever a later copy met
+		return // the earlier copy may still be applied
 	}
 	f.known, f.outcome = true, a.outcome
 }
 
-// version is the ETag of a strong bucket without its quotes.
+// version returns the ETag without its quotes.
 func (a *answer) version() string { return strings.Trim(a.etag, `"`) }

@@ -15,10 +15,10 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// finalState is what is left when all is healed and quiet.
+// finalState is the state of the keys after the cluster has healed and settled.
 type finalState struct {
 	keys     []check.KeyRef
-	values   map[check.KeyRef][]string            // as a read of all owners shows them
+	values   map[check.KeyRef][]string            // as read from all owners
 	replicas map[check.KeyRef]map[string][]string // by node: the version each owner holds
 	took     time.Duration
 }
@@ -35,9 +35,8 @@ const (
 	hintPatience = 45 * time.Second // hints are sent again every few seconds
 )
 
-// finish heals everything, waits until the nodes are ready and their hints delivered,
-// reads every key twice from all owners, and goes on with those whose owners still
-// differ, for as long as the patience lasts.
+// finish heals all faults, waits until the nodes are ready and their hints delivered, and reads every key
+// twice from all owners. It then retries keys whose owners differ, until settleTimeout.
 func (r *run) finish(ctx context.Context) *finalState {
 	began := time.Now()
 	r.say("healing everything")
@@ -64,7 +63,7 @@ func (r *run) finish(ctx context.Context) *finalState {
 			open = differ
 		}
 		if len(open) > 0 && (time.Now().After(deadline) || !rest(ctx, poll)) {
-			r.stuck = append(r.stuck, fmt.Sprintf("%d keys were not read from all owners, or their owners differ, %v after healing; the first is %v", len(open), quietPatience, open[0]))
+			r.stuck = append(r.stuck, fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v", len(open), quietPatience, open[0]))
 			break
 		}
 	}
@@ -72,8 +71,8 @@ func (r *run) finish(ctx context.Context) *finalState {
 	return st
 }
 
-// drain waits until no hint is left. Hints that stay are no fault by themselves: the
-// reads that follow must do without them.
+// drain waits until all hints are delivered. A timeout is not a violation, but the final reads must then
+// succeed without the hints.
 func (r *run) drain(ctx context.Context) {
 	var pending int64
 	for deadline := time.Now().Add(hintPatience); time.Now().Before(deadline) && rest(ctx, poll); {
@@ -92,8 +91,7 @@ func (r *run) drain(ctx context.Context) {
 	r.say("%d hints are still pending after %v", pending, hintPatience)
 }
 
-// readAll reads and inspects keys, some at a time, and returns those that are not at
-// rest.
+// readAll reads and inspects keys concurrently and returns those that have not settled.
 func (r *run) readAll(ctx context.Context, st *finalState, keys []check.KeyRef, round int) (differ []check.KeyRef) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -129,7 +127,7 @@ func (r *run) readAll(ctx context.Context, st *finalState, keys []check.KeyRef, 
 	return differ
 }
 
-// readFinal is a read of every owner, part of the history.
+// readFinal reads a key from all owners and adds the read to the history.
 func (r *run) readFinal(ctx context.Context, k check.KeyRef, rng *rand.Rand) ([]string, bool) {
 	s := r.servers[rng.IntN(len(r.servers))]
 	op := check.Op{Kind: check.Read, Bucket: k.Bucket, Key: k.Key, Level: check.All, Node: s.name, Call: r.now()}
@@ -155,7 +153,7 @@ func (r *run) readFinal(ctx context.Context, k check.KeyRef, rng *rand.Rand) ([]
 	return op.Read, a.outcome == check.OK
 }
 
-// inspect asks what each owner holds; same when all answered alike.
+// inspect returns the version that each owner holds, and whether all owners answered and agree.
 func (r *run) inspect(ctx context.Context, k check.KeyRef, rng *rand.Rand) (held map[string][]string, same bool) {
 	s := r.servers[rng.IntN(len(r.servers))]
 	a := send(ctx, r.http, s, &request{method: http.MethodGet, path: "/v1/inspect/" + k.Bucket + "/" + url.PathEscape(k.Key), timeout: 4 * time.Second})

@@ -7,14 +7,14 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// A workload works on few keys at a time, so that clients meet, and gives each up
-// after a while, so that no history of one key grows without bound.
+// A workload uses few keys at a time so that clients contend, and retires each after a while to keep its
+// history short.
 const (
 	slotsPerWorkload = 6
 	usesMin          = 80
 	usesSpread       = 120
-	// blindEvery: on one key of so many, writes without context are allowed later
-	// than at the start. A loss can hide behind such a write, so most keys have none.
+	// Only one key in blindEvery gets writes without a context after its first write, because such writes
+	// can hide a loss.
 	blindEvery = 4
 )
 
@@ -34,9 +34,9 @@ type key struct {
 	lists  bool     // its values are lists
 
 	mu     sync.Mutex
-	uses   int           // left
+	uses   int           // remaining operations
 	tokens map[int]token // by client: the last one, which may be stale by now
-	powers int           // of two, that were added
+	powers int           // number of powers of two added so far
 }
 
 func (k *key) token(client int) (token, bool) {
@@ -64,7 +64,7 @@ func (k *key) forget(client int) {
 // powersMax keeps the sum of all powers of two within a counter's 63 bits.
 const powersMax = 62
 
-// power is the next power of two to add; when there is none left, the key is given up.
+// power returns the next power of two to add. If none is left it retires the key.
 func (k *key) power() (int64, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -76,10 +76,10 @@ func (k *key) power() (int64, bool) {
 	return 1 << (k.powers - 1), true
 }
 
-// usesCreate: a key that exists is of no more interest to those who race to create it.
+// usesCreate is low because the race to create a key ends once it exists.
 const usesCreate = 20
 
-// strongKey is a key of a strong bucket; nothing is written before the workload begins.
+// strongKey returns a new, unwritten key of a strong bucket.
 func (c *client) strongKey(w *active, name string) *key {
 	k := &key{ref: check.KeyRef{Bucket: w.bucket, Key: name}, uses: usesMin + c.rng.IntN(usesSpread), lists: w.name == appending, tokens: map[int]token{}}
 	if w.name == creating {
@@ -88,8 +88,8 @@ func (c *client) strongKey(w *active, name string) *key {
 	return k
 }
 
-// retire gives the key up: a write without context has an unknown outcome, which
-// could excuse anything from now on.
+// retire stops using the key. A write without a context whose outcome is unknown could hide any later
+// loss.
 func (k *key) retire() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -103,15 +103,15 @@ func (k *key) use() bool {
 	return k.uses >= 0
 }
 
-// pool is the keys of one workload.
+// pool holds the current keys of one workload.
 type pool struct {
 	mu    sync.Mutex
 	slots [slotsPerWorkload]*key
-	busy  [slotsPerWorkload]bool // somebody makes a new key there
+	busy  [slotsPerWorkload]bool // a client is creating a key for this slot
 	made  int
 }
 
-// take gives a key to work on, or the turn to make a new one in a slot, or neither.
+// take returns the slot's key, or tells the caller to create one, or neither if the slot is busy.
 func (p *pool) take(slot int) (k *key, make bool, number int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,31 +126,31 @@ func (p *pool) take(slot int) (k *key, make bool, number int) {
 	return nil, true, p.made
 }
 
-// put ends the turn that take gave; k may be nil.
+// put fills a slot that take reserved. k may be nil.
 func (p *pool) put(slot int, k *key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slots[slot], p.busy[slot] = k, false
 }
 
-// book is the history of all clients.
+// history records the operations of all clients.
 type book struct {
 	mu  sync.Mutex
 	ops []check.Op
-	bad []string // values that nobody wrote
+	bad []string // corrupt values
 	by  map[string]int
-	how map[string]int // answered reads of strong buckets, as they say they were done
+	how map[string]int // successful strong reads, by the level actually used
 
-	differ []string // copies of one write that were told different things
+	differ []string // writes whose copies got different results
 }
 
-// historyMax bounds the memory of a long run; the load ends there.
+// historyMax limits the memory of a long run. The load stops when it is reached.
 const historyMax = 3_000_000
 
 func newBook() *book { return &book{by: map[string]int{}, how: map[string]int{}} }
 
-// addRead adds a read. Who asks a strong bucket for a lease may get a leader read: how,
-// empty for eventual buckets, says which it was.
+// addRead records a read. how is the level that a strong read actually used, since a lease read may be
+// served as a leader read. It is empty for eventual buckets.
 func (b *book) addRead(op check.Op, how string) {
 	b.add(op)
 	if op.Outcome == check.OK && how != "" {
@@ -193,7 +193,7 @@ func (b *book) full() bool {
 	return len(b.ops) >= historyMax
 }
 
-// counts is how operations ended so far.
+// counts returns the number of operations so far, in total and by outcome.
 func (b *book) counts() (total int, by map[string]int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -204,7 +204,7 @@ func (b *book) counts() (total int, by map[string]int) {
 	return len(b.ops), by
 }
 
-// keys are all keys of the history, sorted.
+// keys returns all keys in the history, sorted.
 func (b *book) keys() []check.KeyRef {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,21 +16,20 @@ type Endpoint struct{ Gossip, Peer string }
 
 // Rule is the state of one direction between two nodes.
 type Rule struct {
-	// Cut: nothing passes. Streams stand still, as they do when packets are lost,
-	// and go on when the rule is lifted; datagrams are lost.
+	// Cut blocks all traffic. Datagrams are dropped. Streams stall, as under packet loss, and resume when
+	// the rule is lifted.
 	Cut bool
 	// Delay is added to everything.
 	Delay time.Duration
 }
 
-// Links carries all traffic between nodes of one machine, so that it can be cut,
-// slowed or made one-way. For each ordered pair there is a listener for peer streams
-// and one for gossip (TCP and UDP); a node is told to use its own instead of the
-// others' addresses (testing.peer-via, testing.gossip-via). A rule holds for a
+// Links relays all traffic between nodes on one machine, so that it can be cut, slowed or made one-way.
+// Each ordered pair has one listener for peer streams and one for gossip (TCP and UDP), which the node
+// dials instead of the real addresses (testing.peer-via, testing.gossip-via). A rule applies to one
 // direction, whichever side opened the connection.
 type Links struct {
 	nodes []Endpoint
-	pairs []*pair // from*len(nodes)+to; nil where both are one
+	pairs []*pair // indexed by from*len(nodes)+to; nil if from == to
 
 	mu      sync.Mutex
 	rules   []Rule
@@ -50,13 +49,13 @@ type pair struct {
 	held         atomic.Int64   // delayed datagrams
 }
 
-// LinksMax is the most nodes: the sockets grow with the square.
+// LinksMax limits the number of nodes, because the number of sockets grows quadratically.
 const LinksMax = 12
 
-// NewLinks opens the listeners, on free loopback ports. Every rule is clear.
+// NewLinks opens the listeners on free loopback ports. All links start healthy.
 func NewLinks(nodes []Endpoint) (*Links, error) {
 	if len(nodes) > LinksMax {
-		return nil, fmt.Errorf("%d nodes, links can be had for %d", len(nodes), LinksMax)
+		return nil, fmt.Errorf("%d nodes, but links support at most %d", len(nodes), LinksMax)
 	}
 	l := &Links{nodes: nodes, rules: make([]Rule, len(nodes)*len(nodes)), changed: make(chan struct{}), relays: map[*relay]struct{}{}}
 	l.ctx, l.close = context.WithCancel(context.Background())
@@ -77,7 +76,7 @@ func NewLinks(nodes []Endpoint) (*Links, error) {
 	return l, nil
 }
 
-// portTries: the port that is free for TCP may be taken for UDP.
+// portTries allows for ports that are free for TCP but taken for UDP.
 const portTries = 20
 
 func openPair(from, to int) (*pair, error) {
@@ -104,7 +103,7 @@ func (l *Links) serve(p *pair) {
 	l.wg.Go(func() { l.forward(p, l.nodes[p.to].Gossip) })
 }
 
-// Via is what a node has to be told, as ADDR=VIA entries.
+// Via returns a node's relay addresses as ADDR=VIA entries.
 func (l *Links) Via(node int) (peer, gossip []string) {
 	for to, n := range l.nodes {
 		if p := l.pairs[node*len(l.nodes)+to]; p != nil {
@@ -118,7 +117,7 @@ func (l *Links) Via(node int) (peer, gossip []string) {
 // TestingEnv must be in the environment of a node that takes Arguments.
 const TestingEnv = "QUORATE_TESTING=1"
 
-// Arguments of a node's serve that send its traffic over these links.
+// Arguments returns the flags of quorate serve that route a node's traffic through the links.
 func (l *Links) Arguments(node int) []string {
 	peer, gossip := l.Via(node)
 	if peer == nil {
@@ -132,8 +131,7 @@ func (l *Links) Set(from, to int, r Rule) {
 	l.change(func(rules []Rule) { rules[from*len(l.nodes)+to] = r })
 }
 
-// Between sets both directions of every link between a node that in names and one
-// that it does not.
+// Between sets both directions of every link between the nodes that in selects and the rest.
 func (l *Links) Between(in func(node int) bool, r Rule) {
 	l.change(func(rules []Rule) {
 		for from := range l.nodes {
@@ -149,7 +147,7 @@ func (l *Links) Between(in func(node int) bool, r Rule) {
 // Only sets every link of one node, both ways; the zero Rule heals it.
 func (l *Links) Only(node int, r Rule) { l.Between(func(n int) bool { return n == node }, r) }
 
-// Isolate cuts every link of these nodes, also between them, and clears all others.
+// Isolate cuts every link of these nodes, including those between them, and heals all others.
 func (l *Links) Isolate(nodes map[int]bool) {
 	l.change(func(rules []Rule) {
 		for i := range rules {
@@ -186,7 +184,7 @@ func (l *Links) rule(from, to int) (Rule, <-chan struct{}) {
 	return l.rules[from*len(l.nodes)+to], l.changed
 }
 
-// passable waits until nothing cuts from -> to; false when ctx ended first.
+// passable waits until the link from -> to is open. It returns false if ctx ends first.
 func (l *Links) passable(ctx context.Context, from, to int) bool {
 	for {
 		r, changed := l.rule(from, to)

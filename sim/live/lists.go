@@ -9,21 +9,21 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// lists are the values of the workload that appends: the name of a write, then the names
-// of all writes before it and its own.
+// lists records the values of the append workload. A value is the write's name followed by the whole list,
+// which ends with that name.
 type lists struct {
 	mu sync.Mutex
-	of map[string][]string // by the last one of them
+	of map[string][]string // by last element
 }
 
-// get is what stands under a name; nil: nobody wrote that.
+// get returns the list that the named write stored, or nil if there is no such write.
 func (l *lists) get(name string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.of[name]
 }
 
-// add makes the value of a write that appends its name to a list.
+// add records and returns the value of a write that appends name to a list.
 func (l *lists) add(name string, before []string) []byte {
 	list := append(slices.Clone(before), name)
 	l.mu.Lock()
@@ -35,7 +35,7 @@ func (l *lists) add(name string, before []string) []byte {
 	return []byte(name + " " + strings.Join(list, " "))
 }
 
-// nameOf is the write that a value comes from, if it is byte for byte what that wrote.
+// nameOf verifies a value byte for byte and returns the name of its write.
 func (l *lists) nameOf(value []byte) (string, error) {
 	name, rest, _ := strings.Cut(string(value), " ")
 	if list := l.get(name); list == nil || strings.Join(list, " ") != rest {
@@ -44,9 +44,8 @@ func (l *lists) nameOf(value []byte) (string, error) {
 	return name, nil
 }
 
-// check holds the history of the lists against what they are in the end: every append
-// that was acked is in its list, none that was refused, and every answer showed a list
-// that this one has grown from.
+// check verifies that each final list contains every acked append and no refused one, and that every read
+// returned a prefix of it.
 func (l *lists) check(ops []check.Op, finals map[check.KeyRef][]string) (found []check.Violation) {
 	bad := func(kind string, op *check.Op, i int, format string, args ...any) {
 		if len(found) < check.MaxViolations {
@@ -57,7 +56,7 @@ func (l *lists) check(ops []check.Op, finals map[check.KeyRef][]string) (found [
 		op := &ops[i]
 		final, read := finals[op.Ref()]
 		if !read {
-			continue // it could not be read: that is said elsewhere
+			continue // unreadable keys are reported elsewhere
 		}
 		var list []string
 		if len(final) > 0 {
@@ -67,13 +66,13 @@ func (l *lists) check(ops []check.Op, finals map[check.KeyRef][]string) (found [
 		case op.Kind == check.Read:
 			for _, v := range op.Read {
 				if shown := l.get(v); len(shown) > len(list) || !slices.Equal(shown, list[:len(shown)]) {
-					bad(check.Lost, op, i, "a read shows a list of %d, and the last one, of %d, has not grown from it", len(shown), len(list))
+					bad(check.Lost, op, i, "a read returned a list of %d that is not a prefix of the final list of %d", len(shown), len(list))
 				}
 			}
 		case op.Outcome == check.OK && at < 0:
-			bad(check.Lost, op, i, "%s was acked and is not in the list of %d", op.Value, len(list))
+			bad(check.Lost, op, i, "%s was acked but is not in the list of %d", op.Value, len(list))
 		case op.Outcome != check.OK && op.Outcome != check.Unknown && at >= 0:
-			bad(check.RefusedYetSeen, op, i, "%s was refused (%v) and is in the list", op.Value, op.Outcome)
+			bad(check.RefusedYetSeen, op, i, "%s was refused (%v) but is in the list", op.Value, op.Outcome)
 		}
 	}
 	return found

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	fewestNodes  = 3 // as many as a partition has replicas
+	fewestNodes  = 3 // the number of replicas
 	askAgain     = 500 * time.Millisecond
 	movePatience = 5 * time.Minute // after healing
 )
@@ -24,7 +24,7 @@ const (
 type membership struct {
 	r      *run
 	cancel func()
-	ended  chan struct{} // sizes and err may be read then
+	ended  chan struct{} // closed when sizes and err are final
 	sizes  []int
 	err    error
 }
@@ -64,7 +64,7 @@ func (m *membership) stop() {
 	<-m.ended
 }
 
-// grow starts the spares. While they take their share, a drain of node is begun and taken back.
+// grow starts the spares. While they take their share, it starts and cancels a drain of node.
 func (m *membership) grow(ctx context.Context, node *child) error {
 	m.sizes = []int{m.r.o.Nodes}
 	for _, spare := range m.r.cluster.spares {
@@ -89,7 +89,7 @@ func (m *membership) shrink(ctx context.Context, node *child) error {
 		leavers = append(leavers, node)
 	}
 	for _, c := range leavers {
-		if err := m.post(ctx, c, "drain", ""); err != nil { // refused while the one before drains
+		if err := m.post(ctx, c, "drain", ""); err != nil { // refused while the previous node drains
 			return err
 		}
 	}
@@ -103,9 +103,9 @@ func (m *membership) shrink(ctx context.Context, node *child) error {
 	return m.reach(ctx, m.r.o.Nodes+Spares-len(leavers))
 }
 
-// post repeats an action on a node until it succeeds. An attempt without an answer may have
-// acted; later ones are then refused with the text already. A node with an old ring may say
-// the same, so a majority has to.
+// post retries an action on a node until it succeeds. If an unanswered attempt took effect, later ones
+// fail with an error that contains the string already. A node with an old ring may return that too, so it
+// counts as success only from a majority.
 func (m *membership) post(ctx context.Context, c *child, action, already string) error {
 	said := map[string]bool{}
 	err := m.repeat(ctx, http.MethodPost, "/v1/nodes/"+c.name+":"+action, func(s server, a *answer) bool {
@@ -120,7 +120,7 @@ func (m *membership) post(ctx context.Context, c *child, action, already string)
 	return err
 }
 
-// reach waits until so many nodes own replicas.
+// reach waits until the given number of nodes own replicas.
 func (m *membership) reach(ctx context.Context, nodes int) error {
 	err := m.repeat(ctx, http.MethodGet, "/v1/cluster/ring", func(_ server, a *answer) bool {
 		var ring struct{ Partitions []struct{ Replicas []string } }
@@ -143,7 +143,7 @@ func (m *membership) reach(ctx context.Context, nodes int) error {
 	return nil
 }
 
-// repeat asks the nodes in turn until an answer is good.
+// repeat asks the nodes in turn until good accepts a response.
 func (m *membership) repeat(ctx context.Context, method, path string, good func(server, *answer) bool) error {
 	var last []byte
 	for i := 0; ; i++ {

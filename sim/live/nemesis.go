@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// nemesis carries out a schedule.
+// nemesis injects the faults of a schedule.
 type nemesis struct {
 	c        *cluster
 	began    time.Time
 	say      func(format string, args ...any)
 	schedule []Fault
-	clock    []time.Duration // by node: present offset
+	clock    []time.Duration // current offset, by node
 	full     []bool
 	hangs    []bool
 	raft     []bool
-	done     []Fault // what was begun
+	done     []Fault // faults that have begun
 }
 
 // step is the beginning or the end of a fault.
@@ -27,7 +27,7 @@ type step struct {
 	end bool
 }
 
-// run ends with the last fault's end or with ctx. What still lasts is not undone.
+// run returns when the last fault or ctx ends. It does not undo faults that are still active.
 func (n *nemesis) run(ctx context.Context) {
 	nodes := len(n.c.children)
 	n.clock, n.full, n.hangs, n.raft = make([]time.Duration, nodes), make([]bool, nodes), make([]bool, nodes), make([]bool, nodes)
@@ -64,8 +64,7 @@ func (n *nemesis) act(s step) {
 	n.say("%s", text)
 }
 
-// apply is one step; errors are told and go no further: a node that is not there
-// cannot be killed.
+// apply performs one step. Errors, such as killing a node that is gone, are only logged.
 func (n *nemesis) apply(s step) error {
 	f, on := s.f, !s.end
 	struck := func(node int) bool { return slices.Contains(f.Nodes, node) }
@@ -122,7 +121,7 @@ func (n *nemesis) each(f Fault, do func(c *child, node int) error) error {
 	return first
 }
 
-// inside are the faults that a node has in itself.
+// inside applies the faults that a node injects itself, through its switches file.
 func (n *nemesis) inside(f Fault, on bool) error {
 	return n.each(f, func(c *child, node int) error {
 		switch f.Class {

@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/process"
 )
 
-// Bounds of a run.
+// Limits of a run.
 const (
 	NodesMax    = LinksMax
 	DurationMin = 2 * time.Second
@@ -19,30 +19,29 @@ const (
 	RateMax     = 5000
 )
 
-// Options of a check.
+// Options configures a check.
 type Options struct {
 	Seed      uint64
-	Nodes     int // to start; not with Addrs
+	Nodes     int // number of nodes to start; unused with Addrs
 	Duration  time.Duration
-	Faults    []string // of Faults(); nil: all; none: []string{NoFaults}
-	Workloads []string // of Workloads(); nil: all
+	Faults    []string // names from Faults(); nil: all; none: []string{NoFaults}
+	Workloads []string // names from Workloads(); nil: all
 	Clients   int
-	Rate      float64 // operations a second, of all clients together
-	// Addrs are API addresses (http://host:port) of a cluster to check. It gets no
-	// faults from here, and buckets of its own, which are deleted after a clean run.
+	Rate      float64 // operations per second, across all clients
+	// Addrs lists the API addresses (http://host:port) of an existing cluster to check without faults. The
+	// run creates its own buckets and deletes them if it passes.
 	Addrs []string
 	// Dir is where data, logs and histories go; "": a temporary directory, removed
 	// after a clean run.
 	Dir string
-	// Command is the program of a node and its first arguments, the flags of serve
-	// follow; Env its environment.
+	// Command is the node's program and the arguments that precede "serve". Env is its environment.
 	Command, Env []string
 	Talk         io.Writer // progress and faults as they happen
 
-	unnamed bool // nobody asked for workloads by name
+	unnamed bool // Workloads was left at its default
 }
 
-// Default is a run that suits a laptop.
+// Default returns options that suit a laptop.
 func Default() Options {
 	return Options{Nodes: 5, Duration: 2 * time.Minute, Clients: 8, Rate: 250}
 }
@@ -66,7 +65,7 @@ func Workloads() (names []string) {
 	return names
 }
 
-// Check fills in what is not set, and says what is wrong with the rest.
+// Check applies the defaults and validates the options.
 func (o *Options) Check() error {
 	for _, c := range []struct {
 		name     string
@@ -95,7 +94,7 @@ func (o *Options) Check() error {
 func (o *Options) checkFaults() error {
 	switch {
 	case len(o.Addrs) > 0 && o.Faults != nil && !slices.Equal(o.Faults, []string{NoFaults}):
-		return fmt.Errorf("--faults: a cluster given with --addrs gets none from here")
+		return fmt.Errorf("--faults: cannot inject faults into a cluster given with --addrs")
 	case len(o.Addrs) > 0:
 		o.Faults = []string{NoFaults}
 	case o.Faults == nil:
@@ -109,13 +108,13 @@ func (o *Options) checkFaults() error {
 	}
 	for _, f := range o.Faults {
 		if !slices.Contains(possible(o.Nodes), f) {
-			return fmt.Errorf("--faults: %s cannot be had here with %d nodes", f, o.Nodes)
+			return fmt.Errorf("--faults: %s is not available on this system with %d nodes", f, o.Nodes)
 		}
 	}
 	return nil
 }
 
-// spares are the nodes that a run may grow by.
+// spares returns the number of nodes that join during the run.
 func (o *Options) spares() int {
 	if slices.Contains(o.Faults, "membership") {
 		return Spares
@@ -123,7 +122,7 @@ func (o *Options) spares() int {
 	return 0
 }
 
-// possible are the classes that this system and so many nodes allow.
+// possible returns the fault classes available on this system with this many nodes.
 func possible(nodes int) (names []string) {
 	for _, c := range classes {
 		if (c.name != "pause" || process.CanPause) && (c.track != onLinks || nodes > 1) && (c.track != onRing || nodes > 2 && nodes+Spares <= NodesMax) {
@@ -135,11 +134,11 @@ func possible(nodes int) (names []string) {
 
 func known(flag string, given, all []string) error {
 	if len(given) == 0 {
-		return fmt.Errorf("%s: empty; there are %s", flag, strings.Join(all, ", "))
+		return fmt.Errorf("%s: empty; choose from %s", flag, strings.Join(all, ", "))
 	}
 	for _, g := range given {
 		if !slices.Contains(all, g) {
-			return fmt.Errorf("%s: %q is none of %s", flag, g, strings.Join(all, ", "))
+			return fmt.Errorf("%s: %q is not one of %s", flag, g, strings.Join(all, ", "))
 		}
 	}
 	return nil

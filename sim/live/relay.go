@@ -8,13 +8,12 @@ import (
 )
 
 const (
-	// connectPatience is how long a connection to a node that cannot be reached is
-	// held open; who dialled has given up long before.
+	// connectTimeout is how long a connection over a cut link is held open. The dialler gives up sooner.
 	connectPatience = 5 * time.Second
 	acceptPause     = 10 * time.Millisecond
 	chunkBytes      = 32 << 10
-	chunksMax       = 32 // of one direction on their way; then the sender waits
-	// datagramsMax bounds delayed datagrams of one pair; more are lost, as on a link.
+	chunksMax       = 32 // in flight per direction before the sender blocks
+	// datagramsMax limits the delayed datagrams of one pair. The rest are dropped.
 	datagramsMax = 1024
 	packetBytes  = 64 << 10
 )
@@ -69,7 +68,7 @@ func (l *Links) relay(p *pair, c net.Conn, target string) {
 	<-back
 }
 
-// reach connects once the link carries the handshake, both ways.
+// reach connects once the link is open in both directions, as a handshake requires.
 func (l *Links) reach(ctx context.Context, p *pair, target string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectPatience)
 	defer cancel()
@@ -79,14 +78,13 @@ func (l *Links) reach(ctx context.Context, p *pair, target string) (net.Conn, er
 	return new(net.Dialer).DialContext(ctx, "tcp", target)
 }
 
-// chunk is some bytes on their way.
+// chunk is data in flight.
 type chunk struct {
 	b   []byte
 	due time.Time
 }
 
-// pump carries src's bytes to dst: from and to are the nodes at the two ends. What one
-// side closes is closed at the other when the bytes before it have passed.
+// pump copies src to dst under the rule for from -> to. It propagates a close after the preceding bytes.
 func (l *Links) pump(ctx context.Context, src, dst net.Conn, from, to int) {
 	way := make(chan chunk, chunksMax)
 	l.wg.Go(func() {
@@ -137,7 +135,7 @@ func closeWrite(c net.Conn) error {
 	return io.ErrClosedPipe
 }
 
-// rest waits for d; false when ctx ended first.
+// sleep waits for d. It returns false if ctx ends first.
 func rest(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -152,12 +150,12 @@ func rest(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// forward carries a pair's datagrams one way; answers take the other pair, since
-// gossip sends them to the address that a node says of itself.
+// forward relays a pair's datagrams in one direction. Replies use the opposite pair, because gossip sends
+// them to the node's advertised address.
 func (l *Links) forward(p *pair, target string) {
 	to, err := net.ResolveUDPAddr("udp", target)
 	if err != nil {
-		return // host:port of a node that listens there
+		return // cannot happen: a node listens at target
 	}
 	b := make([]byte, packetBytes)
 	for {

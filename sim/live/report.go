@@ -19,7 +19,7 @@ import (
 const (
 	Holds    = "holds"
 	Violated = "VIOLATED"
-	Note     = "note" // says something and judges nothing
+	Note     = "note" // informational; neither passes nor fails
 )
 
 // Verdict is one line of the report.
@@ -30,8 +30,7 @@ type Verdict struct {
 	Detail  string `json:"detail"`
 }
 
-// Violation is one broken promise, with the operations that show it, the guilty one
-// first.
+// Violation is one broken guarantee, with the operations involved, the offending one first.
 type Violation struct {
 	Check  string   `json:"check"`
 	Kind   string   `json:"kind"`
@@ -51,7 +50,7 @@ func (v Violation) String() string {
 	return text
 }
 
-// opsShown is how many operations stand with a violation; the history has them all.
+// opsShown limits the operations listed with a violation. The history has them all.
 const opsShown = 8
 
 // Report is the result of a check.
@@ -63,21 +62,21 @@ type Report struct {
 	Healed     float64        `json:"healed_seconds"`
 	Operations int            `json:"operations"`
 	Outcomes   map[string]int `json:"outcomes"`
-	Reads      map[string]int `json:"strong_reads"` // answered ones, by how they say they were done
+	Reads      map[string]int `json:"strong_reads"` // successful ones, by the level actually used
 	Faults     map[string]int `json:"faults"`
 	Happened   []string       `json:"happened"`
 	Keys       int            `json:"keys"`
 	Checks     []Verdict      `json:"checks"`
 	Violations []Violation    `json:"violations"`
-	Dir        string         `json:"dir,omitempty"` // logs and history, kept
+	Dir        string         `json:"dir,omitempty"` // where the logs and history were kept
 }
 
-// Clean tells whether every promise held.
+// Clean reports whether all checks passed.
 func (r *Report) Clean() bool {
 	return !slices.ContainsFunc(r.Checks, func(v Verdict) bool { return v.Verdict == Violated })
 }
 
-// judge holds the history and the final state against every promise.
+// verify runs all checks on the history and the final state.
 func (r *run) judge(st *finalState) *Report {
 	ops := r.book.ops
 	total, by := r.book.counts()
@@ -93,19 +92,19 @@ func (r *run) judge(st *finalState) *Report {
 		maps.DeleteFunc(out, func(k check.KeyRef, _ []string) bool { return r.mode(k.Bucket) != kind })
 		return out
 	}
-	rep.add("history", ops, "the clients' own record is in order", check.Validate(ops))
+	rep.add("history", ops, "the recorded history is well formed", check.Validate(ops))
 	if len(causal)+len(last) > 0 || len(strong) == 0 {
 		r.judgeEventual(rep, causal, last, finals)
 	}
 	if len(strong) > 0 {
 		r.judgeStrong(rep, strong, finals(strongMode))
 	}
-	rep.add("convergence", nil, "all owners of each key hold the same", check.Convergence(st.replicas))
+	rep.add("convergence", nil, "all owners of each key hold the same version", check.Convergence(st.replicas))
 	rep.Checks[len(rep.Checks)-1].Looked = len(st.replicas)
 	rep.list("values", len(ops), "every value comes back byte for byte", "DAMAGED", r.book.bad)
 	rep.list("rest", len(st.keys), fmt.Sprintf("all nodes ready and all keys read from all owners %.1f s after healing", st.took.Seconds()), "STUCK", r.stuck)
 	if r.cluster != nil {
-		rep.list("processes", len(r.servers), "no node ended by itself", "ENDED", r.cluster.dead())
+		rep.list("processes", len(r.servers), "no node exited unexpectedly", "ENDED", r.cluster.dead())
 		rep.Nodes, rep.Sizes = r.o.Nodes, r.members.sizes
 	}
 	if len(causal) > 0 {
@@ -114,22 +113,20 @@ func (r *run) judge(st *finalState) *Report {
 	return rep
 }
 
-// judgeEventual holds what keeps siblings, and where the last write wins, against its
-// promises.
+// checkEventual checks the guarantees of sibling and last-write-wins buckets.
 func (r *run) judgeEventual(rep *Report, causal, last []check.Op, finals func(mode) map[check.KeyRef][]string) {
 	rep.add("eventual", causal, "nothing acknowledged is lost, nothing overwritten or deleted comes back", check.Eventual(causal, finals(siblingsMode)))
-	rep.add("durability", causal, "every acknowledged write is there or was replaced", check.Durability(causal, finals(siblingsMode)))
-	rep.add("strict reads", causal, "reads with R+W>N and owners only see what was acknowledged before", check.StrictReads(causal))
+	rep.add("durability", causal, "every acknowledged write is present or was replaced", check.Durability(causal, finals(siblingsMode)))
+	rep.add("strict reads", causal, "reads with R+W>N and no fallbacks see all earlier acknowledged writes", check.StrictReads(causal))
 	rep.add("sessions", causal, "no read is behind its token", check.Sessions(causal))
-	rep.add("siblings", slices.Concat(causal, last), fmt.Sprintf("no answer shows a value twice, or more than %d", siblingsMax), check.SiblingCaps(slices.Concat(causal, last), siblingsMax))
-	rep.add("last write wins", last, "no value that nobody wrote, or whose write was refused; one value at a time", r.lastWrite(last, finals(lwwMode)))
+	rep.add("siblings", slices.Concat(causal, last), fmt.Sprintf("no read returns a value twice, or more than %d values", siblingsMax), check.SiblingCaps(slices.Concat(causal, last), siblingsMax))
+	rep.add("last write wins", last, "a key has one value at a time, from a write that was not refused", r.lastWrite(last, finals(lwwMode)))
 }
 
-// siblingsMax: a coordinator refuses a write that would leave more than MaxSiblings;
-// coordinators that do not hear each other each count for themselves.
+// siblingsMax allows for partitioned coordinators, each of which enforces MaxSiblings on its own.
 const siblingsMax = 3 * core.MaxSiblings
 
-// mode is what a bucket promises.
+// mode selects the guarantees that apply to a bucket.
 type mode byte
 
 const (
@@ -151,13 +148,12 @@ func (r *run) mode(bucket string) mode {
 	return siblingsMode
 }
 
-// is tells whether a bucket is that of a workload.
+// is reports whether a bucket belongs to the named workload.
 func (r *run) is(bucket, workload string) bool {
 	return slices.ContainsFunc(r.active, func(a *active) bool { return a.bucket == bucket && a.name == workload })
 }
 
-// split parts the history: what keeps siblings, where the last write wins, and what is
-// linearizable.
+// split divides the history by bucket mode.
 func (r *run) split(ops []check.Op) (causal, last, strong []check.Op) {
 	for i := range ops {
 		switch r.mode(ops[i].Bucket) {
@@ -172,15 +168,14 @@ func (r *run) split(ops []check.Op) (causal, last, strong []check.Op) {
 	return causal, last, strong
 }
 
-// lastWrite keeps of the eventual checker what holds where values may go without
-// having been replaced by a context.
+// lastWrite runs the part of check.Eventual that applies to last-write-wins buckets.
 func (r *run) lastWrite(ops []check.Op, finals map[check.KeyRef][]string) []check.Violation {
 	found := check.Eventual(ops, finals)
 	found = slices.DeleteFunc(found, func(v check.Violation) bool { return v.Kind == check.Lost || v.Kind == check.Resurrected })
 	return append(found, check.SiblingCaps(ops, 1)...)
 }
 
-// add is one checker's verdict on a history.
+// add records one checker's result.
 func (r *Report) add(name string, ops []check.Op, promise string, found []check.Violation) {
 	var out []Violation
 	for _, f := range found {
@@ -196,7 +191,7 @@ func (r *Report) add(name string, ops []check.Op, promise string, found []check.
 	r.verdict(name, len(ops), promise, out)
 }
 
-// list is a verdict on what was noted during the run.
+// list records the result of a check that was made during the run.
 func (r *Report) list(name string, looked int, promise, kind string, bad []string) {
 	var out []Violation
 	for _, b := range bad {
@@ -214,13 +209,13 @@ func (r *Report) verdict(name string, looked int, promise string, found []Violat
 	r.Checks = append(r.Checks, v)
 }
 
-// Bounds of the search for orders: it is a remark beside the verdicts.
+// Limits of the informational search in notLinearizable.
 const (
 	registerKeys  = 60
 	registerSteps = 50_000
 )
 
-// notLinearizable shows what eventual mode is not.
+// notLinearizable adds a note that demonstrates that eventual buckets are not linearizable.
 func (r *Report) notLinearizable(ops []check.Op) {
 	got := check.SearchRegisters(ops, check.RegisterOptions{Plain: true, MaxKeys: registerKeys, MaxWindows: 2, MaxSteps: registerSteps})
 	keys := map[check.KeyRef]bool{}
@@ -228,10 +223,10 @@ func (r *Report) notLinearizable(ops []check.Op) {
 		keys[check.KeyRef{Bucket: v.Bucket, Key: v.Key}] = true
 	}
 	r.Checks = append(r.Checks, Verdict{"linearizable?", Note, got.Ops,
-		fmt.Sprintf("%d of %d sampled keys were no linearizable register, and eventual buckets do not promise it", len(keys), got.Keys)})
+		fmt.Sprintf("%d of %d sampled keys were not linearizable, which eventual buckets allow", len(keys), got.Keys)})
 }
 
-// counts draws outcomes on one line.
+// counts formats the outcomes on one line.
 func counts(by map[string]int) string {
 	var parts []string
 	for _, k := range slices.Sorted(maps.Keys(by)) {
@@ -240,7 +235,7 @@ func counts(by map[string]int) string {
 	return strings.Join(parts, ", ")
 }
 
-// save keeps history, schedule and report beside the logs.
+// save writes the history, schedule and report next to the logs.
 func (r *run) save(rep *Report) error {
 	f, err := os.Create(filepath.Join(r.dir, "history.ndjson"))
 	if err != nil {
@@ -269,5 +264,5 @@ func (r *run) save(rep *Report) error {
 	return f.Sync()
 }
 
-// Length of the load, for people.
+// Length returns the duration of the load.
 func (r *Report) Length() time.Duration { return time.Duration(r.Seconds * float64(time.Second)) }

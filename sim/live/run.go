@@ -21,7 +21,7 @@ import (
 // run is one check.
 type run struct {
 	o       *Options
-	id      string // of this run, in the names of its buckets
+	id      string // makes the bucket names unique
 	dir     string
 	began   time.Time
 	cluster *cluster // nil with Options.Addrs
@@ -32,13 +32,13 @@ type run struct {
 	nemesis *nemesis
 	members *membership
 	talk    sync.Mutex
-	stuck   []string // what did not come to rest
+	stuck   []string // failures to settle
 	lists   lists
 
 	noStrong bool // the cluster has no strong buckets
 }
 
-// active is a workload under way.
+// active is a running workload.
 type active struct {
 	workload
 	bucket string
@@ -47,7 +47,7 @@ type active struct {
 
 func (r *run) now() check.Time { return time.Since(r.began) }
 
-// say writes a line with the time since the load began.
+// logf writes a progress line with the time since the load began.
 func (r *run) say(format string, args ...any) {
 	r.talk.Lock()
 	defer r.talk.Unlock()
@@ -58,8 +58,8 @@ func (r *run) say(format string, args ...any) {
 	fmt.Fprintf(r.o.Talk, "%7.1fs  %s\n", at, fmt.Sprintf(format, args...))
 }
 
-// Run is a whole check. An error means that there is no verdict; violations are in
-// the report. All processes that it started have ended when it returns.
+// Run performs a check. Violations are in the report; an error means that the check could not finish. All
+// processes that it started have exited when it returns.
 func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (r *run) whole(ctx context.Context) (*Report, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	r.say("judging %d operations", len(r.book.ops))
+	r.say("checking %d operations", len(r.book.ops))
 	report := r.judge(state)
 	if report.Clean() {
 		r.dropBuckets(ctx)
@@ -130,8 +130,7 @@ func (r *run) whole(ctx context.Context) (*Report, error) {
 	return report, r.save(report)
 }
 
-// Bounds of the phases before and after the load; a busy machine needs them, an idle
-// one a fraction.
+// Timeouts before and after the load, sized for a busy machine.
 const (
 	readyPatience = 90 * time.Second
 	quietPatience = 3 * time.Minute
@@ -171,7 +170,7 @@ func (r *run) setUp(ctx context.Context) error {
 	return nil
 }
 
-// ready waits until every node is, and learns their names.
+// ready waits until every node is ready, and learns their names.
 func (r *run) ready(ctx context.Context) error {
 	deadline := time.Now().Add(readyPatience)
 	for i := range r.servers {
@@ -182,7 +181,7 @@ func (r *run) ready(ctx context.Context) error {
 				break
 			}
 			if s.process != nil && !s.process.runs() {
-				return fmt.Errorf("%s does not run:\n%s", s.process.name, strings.Join(r.cluster.dead(), "\n"))
+				return fmt.Errorf("%s is not running:\n%s", s.process.name, strings.Join(r.cluster.dead(), "\n"))
 			}
 			if time.Now().After(deadline) {
 				return fmt.Errorf("%s was not ready within %v: %s", s.base, readyPatience, cmp.Or(a.code, "no answer"))
@@ -193,14 +192,14 @@ func (r *run) ready(ctx context.Context) error {
 		}
 		a := send(ctx, r.http, *s, &request{method: http.MethodGet, path: "/v1/cluster/ring", timeout: 2 * time.Second})
 		if a.servedBy == "" {
-			return fmt.Errorf("%s does not say its name", s.base)
+			return fmt.Errorf("%s did not report its name", s.base)
 		}
 		s.name = a.servedBy
 	}
 	return nil
 }
 
-// control sends a request to one node after the other until one takes it.
+// control sends a request to each node in turn until one accepts it.
 func (r *run) control(ctx context.Context, method, path string, body []byte) error {
 	var last answer
 	began := time.Now()
@@ -219,8 +218,8 @@ func (r *run) control(ctx context.Context, method, path string, body []byte) err
 	}
 }
 
-// makeBucket makes the bucket of a workload; false: the cluster has no strong buckets
-// yet, and the workload was not asked for by name.
+// makeBucket creates a workload's bucket. It returns false, to skip the workload, if the cluster lacks
+// strong buckets and the user did not name the workload.
 func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
 	body := map[string]any{"name": a.bucket}
 	for k, v := range a.workload.bucket {
@@ -235,35 +234,34 @@ func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
 	}
 	err = r.control(ctx, http.MethodPost, "/v1/buckets", text)
 	if errors.Is(err, errNotSupported) && a.strong && r.o.unnamed {
-		r.say("no workloads on strong buckets: %v", err)
+		r.say("skipping the workloads on strong buckets: %v", err)
 		r.noStrong = true
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// errNotSupported: the cluster refuses to do it, as it is.
+// errNotSupported means that the cluster lacks a feature.
 var errNotSupported = errors.New("not supported")
 
-// featurePatience is how long a cluster that has just begun may take to find out what
-// all its nodes can do.
+// featureTimeout is how long a new cluster may take to agree on its feature level.
 const featurePatience = 15 * time.Second
 
-// dropBuckets leaves a cluster that is not ours as it was.
+// dropBuckets deletes the run's buckets from an external cluster.
 func (r *run) dropBuckets(ctx context.Context) {
 	if r.cluster != nil {
 		return
 	}
 	for _, a := range r.active {
 		if err := r.control(ctx, http.MethodDelete, "/v1/buckets/"+a.bucket, nil); err != nil {
-			r.say("bucket %s is left: %v", a.bucket, err)
+			r.say("could not delete bucket %s: %v", a.bucket, err)
 		}
 	}
 }
 
 const progressEvery = 10 * time.Second
 
-// load runs clients and faults for the run's time.
+// load runs the clients and the faults for the configured duration.
 func (r *run) load(ctx context.Context) {
 	var schedule []Fault
 	if r.cluster != nil {
@@ -292,7 +290,7 @@ func (r *run) load(ctx context.Context) {
 	wg.Wait()
 }
 
-// names are the writes that values come from.
+// names returns the names of the writes that produced values, and records corrupt ones.
 func (r *run) names(k check.KeyRef, s server, values [][]byte) (out []string) {
 	for _, v := range values {
 		nameOf := nameOf

@@ -27,7 +27,7 @@ type class struct {
 	draw  func(r *rand.Rand, f *Fault, nodes int)
 }
 
-// classes in the order in which they are listed.
+// classes lists the fault classes in display order.
 var classes = []class{
 	{"kill", onProcess, drawSome},
 	{"kill-all", onProcess, func(_ *rand.Rand, f *Fault, nodes int) { f.Nodes = all(nodes) }},
@@ -48,7 +48,7 @@ var classes = []class{
 	{"membership", onRing, nil},
 }
 
-// Spares are how many nodes a run with membership has beside those that it starts with.
+// Spares is the number of nodes that join during a run with the membership fault.
 const Spares = 2
 
 // Fault is one step of a schedule. Times are since the start of the load.
@@ -56,13 +56,12 @@ type Fault struct {
 	Class string        `json:"class"`
 	At    time.Duration `json:"at_ns"`
 	Until time.Duration `json:"until_ns"`
-	Nodes []int         `json:"nodes"` // from 0: whom it strikes, or one side of a partition
+	Nodes []int         `json:"nodes"` // zero-based: the affected nodes, or one side of a partition
 	// Amount is the delay of a slow link or the offset of a clock.
 	Amount time.Duration `json:"amount_ns,omitempty"`
-	// Out is the direction of a one-way cut: true, the nodes are not heard; false,
-	// they do not hear.
+	// Out is the direction of a one-way cut: true blocks outgoing traffic, false incoming.
 	Out bool `json:"out,omitempty"`
-	// Shrink tells the second step of membership from the first.
+	// Shrink marks the second step of the membership fault.
 	Shrink bool `json:"shrink,omitempty"`
 }
 
@@ -76,7 +75,7 @@ func (f Fault) String() string {
 	case "partition":
 		text += " from the others"
 	case "one-way":
-		text = "one-way " + strings.Join(names, ",") + map[bool]string{true: " not heard", false: " hears nothing"}[f.Out]
+		text = "one-way " + strings.Join(names, ",") + map[bool]string{true: " cannot send", false: " cannot receive"}[f.Out]
 	case "membership":
 		text = "membership " + map[bool]string{false: "grows", true: "shrinks"}[f.Shrink]
 	case "slow", "clock":
@@ -87,14 +86,13 @@ func (f Fault) String() string {
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// Pace of the faults: a unit is a twentieth of the run within these bounds.
+// Faults are paced in units of a twentieth of the run, clamped to these limits.
 const (
 	unitMin = 400 * time.Millisecond
 	unitMax = 3 * time.Second
 )
 
-// Schedule draws the faults of a run: the same for the same arguments. All are over
-// by the end.
+// Schedule deterministically generates the faults of a run. All of them end before the run does.
 func Schedule(seed uint64, nodes int, length time.Duration, names []string) []Fault {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var out []Fault
@@ -143,7 +141,7 @@ func between(r *rand.Rand, low, high time.Duration) time.Duration {
 
 func all(nodes int) []int { return some(nil, nodes, nodes) }
 
-// some draws count of the nodes, in order; r may be nil for all of them.
+// some returns count random nodes, sorted. r may be nil if count == nodes.
 func some(r *rand.Rand, nodes, count int) []int {
 	out := make([]int, nodes)
 	for i := range out {
@@ -157,7 +155,7 @@ func some(r *rand.Rand, nodes, count int) []int {
 	return out
 }
 
-// drawSome strikes one node, sometimes as many as leave a majority.
+// drawSome picks one node, or sometimes the largest minority.
 func drawSome(r *rand.Rand, f *Fault, nodes int) {
 	count := 1
 	if most := (nodes - 1) / 2; most > 1 && r.IntN(4) == 0 {
@@ -166,7 +164,7 @@ func drawSome(r *rand.Rand, f *Fault, nodes int) {
 	f.Nodes = some(r, nodes, count)
 }
 
-// drawPartition isolates one node or cuts the cluster in halves.
+// drawPartition isolates one node or splits the cluster in half.
 func drawPartition(r *rand.Rand, f *Fault, nodes int) {
 	count := 1
 	if r.IntN(2) == 0 {

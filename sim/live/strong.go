@@ -12,17 +12,14 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// Workloads on strong buckets. Every kind of read meets every kind of write on the same
-// keys; a write has an Idempotency-Key or none, and one that has may be sent again, or
-// twice at once.
+// Workloads on strong buckets mix all kinds of reads and writes on the same keys. A write with an
+// Idempotency-Key may be retried, or sent to two nodes at once.
 
-// strongWorkload is a workload on a strong bucket.
 func strongWorkload(name string, step func(*client, *key, *rand.Rand)) workload {
 	return workload{name: name, bucket: map[string]any{"mode": "strong"}, strong: true, step: step}
 }
 
-// strongLevels are the kinds of reads and what they promise. Only the last one may show
-// the past.
+// strongLevels lists the read levels. Only the last may return stale state.
 var strongLevels = []struct {
 	name  string
 	level check.Level
@@ -55,7 +52,7 @@ func (c *client) register(k *key, r *rand.Rand) {
 	}
 }
 
-// appendTo reads a list and adds to it what nobody else has added meanwhile.
+// appendTo reads a list, or appends to it with compare-and-set.
 func (c *client) appendTo(k *key, r *rand.Rand) {
 	t, has := k.token(c.id)
 	if r.IntN(100) < readsAppend || !has && r.IntN(2) == 0 {
@@ -65,7 +62,7 @@ func (c *client) appendTo(k *key, r *rand.Rand) {
 	c.strongWrite(k, check.CAS, &t)
 }
 
-// create is a race for a key that does not exist.
+// create races other clients to create a key.
 func (c *client) create(k *key, r *rand.Rand) {
 	if r.IntN(100) < readsCreate {
 		c.strongRead(k, r.IntN(len(strongLevels)))
@@ -74,8 +71,7 @@ func (c *client) create(k *key, r *rand.Rand) {
 	c.strongWrite(k, check.CAS, &token{})
 }
 
-// lock takes a lock that is free, gives back one's own, or forgets it as one who died
-// does, and now and then breaks another one's.
+// lock acquires a free lock, releases or abandons its own, or occasionally breaks another client's.
 func (c *client) lock(k *key, r *rand.Rand) {
 	t, has := k.token(c.id)
 	n := r.IntN(100)
@@ -91,7 +87,7 @@ func (c *client) lock(k *key, r *rand.Rand) {
 	}
 }
 
-// counter adds powers of two, each once, so that a sum tells what is in it.
+// counter adds distinct powers of two, so that a sum shows which increments it includes.
 func (c *client) counter(k *key, r *rand.Rand) {
 	if r.IntN(100) < readsCounter {
 		c.total(k, r.IntN(len(strongLevels)-1))
@@ -102,7 +98,7 @@ func (c *client) counter(k *key, r *rand.Rand) {
 	}
 }
 
-// strongRead is one read at any node, at one of the levels.
+// strongRead reads at a random node.
 func (c *client) strongRead(k *key, level int) {
 	l := strongLevels[level]
 	r := request{method: http.MethodGet, path: keyPath(k.ref), query: levelQuery(level, c.rng), timeout: c.timeout()}
@@ -123,7 +119,7 @@ func (c *client) strongRead(k *key, level int) {
 	}
 }
 
-// levelQuery asks for a level; for the default one only sometimes by name.
+// levelQuery returns the query for a level. It omits the default level half of the time.
 func levelQuery(level int, r *rand.Rand) url.Values {
 	if level == 0 && r.IntN(2) == 0 {
 		return nil
@@ -131,8 +127,7 @@ func levelQuery(level int, r *rand.Rand) url.Values {
 	return url.Values{"consistency": {strongLevels[level].name}}
 }
 
-// strongWrite is one PUT. over is what it compares with: nil nothing, a token without
-// text that the key holds nothing.
+// strongWrite sends a PUT. over is the condition: nil for none, an empty token for "absent".
 func (c *client) strongWrite(k *key, kind check.Kind, over *token) {
 	c.seq++
 	op := check.Op{Client: c.id, Kind: kind, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: check.Strict, Value: fmt.Sprintf("%s/%d.%d", k.ref.Key, c.id, c.seq)}
@@ -151,7 +146,7 @@ func (c *client) strongWrite(k *key, kind check.Kind, over *token) {
 	}
 }
 
-// strongValue is the body of a write: in the lists, all that went before too.
+// strongValue returns the body of a write. For a list it includes all earlier elements.
 func (r *run) strongValue(k *key, op *check.Op, pad int) []byte {
 	if !k.lists {
 		return makeValue(op.Value, pad)
@@ -163,7 +158,7 @@ func (r *run) strongValue(k *key, op *check.Op, pad int) []byte {
 	return r.lists.add(op.Value, list)
 }
 
-// strongDelete is one DELETE, of what the token names, or of whatever is there.
+// strongDelete sends a DELETE, which is conditional unless over is nil.
 func (c *client) strongDelete(k *key, over *token) {
 	op := check.Op{Client: c.id, Kind: check.Delete, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: check.Strict}
 	r := request{method: http.MethodDelete, path: keyPath(k.ref), timeout: c.timeout()}
@@ -176,14 +171,14 @@ func (c *client) strongDelete(k *key, over *token) {
 	}
 }
 
-// add is one increment.
+// add increments a counter.
 func (c *client) add(k *key, delta int64) {
 	op := check.Op{Client: c.id, Kind: check.Add, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: check.Strict, Delta: delta}
 	r := request{method: http.MethodPost, path: counterPath(k.ref), body: fmt.Appendf(nil, `{"delta":%d}`, delta), timeout: c.timeout()}
 	c.strongOp(k, &r, &op)
 }
 
-// total is one read of a counter.
+// total reads a counter.
 func (c *client) total(k *key, level int) {
 	r := request{method: http.MethodGet, path: counterPath(k.ref), query: levelQuery(level, c.rng), timeout: c.timeout()}
 	op := check.Op{Client: c.id, Kind: check.Total, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: strongLevels[level].level}
@@ -198,15 +193,14 @@ func counterPath(ref check.KeyRef) string {
 	return "/v1/counter/" + ref.Bucket + "/" + url.PathEscape(ref.Key)
 }
 
-// What is done with a write beside sending it, in percent.
+// Shares of writes, in percent.
 const (
 	namedPercent  = 60 // it has an Idempotency-Key
 	twicePercent  = 20 // of those: it goes to two nodes at once
 	repeatPercent = 25 // of those: it is sent again though it was answered
 )
 
-// strongOp sends a write until its fate is known or its attempts are used up, and notes
-// it.
+// strongOp sends a write until its fate is known or its attempts are used up, and records it.
 func (c *client) strongOp(k *key, r *request, op *check.Op) {
 	if c.rng.IntN(100) < namedPercent {
 		c.named++
@@ -228,7 +222,7 @@ func (c *client) strongOp(k *key, r *request, op *check.Op) {
 	}
 	op.Outcome, op.Version, op.Count, op.Return = f.outcome, f.version, f.count, c.run.now()
 	c.run.book.add(*op)
-	if r.idem != "" && f.settled() && c.rng.IntN(100) < repeatPercent { // it must not act once more
+	if r.idem != "" && f.settled() && c.rng.IntN(100) < repeatPercent { // must not be applied again
 		f.take(sendAll(c.http, []server{c.any()}, r))
 	}
 	if f.contradiction != "" {
@@ -236,7 +230,7 @@ func (c *client) strongOp(k *key, r *request, op *check.Op) {
 	}
 }
 
-// sendAll sends a request to each of some nodes at once.
+// sendAll sends a request to all the given nodes concurrently.
 func sendAll(hc *http.Client, servers []server, r *request) []answer {
 	out := make([]answer, len(servers))
 	done := make(chan struct{})

@@ -14,16 +14,16 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// workload is one way to use the store, on a bucket of its own.
+// workload generates client operations on its own bucket.
 type workload struct {
 	name string
-	// bucket is the body that makes it, beside the name.
+	// bucket holds the bucket's settings, apart from its name.
 	bucket map[string]any
 	strong bool
 	step   func(c *client, k *key, r *rand.Rand)
 }
 
-// workloads in the order in which they are listed.
+// workloads lists the workloads in display order.
 var workloads = []workload{
 	{name: "siblings", bucket: map[string]any{}, step: (*client).siblings},
 	{name: "strict", bucket: map[string]any{"sloppy": false}, step: (*client).strict},
@@ -36,7 +36,7 @@ var workloads = []workload{
 	strongWorkload(locking, (*client).lock),
 }
 
-// Names of workloads that something depends on.
+// Names of the workloads that need special handling.
 const (
 	appending = "append"
 	creating  = "create"
@@ -55,7 +55,7 @@ type client struct {
 	named   int // writes with an Idempotency-Key
 }
 
-// work goes on until ctx ends: that is the end of the load, not of an operation.
+// work issues operations until ctx ends. An operation in progress is not cancelled.
 func (c *client) work(ctx context.Context) {
 	every := time.Duration(float64(c.run.o.Clients) / c.run.o.Rate * float64(time.Second))
 	for {
@@ -73,8 +73,8 @@ func (c *client) work(ctx context.Context) {
 	}
 }
 
-// found makes a key: asks who owns it and writes it for the first time, at an owner.
-// Nil when that did not succeed for certain.
+// newKey locates a new key's owners and makes the first write at one of them. It returns nil unless that
+// write is acked.
 func (c *client) found(w *active, number int) *key {
 	name := w.name + "-" + strconv.Itoa(number)
 	if w.strong {
@@ -98,7 +98,7 @@ func (c *client) found(w *active, number int) *key {
 
 func (c *client) any() server { return c.servers[c.rng.IntN(len(c.servers))] }
 
-// owner is a random owner of k, zero when none of them is known.
+// owner returns a random owner of k, or false if none is known.
 func (c *client) owner(k *key) (server, bool) {
 	var list []server
 	for _, s := range c.servers {
@@ -112,7 +112,7 @@ func (c *client) owner(k *key) (server, bool) {
 	return list[c.rng.IntN(len(list))], true
 }
 
-// level draws a consistency.
+// level returns a random consistency level. one and quorum are percentages.
 func level(r *rand.Rand, one, quorum int) (check.Level, url.Values) {
 	switch n := r.IntN(100); {
 	case n < one:
@@ -148,7 +148,7 @@ func (c *client) siblings(k *key, r *rand.Rand) {
 	}
 }
 
-// strict reads and writes without stand-ins, R+W>N.
+// strict reads and writes with R+W>N and no fallbacks.
 func (c *client) strict(k *key, r *rand.Rand) {
 	t, has := k.token(c.id)
 	switch n := r.IntN(100); {
@@ -204,14 +204,14 @@ func (c *client) readAfter(k *key) {
 	c.read(k, check.Session, q, &t)
 }
 
-// timeouts that clients ask for: some are shorter than a failure takes to notice.
+// timeouts are the request timeouts. Some are shorter than failure detection.
 var timeouts = []time.Duration{300 * time.Millisecond, time.Second, 2 * time.Second, 4 * time.Second}
 
 func (c *client) timeout() time.Duration { return timeouts[c.rng.IntN(len(timeouts))] }
 
 func keyPath(ref check.KeyRef) string { return "/v1/kv/" + ref.Bucket + "/" + url.PathEscape(ref.Key) }
 
-// read is one read at any node; after, if given, is the session's token.
+// read reads at a random node. after is an optional session token.
 func (c *client) read(k *key, l check.Level, q url.Values, after *token) {
 	r := request{method: http.MethodGet, path: keyPath(k.ref), query: q, timeout: c.timeout()}
 	op := check.Op{Client: c.id, Kind: check.Read, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: l}
@@ -230,15 +230,15 @@ func (c *client) read(k *key, l check.Level, q url.Values, after *token) {
 	}
 }
 
-// Attempts of one write: it is sent again where it was certainly not applied, and
-// sometimes where nobody knows, with the same bytes, context and Idempotency-Key.
+// A write is retried if it was definitely not applied, and sometimes if its outcome is unknown, with the
+// same bytes, context and Idempotency-Key.
 const (
 	attemptsMax   = 3
 	resendPercent = 50
 )
 
-// write is one PUT or DELETE. Without a context it goes to an owner that must not
-// forward it, and once only: what is sent twice may act late and replace anything.
+// write sends a PUT or DELETE. A write without a context goes once to an owner that must not forward it,
+// because a late duplicate could replace anything.
 func (c *client) write(k *key, kind check.Kind, l check.Level, q url.Values, with token, hasToken bool) check.Outcome {
 	op := check.Op{Client: c.id, Kind: kind, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: l, HasContext: hasToken, Context: with.covers}
 	r := request{method: http.MethodDelete, path: keyPath(k.ref), query: q, token: with.text, hasToken: hasToken, timeout: c.timeout()}
@@ -294,10 +294,10 @@ func (c *client) attempts(k *key, r *request, op *check.Op) (a answer) {
 	}
 }
 
-// mayBeResent: a node that forwards a write and gets no answer hands it to another
-// one (rule E16), and both may carry it out, the first one late. Only the owner that
-// coordinates a write itself is sure not to have done that. k.owners is from when the key was
-// first used: a node that has lost its place since coordinates as a stand-in, after forwarding.
+// mayBeResent reports whether a node may have duplicated the write. A forwarder that gets no reply tries
+// another owner (rule E16), and both may apply it, the first one late. Only an owner that coordinates the
+// write itself cannot have forwarded it. k.owners may be stale: a node that has since lost its place
+// forwards first and then coordinates as a fallback.
 func mayBeResent(k *key, r *request, s server, a answer) bool {
 	switch {
 	case r.ownerOnly || a.outcome == check.NotApplied:
@@ -308,8 +308,7 @@ func mayBeResent(k *key, r *request, s server, a answer) bool {
 	return true
 }
 
-// pad draws a size: mostly small, now and then one that takes the road of large
-// messages between nodes.
+// pad returns a random size: usually small, sometimes large enough to be sent in chunks.
 func (c *client) pad() int {
 	switch n := c.rng.IntN(100); {
 	case n < 70:

@@ -6,7 +6,7 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// The drawings' unit is about a pixel of a wide window.
+// One chart unit is about one pixel in a wide window.
 const (
 	chartWidth = 1200.0
 	gutter     = 74.0 // for the names of lanes
@@ -17,7 +17,7 @@ const (
 // axis is the time axis that both charts share.
 type axis struct {
 	end check.Time
-	// healed is when all faults that began before were ended, 0 for never.
+	// healed is when all faults were healed; 0: never.
 	healed check.Time
 	ticks  []tick
 	marks  []mark // violations, and the end of the faults
@@ -34,7 +34,7 @@ type mark struct {
 	Class, Title string
 }
 
-// box is a rectangle with what it says when pointed at.
+// box is a rectangle with a tooltip.
 type box struct {
 	X, Y, W, H   float64
 	Class, Title string
@@ -52,7 +52,7 @@ type lane struct {
 // chart is one drawing.
 type chart struct {
 	W, H, Left, Plot, Bottom float64
-	Drop                     float64 // of a label below the top of its bar
+	Drop                     float64 // a label's offset from the top of its bar
 	Name                     string
 	Lanes                    []lane
 	Boxes                    []box
@@ -68,7 +68,7 @@ type legend struct {
 	N           string
 }
 
-// steps between ticks.
+// steps lists the possible intervals between ticks.
 var steps = []time.Duration{10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, time.Second,
 	2 * time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute,
 	10 * time.Minute, 30 * time.Minute, time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
@@ -90,7 +90,7 @@ func newAxis(in *Input) *axis {
 	x.ticks = x.steps()
 	if in.Healed > 0 && in.Healed < x.end {
 		x.healed = in.Healed
-		x.marks = append(x.marks, mark{x.at(in.Healed), "healed", "all faults over at " + clock(in.Healed) + ": the cluster must come to rest"})
+		x.marks = append(x.marks, mark{x.at(in.Healed), "healed", "all faults healed at " + clock(in.Healed) + ": the cluster must settle"})
 	}
 	for i, v := range in.Violations {
 		if i == maxViolations {
@@ -117,7 +117,7 @@ func (x *axis) steps() (out []tick) {
 	return out
 }
 
-// at is where a time stands in a chart.
+// at returns the x coordinate of t.
 func (x *axis) at(t check.Time) float64 {
 	return round(gutter + float64(min(max(t, 0), x.end))/float64(x.end)*plotWidth)
 }
@@ -125,7 +125,7 @@ func (x *axis) at(t check.Time) float64 {
 // round keeps numbers on the page short.
 func round(f float64) float64 { return float64(int64(f*10+0.5)) / 10 }
 
-// lanes are the nodes by name; what names none of them goes to the first lane.
+// lanes maps node names to lanes. Anything without a known node goes to the first lane.
 type lanes struct {
 	names []string
 	index map[string]int

@@ -13,7 +13,7 @@ import (
 // group is a family of faults, with a colour of its own.
 type group struct {
 	class, name string
-	words       []string // a fault belongs to the first group that knows a part of its name
+	words       []string // a fault belongs to the first group with a word that occurs in its name
 }
 
 // groups in the order of the legend. The first match counts, so clocks come before
@@ -44,14 +44,14 @@ const (
 	barHeight = 14.0
 	barGap    = 2.0
 	lanePad   = 5.0
-	barLeast  = 3.0 // so that what is over at once can be seen
+	barLeast  = 3.0 // minimum width, so that instantaneous faults are visible
 	charWidth = 5.4
-	together  = "cluster" // the lane of what strikes no node in particular
+	together  = "cluster" // the lane for faults that name no node
 )
 
-var markNames = map[string]string{"wrong": "a violation is found", "healed": "all faults over"}
+var markNames = map[string]string{"wrong": "a violation is found", "healed": "all faults healed"}
 
-// strip is one lane of the fault chart while it is filled.
+// strip is a lane of the fault chart under construction.
 type strip struct {
 	name string
 	ends [maxRows]float64 // where each row is free again
@@ -118,7 +118,7 @@ func (c *chart) stack(x *axis, strips []strip) {
 	y := 0.0
 	for i, s := range strips {
 		if i == 0 && s.rows == 0 {
-			continue // nothing struck the cluster as a whole
+			continue // no cluster-wide faults
 		}
 		h := float64(max(s.rows, 1))*(barHeight+barGap) - barGap + 2*lanePad
 		c.Lanes = append(c.Lanes, lane{s.name, y, h, y + h/2 + 4})
@@ -149,7 +149,7 @@ func end(f Fault) check.Time {
 	return f.At + max(f.For, 0)
 }
 
-// describe is a fault in words.
+// describe returns a one-line description of f.
 func describe(f Fault) string {
 	var b strings.Builder
 	if f.ID != 0 {
@@ -171,7 +171,7 @@ func describe(f Fault) string {
 	return b.String()
 }
 
-// struck are the lanes that a fault belongs to, the cluster's if it names no node.
+// struck returns the lanes of a fault, or the cluster's lane if it names no node.
 func (l *lanes) struck(f Fault) (out []int) {
 	for _, n := range f.Nodes {
 		i, ok := l.index[n]

@@ -11,7 +11,7 @@ import (
 
 const (
 	keyLane  = 22.0
-	keyLanes = 24 // clients of a key's drawing
+	keyLanes = 24 // maximum clients in a key's chart
 	keyTicks = 10
 )
 
@@ -108,9 +108,8 @@ func keyBar(o *check.Op, pos int, cited bool, y float64, r *ranks) box {
 
 const maxLabel = 24 // characters
 
-// labelled settles where the labels of one row of bars go: inside if they fit, else
-// beside the bar if nothing is there, else nowhere. All bars still say all when
-// pointed at.
+// labelled places the labels of one row: inside the bar if they fit, otherwise next to it if there is
+// space. Bars without a label still have their tooltips.
 func labelled(row []box) []box {
 	slices.SortStableFunc(row, func(a, b box) int { return cmp.Compare(a.X, b.X) })
 	for i := range row {

@@ -17,7 +17,7 @@ type violationView struct {
 	Detail                   string
 	Ops                      opTable
 	Notes                    []string
-	KeyID                    string // of the key's own table; empty: it has none
+	KeyID                    string // anchor of the key's table; empty: none
 }
 
 // keyView is every operation of a key.
@@ -31,7 +31,7 @@ type keyView struct {
 // opTable is a table of operations.
 type opTable struct {
 	Rows     []opView
-	Versions bool // there are any
+	Versions bool // show the version column
 }
 
 func (t *opTable) add(r opView) {
@@ -50,9 +50,8 @@ type opView struct {
 	Cited                 bool
 }
 
-// citations are the positions that a violation cites, as far as they are operations of
-// its key, and how many are not: those come of another history, and showing them would
-// send the reader astray.
+// citations returns the operations that v cites, and the number of invalid citations. Those are out of
+// range or for another key, so they refer to a different history and would mislead.
 func citations(in *Input, v *Violation) (ops []int, astray int) {
 	for _, i := range v.Ops[:min(len(v.Ops), maxLooked)] {
 		switch {
@@ -65,7 +64,7 @@ func citations(in *Input, v *Violation) (ops []int, astray int) {
 	return ops, astray
 }
 
-// tell prepares the violations and the keys that they are about.
+// addViolations prepares the violations and their keys.
 func (v *view) tell(in *Input) {
 	v.Left = max(len(in.Violations)-maxViolations, 0)
 	cited := map[int]bool{}
@@ -122,8 +121,7 @@ func violation(in *Input, x *Violation, n int, key string) violationView {
 	return out
 }
 
-// keyOf tells a key's operations in the order of their calls: all, or those around the
-// cited ones.
+// keyOf returns a key's operations in call order: all of them, or those around the cited ones.
 func keyOf(in *Input, ref check.KeyRef, cited map[int]bool, n int) (keyView, bool) {
 	var all []int
 	for i := range in.History {
@@ -137,26 +135,26 @@ func keyOf(in *Input, ref check.KeyRef, cited map[int]bool, n int) (keyView, boo
 	}
 	k := keyView{ID: "key" + strconv.Itoa(n), Name: text(ref.Bucket) + "/" + text(ref.Key)}
 	ops := around(all, cited, maxOfKey)
-	k.Note = "All " + plural(len(all), "operation") + " of the key, in the order of their calls."
+	k.Note = "All " + plural(len(all), "operation") + " on the key, in call order."
 	if len(ops) < len(all) {
-		k.Note = fmt.Sprintf("%s of the key's %s: those nearest to what is cited, in the order of their calls.", thousands(len(ops)), plural(len(all), "operation"))
+		k.Note = fmt.Sprintf("%s of the key's %s: those nearest to the cited ones, in call order.", thousands(len(ops)), plural(len(all), "operation"))
 	}
 	for _, at := range ops {
 		k.Ops.add(row(in, at, cited[at]))
 	}
 	k.Chart = keyChart(in, around(ops, cited, maxDrawn), cited)
 	if k.Chart.Boxes != nil && len(ops) > maxDrawn {
-		k.Chart.Notes = append(k.Chart.Notes, fmt.Sprintf("Drawn are the %d operations nearest to what is cited.", maxDrawn))
+		k.Chart.Notes = append(k.Chart.Notes, fmt.Sprintf("The chart shows the %d operations nearest to the cited ones.", maxDrawn))
 	}
 	return k, true
 }
 
-// around picks some operations, the cited ones and their neighbours first.
+// around limits a list of operations, preferring the cited ones and their neighbours.
 func around(all []int, cited map[int]bool, most int) []int {
 	if len(all) <= most {
 		return all
 	}
-	far := make([]int, len(all)) // from each operation to the nearest that is cited
+	far := make([]int, len(all)) // distance to the nearest cited operation
 	last := -len(all)
 	for i := range all {
 		if cited[all[i]] {
@@ -211,5 +209,5 @@ func row(in *Input, at int, cited bool) opView {
 	return r
 }
 
-// exact is a time to the microsecond, for what must be compared.
+// exact formats a time in seconds, to the microsecond.
 func exact(t check.Time) string { return fmt.Sprintf("%.6f", t.Seconds()) }

@@ -8,13 +8,13 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// fate is how a chart shows the end of an operation.
+// fate groups outcomes for the chart.
 type fate int
 
 const (
 	fine    fate = iota // answered
-	refused             // refused for certain, or compared and refused
-	open                // nobody knows, or a read without an answer
+	refused             // definitely refused, or a failed condition
+	open                // unknown outcome, or a failed read
 	fates
 )
 
@@ -37,10 +37,9 @@ const (
 	elsewhere = "other"
 )
 
-// opChart draws how many operations each node was asked, by the time of their call,
-// and marks those that violations cite.
+// opChart draws a histogram of each node's operations by call time, and marks the cited ones.
 func (x *axis) opChart(in *Input, l *lanes) chart {
-	c := chart{Name: "Operations over time, by the node that was asked"}
+	c := chart{Name: "Operations over time, by receiving node"}
 	if len(in.History) == 0 {
 		c.Notes = []string{"The run did not keep its operations."}
 		return c
@@ -79,13 +78,13 @@ func (x *axis) opChart(in *Input, l *lanes) chart {
 	c.Notes = append(c.Notes, fmt.Sprintf("All %s are counted, in columns of %s; a full column is %s.",
 		plural(len(in.History), "operation"), clock(x.end/bins), thousands(high)))
 	if most > high {
-		c.Notes = append(c.Notes, fmt.Sprintf("Columns with more, up to %s, are cut there and show shares.", thousands(most)))
+		c.Notes = append(c.Notes, fmt.Sprintf("Taller columns, up to %s, are scaled down to fit.", thousands(most)))
 	}
 	return c
 }
 
-// height is what a full column stands for, and the most that any holds: a burst, such
-// as the reads of all keys at the end, must not flatten everything else.
+// height returns the count of a full column and the largest count. They differ so that a burst, such as
+// the final reads, does not flatten the rest.
 func height(count [][bins][fates]int) (high, most int) {
 	var sums []int
 	for i := range count {
@@ -149,7 +148,7 @@ func (x *axis) bin(t check.Time) int {
 	return min(int(float64(min(max(t, 0), x.end))/float64(x.end)*bins), bins-1)
 }
 
-// of is the lane of an operation: that of the node that was asked.
+// of returns the lane of the node that received o.
 func (l *lanes) of(o *check.Op) int {
 	if i, ok := l.index[o.Node]; ok {
 		return i + 1
@@ -157,7 +156,7 @@ func (l *lanes) of(o *check.Op) int {
 	return 0
 }
 
-// list joins names, the first few of them.
+// list joins the first maxValues names.
 func list(names []string) string {
 	var out []string
 	for _, n := range names[:min(len(names), maxValues)] {

@@ -117,8 +117,8 @@ func TestASmallRun(t *testing.T) {
 	page := render(t, in)
 	holdsEverything(t, in, page)
 	for _, want := range []string{"1 violation", "seed <b>42</b>", "00ff", "quorate sim --seed 42", "#2 loss at 8.00 s to 12.00 s (4.00 s), 0.2", "→ not found",
-		"1 reached", "1 not reached in this run", "1 out of reach", "<li><b class=\"dim\">F01</b> strong <span class=\"dim\">(strong mode)",
-		"0 answered, 0 refused, 1 unknown or failed</title>", "answered <b>3</b>", "unknown or failed <b>1</b>", "all faults over at 50.00 s"} {
+		"1 reached", "1 not reached in this run", "1 unreachable", "<li><b class=\"dim\">F01</b> strong <span class=\"dim\">(strong mode)",
+		"0 answered, 0 refused, 1 unknown or failed</title>", "answered <b>3</b>", "unknown or failed <b>1</b>", "all faults healed at 50.00 s"} {
 		if !strings.Contains(html.UnescapeString(page), want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -161,7 +161,7 @@ func TestPositionsOfAnotherHistory(t *testing.T) {
 	in.Violations[0].Ops = []int{-1, 3, 99, 0}
 	page := render(t, in)
 	if !strings.Contains(page, "3 cited positions not in this history, or of another key.") {
-		t.Error("positions that lead astray are not told")
+		t.Error("positions that lead astray are not shown")
 	}
 	if _, section, _ := strings.Cut(page, `<article id="v1">`); strings.Contains(section, `<td class="n">3</td>`) {
 		t.Error("an operation of another key is shown")
@@ -187,7 +187,7 @@ func TestABigRunStaysBounded(t *testing.T) {
 	if len(page) > 8<<20 {
 		t.Errorf("a page of %d bytes", len(page))
 	}
-	for _, want := range []string{"are not drawn.", "more violations are not told", "more operations cited.", "more keys are not told in full", "those nearest to what is cited",
+	for _, want := range []string{"are not drawn.", "more violations are not shown", "more operations cited.", "more keys are not shown in full", "those nearest to the cited ones",
 		"beyond those drawn", "Only the first 500 of the operations cited are marked"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not say %q", want)

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// view is the page before it is written: strings and numbers, nothing left to decide.
+// view is the data for the page template.
 type view struct {
 	Style      template.CSS
 	Title      string
@@ -29,7 +29,7 @@ type view struct {
 	ListLeft   int
 	Ops        chart
 	Violations []violationView
-	Left       int // violations that are not told
+	Left       int // violations not shown
 	Keys       []keyView
 	KeysLeft   int
 	Reached    []Scenario
@@ -121,7 +121,7 @@ func pairs(list []Pair) (out []Pair) {
 	return out
 }
 
-// text makes a name fit for a page: short, and quoted if it has bytes that are no text.
+// text truncates a name, and quotes it if it has unprintable bytes.
 func text(s string) string { return clip(s, maxText) }
 
 func clip(s string, most int) string {
@@ -147,7 +147,7 @@ func clip(s string, most int) string {
 	return out
 }
 
-// clock writes a time as a person reads it: 250 ms, 12.40 s, 3:07.2, 1:00:03.
+// clock formats a time for display: 250 ms, 12.40 s, 3:07.2, 1:00:03.
 func clock(t check.Time) string {
 	switch {
 	case t < 0:
@@ -165,7 +165,7 @@ func clock(t check.Time) string {
 	return fmt.Sprintf("%d:%02d:%02d", int64(t.Hours()), int64(t.Minutes())%60, int64(t.Seconds())%60)
 }
 
-// brief is a time on an axis, without the zeroes of clock.
+// brief formats a time for an axis, without trailing zeros.
 func brief(t check.Time) string {
 	switch {
 	case t == 0:
