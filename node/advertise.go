@@ -13,10 +13,10 @@ import (
 // ownHostWait bounds the look-up of the join addresses.
 const ownHostWait = 3 * time.Second
 
-// ownHost is the host that others are told where a port's own address names none, and says
-// in the log which and why: a wrong one shows only when others cannot come back.
+// ownHost returns the host to advertise for ports bound to a wildcard address. It logs the choice and its
+// reason, because a wrong host shows only when other nodes fail to connect.
 func ownHost(cfg Config, log *slog.Logger) (host string, err error) {
-	how := "--advertise says so"
+	how := "set by --advertise"
 	if host = cfg.Advertise; host == "" {
 		if !slices.ContainsFunc([]string{cfg.API, cfg.Gossip, cfg.Peer, cfg.Frames}, gossip.Unspecified) {
 			return "", nil
@@ -26,13 +26,13 @@ func ownHost(cfg Config, log *slog.Logger) (host string, err error) {
 		if host, how, err = gossip.OwnHost(ctx, cfg.Join); err != nil {
 			return "", err
 		}
-		how += "; --advertise names another"
+		how += "; override it with --advertise"
 	}
-	log.Info("others are told to reach this node at this host", "host", host, "because", how)
+	log.Info("advertising this host to other nodes and clients", "host", host, "because", how)
 	return host, nil
 }
 
-// advertise gives the address of a port as others are told.
+// advertise returns the advertised address of a port.
 func advertise(cfg Config, bind, host string) (string, error) {
 	if cfg.Advertise == "" {
 		return gossip.AdvertiseAddr(bind, host)

@@ -35,12 +35,12 @@ func (b backend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.S
 	return proposeAgain(ctx, cmd, b.n.life.propose)
 }
 
-// proposeAgainAfter is the pause before a command of unknown outcome is repeated: its
-// cause is an election, which takes longer.
+// proposeAgainAfter is the pause before retrying a command with an unknown outcome. The usual cause is an
+// election, which takes longer.
 const proposeAgainAfter = 100 * time.Millisecond
 
-// proposeAgain repeats what makes or changes a bucket until its outcome is known: twice
-// is the same as once. Not so a deletion: by then the name may be another bucket's.
+// proposeAgain retries the creation or update of a bucket until the outcome is known, since both are
+// idempotent. It does not retry a deletion: the name may belong to a new bucket by then.
 func proposeAgain(ctx context.Context, cmd hashring.Command, propose func(context.Context, hashring.Command) (*hashring.State, error)) (*hashring.State, error) {
 	for {
 		st, err := propose(ctx, cmd)
@@ -67,7 +67,7 @@ func (b backend) Self() httpapi.Self {
 	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster, Manual: b.n.cfg.Rebalance == "manual"}
 }
 
-// nodeReport is what a node tells another one about itself (control call "status").
+// nodeReport is a node's response to the control call "status".
 type nodeReport struct {
 	Version   string   `json:"version"`
 	Keys      uint64   `json:"keys"`
@@ -76,32 +76,32 @@ type nodeReport struct {
 	HintBytes uint64   `json:"hint_bytes"`
 	DebtKeys  uint64   `json:"debt_keys"`
 	Testing   []string `json:"testing,omitempty"`
-	// Starting and Unfit are why the node does not answer as an owner: not yet, or never
-	// with the store that it has. Empty: it does.
+	// Starting is why the node does not answer as an owner yet, and Unfit why it never will with its
+	// current store. Both are empty on a healthy node.
 	Starting string    `json:"starting,omitempty"`
 	Unfit    string    `json:"unfit,omitempty"`
-	Away     []absence `json:"away,omitempty"`  // the stores that it has lost
-	Dirty    []uint32  `json:"dirty,omitempty"` // partitions of which a store has missed what is in no hint
+	Away     []absence `json:"away,omitempty"`  // stores that it sees as down
+	Dirty    []uint32  `json:"dirty,omitempty"` // partitions in which a store has missed writes that no hint covers
 	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
-	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be mended
-	// Room is the free disk space beyond the reserve, Disk what the store takes.
+	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be repaired
+	// Room is the free disk space above the reserve and Disk the space that the store uses, in bytes.
 	Room       *int64 `json:"room,omitempty"`
 	Disk       int64  `json:"disk,omitempty"`
-	Rate       int64  `json:"rate,omitempty"` // bytes a second that background work may use
+	Rate       int64  `json:"rate,omitempty"` // bytes per second that background work may use
 	Dead       int64  `json:"dead,omitempty"` // the part of Disk that holds deleted or overwritten data
 	Reclaiming bool   `json:"reclaiming,omitempty"`
-	// Foreign are the other clusters that it has met.
+	// Foreign lists the other clusters that it has encountered.
 	Foreign []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"`
 }
 
 const (
 	methodStatus  = "status"
-	statusTimeout = time.Second // a node that takes longer is shown without figures
+	statusTimeout = time.Second // a slower node is shown without statistics
 )
 
 func (n *Node) reportJSON() ([]byte, error) { return json.Marshal(n.report()) }
 
-// Cluster asks every live node for its figures, all at once.
+// Cluster collects the status of all live nodes concurrently.
 func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	n := b.n
 	ring := n.ring.Load()
@@ -150,7 +150,7 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	return out
 }
 
-// show puts a node's figures beside what is known of it.
+// show copies the report into node.
 func (r *nodeReport) show(node *httpapi.NodeStatus) {
 	node.Version, node.Keys, node.Bytes, node.Hints, node.HintBytes = r.Version, r.Keys, r.Bytes, r.Hints, r.HintBytes
 	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate

@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// barrierSpacing is the least time between two barriers of the Raft group for readers:
-// each is an entry that every voter syncs, and any client that names a bucket which does
-// not exist makes its node ask for one.
+// barrierSpacing is the minimum interval between Raft barriers for readers. Every voter syncs an entry for
+// each barrier, and any client can trigger one by naming a bucket that does not exist.
 const barrierSpacing = 100 * time.Millisecond
 
-// barriers shares the barriers of a Raft leader among those who want to read the newest
-// ring state: one runs at a time and serves all who asked before it began.
+// barriers lets readers of the newest ring state share the leader's Raft barriers. One runs at a time and
+// serves all callers that arrived before it began.
 type barriers struct {
 	begun atomic.Uint64
-	turn  chan struct{} // one place; it guards what follows
-	last  time.Time     // when the last one began
-	ok    bool          // how it ended
+	turn  chan struct{} // a lock that guards the fields below
+	last  time.Time     // when the last barrier began
+	ok    bool          // whether it succeeded
 }
 
 func newBarriers() *barriers { return &barriers{turn: make(chan struct{}, 1)} }
@@ -32,7 +31,7 @@ func (b *barriers) wait(ctx context.Context, barrier func(context.Context) error
 	}
 	defer func() { <-b.turn }()
 	if b.begun.Load() != before && b.ok {
-		return nil // somebody else's, begun while this call waited for its turn
+		return nil // another caller's barrier began while this one was waiting
 	}
 	if rest := barrierSpacing - time.Since(b.last); rest > 0 {
 		select {

@@ -2,4 +2,4 @@ package node
 
 import "golang.org/x/sys/unix"
 
-const bootClock = unix.CLOCK_MONOTONIC // here it runs on while the machine sleeps
+const bootClock = unix.CLOCK_MONOTONIC // on macOS this clock keeps running during sleep

@@ -4,8 +4,7 @@ package node
 
 import "time"
 
-// BootTime tells whether there is a clock that runs while the machine is suspended, as
-// leases need it (S11).
+// BootTime reports whether the system has a clock that runs during suspend, which leases need (S11).
 func BootTime() bool { return false }
 
 func bootTime() time.Duration { return 0 }

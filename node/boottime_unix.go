@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootTime tells whether there is a clock that runs while the machine is suspended, as
-// leases need it (S11). The monotonic clock that Go reads does not.
+// BootTime reports whether the system has a clock that runs during suspend, which leases need (S11). Go's
+// monotonic clock does not.
 func BootTime() bool { return bootTime() > 0 }
 
-// bootTime reads it; 0: it cannot be read.
+// bootTime reads that clock. It returns 0 on failure.
 func bootTime() time.Duration {
 	var t unix.Timespec
 	if unix.ClockGettime(bootClock, &t) != nil {

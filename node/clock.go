@@ -9,13 +9,12 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// clusterClock is the cluster's time: the median of the clocks of the ring's members, as
-// they show on peer connections (E8). It is kept as a distance from this process's
-// monotonic clock, so that reading it costs an addition.
+// clusterClock is the cluster time: the median of the members' clocks, as sampled on peer connections
+// (E8). It is stored as an offset from the monotonic clock, so reading it costs one addition.
 type clusterClock struct {
-	aheadMS atomic.Int64  // 0: fewer than three clocks are known, the own one counts
-	settled atomic.Bool   // since the start enough clocks were heard, or all that there are
-	met     chan struct{} // holds one token while there may be news since the last look
+	aheadMS atomic.Int64  // 0 while fewer than three clocks are known; the local clock applies then
+	settled atomic.Bool   // enough clocks, or all available ones, have been sampled
+	met     chan struct{} // holds a token when the median should be recomputed
 }
 
 func newClusterClock() *clusterClock { return &clusterClock{met: make(chan struct{}, 1)} }
@@ -28,20 +27,18 @@ func (c *clusterClock) meet() {
 }
 
 const (
-	// enoughClocks: of two that differ nobody can tell which is right.
+	// enoughClocks is the fewest clocks that can outvote a wrong one.
 	enoughClocks = 3
-	// clockWait is how long a node that starts waits for members that neither answer nor are
-	// found down. What it wrote by a wrong clock would stay.
+	// clockWait is how long a starting node waits for members that neither answer nor are known to be
+	// down. It waits because timestamps written with a wrong clock are permanent.
 	clockWait = spaceEvery / 2
 )
 
-// beginning is from where a process counts its monotonic time: the whole second before now.
-// What all nodes do every so often they do together then, as far as their clocks agree, and
-// each is woken once for what comes from many.
+// monotonicOrigin rounds now down to a whole second. Periodic work then lines up across nodes, as far as
+// their clocks agree, and a node wakes once for messages from many peers.
 func beginning(now time.Time) time.Time { return now.Add(-time.Duration(now.Nanosecond())) }
 
-// now is the time as the core takes it: monotonic since the start, this machine's, and the
-// cluster's.
+// now returns the monotonic, local and cluster times for the core.
 func (n *Node) now() core.Now {
 	now := core.Now{Mono: time.Since(n.began), WallMS: time.Now().UnixMilli() + n.testing.clockMS.Load()}
 	if ahead := n.clock.aheadMS.Load(); ahead != 0 {
@@ -55,7 +52,7 @@ func (n *Node) now() core.Now {
 	return now
 }
 
-// compareClocks takes the median anew, and tells whether the first ones are settled by it.
+// compareClocks recomputes the median. It returns true once, when the cluster time first settles.
 func (n *Node) compareClocks() bool {
 	ring, now := n.ring.Load(), n.now()
 	if ring == nil {

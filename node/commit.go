@@ -8,10 +8,9 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// committer writes the batches of all shards of a node: what has gathered while the
-// last write was syncing goes into the next one. There is no timer: an idle disk is
-// used at once. One committer for each shard would take turns at the disk, each
-// turn a sync for a part of what waits.
+// committer does group commit for all shards: batches staged during one sync go into the next write. There
+// is no timer, so an idle disk is used at once. A committer per shard would need several syncs for the
+// same work.
 type committer struct {
 	store backing
 	out   outlet
@@ -19,31 +18,31 @@ type committer struct {
 
 	mu     sync.Mutex
 	lanes  []lane // by shard
-	busy   bool   // the goroutine will look again by itself
+	busy   bool   // run will check for more batches without a signal
 	signal chan struct{}
 
-	// Of the goroutine alone.
+	// Used only by run.
 	turn []store.Staged
 	free []core.Gated
 }
 
-// lane is what one shard has staged and what waits for it.
+// lane holds one shard's staged batches and the messages that wait for them.
 type lane struct {
 	mailbox *queue[core.Event]
 	batches []*core.Batch
 	gated   []core.Gated
 	durable uint64
-	spare   []*core.Batch // an old array of batches, of the goroutine
+	spare   []*core.Batch // reusable array for batches; used only by run
 }
 
 func newCommitter(shards int, s backing, out outlet, fatal func(error)) *committer {
 	return &committer{store: s, out: out, fatal: fatal, lanes: make([]lane, shards), signal: make(chan struct{}, 1)}
 }
 
-// serve tells where a shard hears of what is durable; before run.
+// serve sets the mailbox that receives a shard's Synced events. Call it before run.
 func (c *committer) serve(shard int, mailbox *queue[core.Event]) { c.lanes[shard].mailbox = mailbox }
 
-// add takes a step's batch (or nil) and what waits for it or for an earlier one.
+// add queues a step's batch, which may be nil, and the messages that wait for it or for an earlier batch.
 func (c *committer) add(shard int, b *core.Batch, after []core.Gated) {
 	l := &c.lanes[shard]
 	c.mu.Lock()
@@ -72,8 +71,8 @@ func (c *committer) add(shard int, b *core.Batch, after []core.Gated) {
 	}
 }
 
-// run commits until stop is closed and everything handed over is on disk. A failed
-// write ends the process (D2): nothing that waits for it is ever sent.
+// run commits until stop is closed and all queued batches are durable. A failed write is fatal (D2), and
+// the messages that wait for it are never sent.
 func (c *committer) run(stop <-chan struct{}) {
 	for stopping := false; !stopping; {
 		select {
@@ -81,8 +80,8 @@ func (c *committer) run(stop <-chan struct{}) {
 		case <-stop:
 			stopping = true
 		}
-		// Let the shards that can run stage what they have first: a sync costs as much for
-		// one row as for fifty. With nothing else to run it costs nothing.
+		// Let runnable shards stage their batches first: a sync costs as much for one row as for fifty.
+		// Yielding is free if nothing else can run.
 		for runtime.Gosched(); c.take(); runtime.Gosched() {
 			if err := c.store.CommitAll(c.turn); err != nil {
 				c.fatal(err)
@@ -93,7 +92,7 @@ func (c *committer) run(stop <-chan struct{}) {
 	}
 }
 
-// take makes a turn of what has gathered; false: nothing has.
+// take moves the queued batches to c.turn and reports whether there were any.
 func (c *committer) take() bool {
 	c.turn = c.turn[:0]
 	c.mu.Lock()
@@ -108,8 +107,7 @@ func (c *committer) take() bool {
 	return c.busy
 }
 
-// release sends what waited for the turn, whose batches are durable now, and tells
-// the cores.
+// release tells the shards that c.turn is durable and sends the messages that waited for it.
 func (c *committer) release() {
 	c.mu.Lock()
 	for i := range c.turn {

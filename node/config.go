@@ -2,54 +2,53 @@ package node
 
 import "time"
 
-// Config is everything a node can be told. The same names, dotted, are the keys of
-// the configuration file, the QUORATE_ environment (dots and dashes as underscores)
-// and, where a flag exists, the flags. docs/CONFIG.md is generated from the tags.
+// Config holds all settings of a node. The koanf tags name the keys of the configuration file, the flags,
+// and the QUORATE_ environment variables (with dots and dashes as underscores). docs/CONFIG.md is
+// generated from the tags.
 type Config struct {
 	Name            string        `koanf:"name" doc:"Node name, unique in the cluster." default:"n1"`
-	Data            string        `koanf:"data" doc:"Data directory; formatted when missing or empty." default:"./quorate-data"`
-	API             string        `koanf:"api" doc:"Address of the HTTP API and the metrics." default:"127.0.0.1:7400"`
-	Gossip          string        `koanf:"gossip" doc:"Address of gossip (TCP and UDP)." default:"127.0.0.1:7401"`
-	Peer            string        `koanf:"peer" doc:"Address of peer RPC and Raft." default:"127.0.0.1:7402"`
-	Frames          string        `koanf:"frames" doc:"Listen address of the binary client protocol (frames), the faster way of the Go client; empty disables it. Without frames-token-file on loopback only."`
-	FramesTokenFile string        `koanf:"frames-token-file" doc:"File with the secret that frames clients must know, 16 to 4096 bytes."`
-	AllowedHosts    []string      `koanf:"allowed-hosts" doc:"Host names by which HTTP requests may reach the node, besides localhost and IP addresses; others are refused with 403, so that no web page reaches it by a name that is made to point here. *: any. None: any, but only localhost and IP addresses where the API listens on loopback."`
-	Join            []string      `koanf:"join" doc:"Gossip addresses of other nodes, the same list for all; one's own is ignored, unreachable ones are retried for ever."`
-	BootstrapExpect int           `koanf:"bootstrap-expect" doc:"Form a new cluster once this many nodes have answered that they have none, more than half of those that --join names among them; 0: 1 without --join, never with it. More than half of all nodes where their --join lists differ." default:"0"`
-	Advertise       string        `koanf:"advertise" doc:"Host name or address under which other nodes and clients reach this one, for all of its ports. Without it the host of each port's own address; where that is 0.0.0.0 or ::, the address from which the join addresses are reached."`
+	Data            string        `koanf:"data" doc:"Data directory; initialized if missing or empty." default:"./quorate-data"`
+	API             string        `koanf:"api" doc:"Listen address for the HTTP API and metrics." default:"127.0.0.1:7400"`
+	Gossip          string        `koanf:"gossip" doc:"Listen address for gossip (TCP and UDP)." default:"127.0.0.1:7401"`
+	Peer            string        `koanf:"peer" doc:"Listen address for peer RPC and Raft." default:"127.0.0.1:7402"`
+	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless frames-token-file is set."`
+	FramesTokenFile string        `koanf:"frames-token-file" doc:"File containing the shared secret for frames clients, 16 to 4096 bytes."`
+	AllowedHosts    []string      `koanf:"allowed-hosts" doc:"Host names accepted in HTTP requests, in addition to localhost and IP addresses. Others get 403, which prevents DNS rebinding. * accepts any name. If unset, any name is accepted unless the API listens on loopback."`
+	Join            []string      `koanf:"join" doc:"Gossip addresses of other nodes; use the same list on all nodes. A node ignores its own address and retries unreachable ones indefinitely."`
+	BootstrapExpect int           `koanf:"bootstrap-expect" doc:"Form a new cluster once this many nodes, including more than half of those in --join, report that they have none. 0 means 1 without --join, and join only with it. If the --join lists differ, it must be more than half of all nodes." default:"0"`
+	Advertise       string        `koanf:"advertise" doc:"Host name or IP address at which other nodes and clients reach all ports of this node. Defaults to the host of each listen address or, for 0.0.0.0 and ::, the local address that routes to the join addresses."`
 	Zone            string        `koanf:"zone" doc:"Failure zone; replicas are spread over zones."`
-	Capacity        string        `koanf:"capacity" doc:"Share of the data that this node takes, in shares of a usual node: 2 for a machine twice as large, 0.5 for half of one; 0.01 to 100." default:"1"`
-	Rebalance       string        `koanf:"rebalance" doc:"auto: replicas move by themselves so that every node has its share, also one that joins. manual: only after ring apply; nodes that drain are emptied, and lost ones replaced, all the same. The node that leads the Raft group decides, so give all nodes the same." default:"auto"`
-	ReplaceAfter    time.Duration `koanf:"replace-after" doc:"A node that has been silent for so long has its replicas rebuilt on others; 0s: never. At most a quarter of the nodes at a time, and never all of a zone. The node that leads the Raft group decides, so give all nodes the same." default:"15m0s"`
-	Partitions      int           `koanf:"partitions" doc:"Partitions of the ring, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"256"`
-	Replicas        int           `koanf:"replicas" doc:"Length of a partition's replica list, fixed when the cluster is created; another number at a later start is ignored, with a warning." default:"3"`
+	Capacity        string        `koanf:"capacity" doc:"Relative share of the data that this node holds, from 0.01 to 100: 2 for a machine twice the usual size, 0.5 for half." default:"1"`
+	Rebalance       string        `koanf:"rebalance" doc:"auto moves replicas automatically so that every node, including a new one, holds its share. manual waits for ring apply, but still empties draining nodes and replaces lost ones. The Raft leader's setting applies, so use the same value on all nodes." default:"auto"`
+	ReplaceAfter    time.Duration `koanf:"replace-after" doc:"Rebuild a node's replicas on other nodes after it has been silent for this long; 0s disables it. Applies to at most a quarter of the nodes at a time, and never to a whole zone. The Raft leader's setting applies, so use the same value on all nodes." default:"15m0s"`
+	Partitions      int           `koanf:"partitions" doc:"Number of partitions, fixed when the cluster is created; a different value at a later start is ignored with a warning." default:"256"`
+	Replicas        int           `koanf:"replicas" doc:"Number of replicas per partition when the cluster is created; a different value at a later start is ignored with a warning." default:"3"`
 	LogLevel        string        `koanf:"log-level" doc:"debug, info, warn or error." default:"info"`
-	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto: text on a terminal." default:"auto"`
-	Shards          int           `koanf:"shards" doc:"Event loops of the data path; 0: one per processor." default:"0"`
-	MaxValueBytes   int           `koanf:"max-value-bytes" doc:"Largest value taken, at most 4194304." default:"1048576"`
-	MaxInFlight     int           `koanf:"max-in-flight" doc:"Client requests served at a time; more are shed with 503." default:"4096"`
-	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Bytes of hints kept for unreachable stores; above it the oldest are dropped as by hint-age, an eighth above it new ones are refused." default:"1073741824"`
-	HintAge         time.Duration `koanf:"hint-age" doc:"Hints older than this are dropped once the other owners have what they hold, and the partition is compared in full; 0s: never." default:"3h"`
-	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 of client requests is above this, or a third above what it is without them." default:"25ms"`
-	RepairFloor     int64         `koanf:"repair-floor" doc:"Bytes a second that they have whatever clients suffer: what bounds the time a lost copy is missing." default:"4194304"`
-	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Bytes a second that they never exceed." default:"134217728"`
-	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"How long it takes to hold each record and hash tree against itself once." default:"24h"`
-	StrongLease     time.Duration `koanf:"strong-lease" doc:"Lend a primary of strong partitions this store's promise for so long, 500ms to 2s, so that it answers reads with consistency=lease alone; after a crash of the primary failover takes so much longer. Clocks must drift apart by less than a tenth. 0s: never." default:"0s"`
-	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Below this much free space new values are refused with 507. Half of it is kept as a file in the data directory, so that the node can go on, and be started, on a disk that others have filled; 0: none." default:"268435456"`
-	ShutdownTimeout time.Duration `koanf:"shutdown-timeout" doc:"How long a stop waits for requests in flight." default:"10s"`
-	NameWait        time.Duration `koanf:"name-wait" hidden:"true" doc:"How long a newcomer waits for a taken name." default:"30s"`
+	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto (text on a terminal)." default:"auto"`
+	Shards          int           `koanf:"shards" doc:"Number of event loops in the data path; 0 means one per processor." default:"0"`
+	MaxValueBytes   int           `koanf:"max-value-bytes" doc:"Maximum size of a value, up to 4194304." default:"1048576"`
+	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests; further ones get 503." default:"4096"`
+	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Maximum bytes of hints kept for unreachable stores. Above it the oldest hints are dropped, as with hint-age; at one eighth above it new hints are refused." default:"1073741824"`
+	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and compare the partition in full instead; 0s disables it." default:"3h"`
+	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 latency of client requests exceeds this, or is a third higher than without them." default:"25ms"`
+	RepairFloor     int64         `koanf:"repair-floor" doc:"Bytes per second that repair, hand-off and refill may use regardless of client latency. This bounds the time to restore a lost replica." default:"4194304"`
+	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill." default:"134217728"`
+	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"Time in which the scrub verifies every record and hash tree once." default:"24h"`
+	StrongLease     time.Duration `koanf:"strong-lease" doc:"Duration of the leases this store grants to primaries of strong partitions, 500ms to 2s; 0s disables leases. A primary with a lease answers consistency=lease reads locally, but failover after its crash takes this much longer. Clock rates must differ by less than a tenth." default:"0s"`
+	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Refuse new values with 507 when free space falls below this; 0 disables it. Half of it is held as a file in the data directory, so that the node can run and restart on a disk that other programs have filled." default:"268435456"`
+	ShutdownTimeout time.Duration `koanf:"shutdown-timeout" doc:"How long shutdown waits for requests in flight." default:"10s"`
+	NameWait        time.Duration `koanf:"name-wait" hidden:"true" doc:"How long a new store waits for a node name that is taken." default:"30s"`
 	Profile         bool          `koanf:"profile" doc:"Serve /debug/pprof on the API address." default:"false"`
 
-	// Origin says by key where a value comes from; a key that is missing, or "default", has
-	// its default.
+	// Origin maps each key to the source of its value. A missing entry means "default".
 	Origin map[string]string `koanf:"-"`
 
-	// The section of the tests, see testing.go.
+	// Settings for tests; see testing.go.
 	TestingPeerVia     []string      `koanf:"testing.peer-via" hidden:"true" doc:"Peer addresses and what to dial instead: ADDR=VIA."`
 	TestingGossipVia   []string      `koanf:"testing.gossip-via" hidden:"true" doc:"Gossip addresses and what to dial and send to instead: ADDR=VIA."`
-	TestingClockOffset time.Duration `koanf:"testing.clock-offset" hidden:"true" doc:"Added to the wall clock that stamps are made from." default:"0s"`
+	TestingClockOffset time.Duration `koanf:"testing.clock-offset" hidden:"true" doc:"Offset added to the wall clock used for timestamps." default:"0s"`
 	TestingRaftPaused  bool          `koanf:"testing.raft-paused" hidden:"true" doc:"Cut this node's Raft streams." default:"false"`
 	TestingDiskFull    bool          `koanf:"testing.disk-full" hidden:"true" doc:"Behave as if free space were below the reserve." default:"false"`
-	TestingRepairOff   bool          `koanf:"testing.repair-off" hidden:"true" doc:"Keep no hash trees and compare no replicas: what anti-entropy costs is measured against it." default:"false"`
-	TestingSwitches    string        `koanf:"testing.switches" hidden:"true" doc:"JSON file with any of clock-offset, raft-paused, disk-full, disk-hangs, read again and again; it beats the keys."`
+	TestingRepairOff   bool          `koanf:"testing.repair-off" hidden:"true" doc:"Disable hash trees and replica comparison, as a baseline for measuring anti-entropy." default:"false"`
+	TestingSwitches    string        `koanf:"testing.switches" hidden:"true" doc:"JSON file with any of clock-offset, raft-paused, disk-full and disk-hangs. It is polled and overrides the other testing keys."`
 }

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// delayTarget is how long events may wait for their shard without end. In normal
-	// service they wait for one step, below a millisecond.
+	// delayTarget is the longest acceptable sustained wait for a shard. Normally an event waits for one
+	// step, less than a millisecond.
 	delayTarget = 50 * time.Millisecond
-	// delayInterval is how long no event may have waited less before the shard counts
-	// as late: a burst that it works off in this time is none of anybody's concern.
+	// delayInterval is how long every wait must exceed delayTarget before the shard counts as late.
+	// Shorter bursts are tolerated.
 	delayInterval = 100 * time.Millisecond
-	// delayCrowd is how many client requests must have waited together before any is refused.
-	// Fewer wait for a starved processor, not for each other, and refusing them helps nobody.
+	// delayCrowd is how many client requests must be queued before any is refused. With fewer, the cause
+	// is a starved processor, and shedding would not help.
 	delayCrowd = 32
 )
 
@@ -35,17 +35,16 @@ func newMailbox() *queue[core.Event] {
 	return q
 }
 
-// delay measures the standing queue in front of one taker, as CoDel does: what
-// counts is not the longest wait, which any burst makes long, but that even the
-// shortest one stays long.
+// delay detects a standing queue, as CoDel does. It watches the shortest wait, because any burst raises
+// the longest one.
 type delay struct {
-	began time.Time // times are counted from here
+	began time.Time // origin of the times below
 	above time.Duration
-	until atomic.Int64 // late until then, time.Duration; 0: not late
+	until atomic.Int64 // time.Duration until which the queue is late, or 0
 }
 
-// stands is the taker's: something has waited since then. It tells whether every wait has
-// been long for a whole interval.
+// stands records a wait that began at since, and reports whether all waits have been long for a whole
+// interval. Only the consumer calls it.
 func (d *delay) stands(since time.Duration) bool {
 	now := time.Since(d.began)
 	switch {
@@ -62,16 +61,17 @@ func (d *delay) stands(since time.Duration) bool {
 	return false
 }
 
-// shed makes the queue late. That ends by itself: when all is refused, nothing may be left to measure.
+// shed marks the queue late for one interval. The state expires because refused requests leave no waits to
+// measure.
 func (d *delay) shed() { d.until.Store(int64(time.Since(d.began) + delayInterval)) }
 
-// late tells that what is put now would only make the queue longer.
+// late reports whether new requests should be shed.
 func (d *delay) late() bool {
 	until := d.until.Load()
 	return until != 0 && int64(time.Since(d.began)) < until
 }
 
-// admit tells whether the shard of a request keeps up with what it is given.
+// admit reports whether the request's shard is keeping up with its load.
 func (r *router) admit(ring *hashring.Ring, req *core.Request) bool {
 	for _, s := range r.shards {
 		if s.mailbox.late() {

@@ -5,25 +5,25 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
-// A process that has no file descriptor left for its next journal ends. So clients get
-// what the store, Raft, gossip and peers leave over, and no more, whatever they leak.
+// A node that cannot open its next journal exits. Clients are therefore limited to the file descriptors
+// that the store, Raft, gossip and peers do not need.
 const (
-	// ownFiles are journals, Raft's log, sockets of gossip and connections of peers.
+	// ownFiles covers journals, the Raft log, gossip sockets and peer connections.
 	ownFiles = 256
-	// strangerFiles are connections to the ports of peers and frames before their hello.
+	// handshakeFiles covers peer and frames connections that have not sent their hello yet.
 	strangerFiles = 320
-	// fewestClients is the least that is left for clients; with less a node does not start.
+	// fewestClients is the minimum left for clients. With fewer, a node does not start.
 	fewestClients = 128
 )
 
-// otherFiles is what a node needs beside the tables of its store.
+// otherFiles is what a node needs in addition to its store's tables.
 const otherFiles = ownFiles + strangerFiles + fewestClients
 
 // clientConns is how many connections clients may have.
 type clientConns struct{ http, frames int }
 
-// shareFiles deals out the descriptors that a process has beside the tables of its store.
-// Where there are plenty, peers are left an eighth.
+// shareFiles divides the descriptors that the store's tables leave over. If there are plenty, it reserves
+// an eighth for peers.
 func shareFiles(files int, withFrames bool) (c clientConns) {
 	left := files - strangerFiles - max(ownFiles, files/8)
 	if withFrames {

@@ -14,9 +14,9 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// foreigners remembers the other clusters whose nodes this one has met lately, by gossip
-// or at a peer port. They are refused; a person must hear of it, for two clusters that
-// know each other were mostly meant to be one.
+// foreignClusters records the other clusters recently encountered through gossip or on the peer port.
+// Their nodes are refused, but the operator must be told: two clusters that contact each other were
+// usually meant to be one.
 type foreigners struct {
 	mu  sync.Mutex
 	met map[hashring.ClusterID]meeting
@@ -28,7 +28,7 @@ type meeting struct {
 }
 
 const (
-	foreignersMax  = 64              // clusters, so that forged ids cannot fill the memory
+	foreignersMax  = 64              // keeps forged ids from exhausting memory
 	foreignersKept = 2 * time.Minute // refused members try again every few seconds
 )
 
@@ -44,7 +44,7 @@ func (f *foreigners) meet(c hashring.ClusterID, node, at string) {
 	}
 }
 
-// list gives them in the order of their ids.
+// list returns the clusters sorted by id.
 func (f *foreigners) list() (out []httpapi.ForeignCluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,8 +59,8 @@ func (f *foreigners) list() (out []httpapi.ForeignCluster) {
 	return out
 }
 
-// check is a line of /readyz?verbose, which never makes a node unready: it serves its own
-// cluster as well as before. Empty: none was met.
+// check returns a line for /readyz?verbose if another cluster was encountered. It never makes the node
+// unready, because the node's own cluster is unaffected.
 func (f *foreigners) check() []httpapi.Check {
 	list := f.list()
 	if len(list) == 0 {
@@ -70,13 +70,13 @@ func (f *foreigners) check() []httpapi.Check {
 	for _, c := range list {
 		names = append(names, fmt.Sprintf("%s (node %s at %s)", c.Cluster, c.Node, c.Address))
 	}
-	return []httpapi.Check{{Name: "other clusters", OK: true, Detail: "this node was contacted by, or led by --join to, nodes of another cluster, and refuses them: " + strings.Join(names, ", ")}}
+	return []httpapi.Check{{Name: "other clusters", OK: true, Detail: "this node refuses nodes of another cluster that contacted it or are listed in --join: " + strings.Join(names, ", ")}}
 }
 
 func (n *Node) metInGossip(m gossip.Meta, at string) { n.foreign.meet(m.Cluster, m.Node, at) }
 func (n *Node) metAsPeer(h peer.Hello, at string)    { n.foreign.meet(h.Cluster, h.Node, at) }
 
-// addForeign joins what the nodes of this cluster have met.
+// addForeign merges the clusters that one node has encountered into all.
 func addForeign(all []httpapi.ForeignCluster, by string, met []httpapi.ForeignCluster) []httpapi.ForeignCluster {
 	for _, c := range met {
 		i := slices.IndexFunc(all, func(o httpapi.ForeignCluster) bool { return o.Cluster == c.Cluster })
@@ -89,6 +89,6 @@ func addForeign(all []httpapi.ForeignCluster, by string, met []httpapi.ForeignCl
 }
 
 var foreignFigures = []figure{
-	gauge("foreign_clusters", "Other clusters whose nodes this one has met in the last two minutes, and refuses; should be 0.",
+	gauge("foreign_clusters", "Other clusters whose nodes this node has refused in the last two minutes; should be 0.",
 		func(s *snapshot) float64 { return float64(len(s.n.foreign.list())) }),
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// framesPort opens the port of frames where one is configured. A port that others
-// could reach without a token is refused before anything starts.
+// framesPort opens the frames port, if one is configured. It refuses a port that other machines could
+// reach without a token.
 func framesPort(cfg Config, s seams) (net.Listener, frames.Token, error) {
 	if cfg.Frames == "" {
 		return nil, nil, nil
@@ -40,7 +40,7 @@ func framesPort(cfg Config, s seams) (net.Listener, frames.Token, error) {
 	return l, token, nil
 }
 
-// serveFrames lets clients in by frames, where a port is open for them.
+// serveFrames starts the frames server if its port is open.
 func (n *Node) serveFrames(p *ports) error {
 	if p.frames == nil {
 		return nil
@@ -62,7 +62,7 @@ func (n *Node) serveFrames(p *ports) error {
 	return err
 }
 
-// FramesAddr is where clients may come in by frames, "" if nowhere.
+// FramesAddr returns the listen address for frames, or "" if they are disabled.
 func (n *Node) FramesAddr() string { return n.framesAddr }
 
 // stopFrames drains the port.
@@ -73,7 +73,7 @@ func (n *Node) stopFrames(ctx context.Context) error {
 	return n.frames.Shutdown(ctx)
 }
 
-// Submit is for frames.Backend.
+// Submit implements frames.Backend.
 func (b backend) Submit(ring *hashring.Ring, reqs []*core.Request) {
 	for len(reqs) > submitRoom {
 		b.n.router.submit(ring, reqs[:submitRoom])
@@ -82,12 +82,12 @@ func (b backend) Submit(ring *hashring.Ring, reqs []*core.Request) {
 	b.n.router.submit(ring, reqs)
 }
 
-// submitRoom is how many requests are handed over at a time: about what one read of
-// a connection brings.
+// submitMax is how many requests are submitted at a time: about as many as one read from a connection
+// yields.
 const submitRoom = 64
 
-// submit hands at most submitRoom requests to their shards and returns: those of one
-// shard go in one step, so that they share its wake-up and its batch.
+// submit queues at most submitMax requests without waiting for replies. Requests for the same shard are
+// queued together, so they share a wake-up and a batch.
 func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
 	var at [submitRoom]int
 	for i, req := range reqs {
@@ -104,7 +104,7 @@ func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
 		if len(events) == 0 {
 			continue
 		}
-		if s.mailbox.late() { // its queue would only grow, and everybody's time with it
+		if s.mailbox.late() { // queueing more would only raise the latency of all requests
 			for _, e := range events {
 				r.reply(e.Request.Waiter, late(e.Request))
 			}
@@ -121,8 +121,7 @@ func late(req *core.Request) *core.Reply {
 	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "requests wait too long for this shard", RetryAfter: api.ShedRetryAfter}
 }
 
-// putAll is put for several items, as many of the first as there is room for; it
-// returns their number.
+// putAll appends as many items as fit within bound and returns their number.
 func (q *queue[T]) putAll(items []T, bound int) int {
 	q.mu.Lock()
 	n := min(len(items), max(0, bound-len(q.items)))
@@ -138,7 +137,7 @@ func (q *queue[T]) putAll(items []T, bound int) int {
 	return n
 }
 
-// framesMetrics resolves each label combination once, as those of HTTP do.
+// framesMetrics resolves each label combination once, like the HTTP metrics.
 type framesMetrics struct {
 	requests *prometheus.CounterVec
 	latency  *prometheus.HistogramVec
@@ -150,7 +149,7 @@ type framesMetrics struct {
 }
 
 const (
-	framesOps   = wire.ClientIncrement + 1 // 0: not known
+	framesOps   = wire.ClientIncrement + 1 // 0 is an unknown operation
 	framesModes = 3
 )
 
@@ -159,13 +158,13 @@ var framesModeNames = [framesModes]string{"none", string(hashring.Eventual), str
 func newFramesMetrics(reg prometheus.Registerer) *framesMetrics {
 	m := &framesMetrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quorate_frames_requests_total",
-			Help: "Requests answered by frames, by operation, code of the error table and bucket mode."}, []string{"op", "code", "mode"}),
+			Help: "Frames requests answered, by operation, error code and bucket mode."}, []string{"op", "code", "mode"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "quorate_frames_request_seconds",
-			Help: "Time from the read request to the encoded answer, by operation.", Buckets: framesLatencies}, []string{"op"}),
+			Help: "Time from reading a request to encoding its reply, by operation.", Buckets: framesLatencies}, []string{"op"}),
 		bytesIn: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_frames_value_in_bytes",
-			Help: "Sizes of values written by frames.", Buckets: framesSizes}),
+			Help: "Sizes of values written over frames.", Buckets: framesSizes}),
 		bytesOut: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_frames_value_out_bytes",
-			Help: "Sizes of values read by frames.", Buckets: framesSizes}),
+			Help: "Sizes of values read over frames.", Buckets: framesSizes}),
 	}
 	for op := range framesOps {
 		m.latencies[op] = m.latency.WithLabelValues(opLabel(op))
@@ -181,19 +180,19 @@ func opLabel(op wire.ClientOp) string {
 	return op.String()
 }
 
-// Buckets as those of HTTP, in seconds and in bytes.
+// The same histogram buckets as for HTTP, in seconds and in bytes.
 var (
 	framesLatencies = []float64{50e-6, 100e-6, 200e-6, 400e-6, 800e-6, 1.6e-3, 3e-3, 6e-3, 12e-3, 25e-3, 50e-3, 0.1, 0.25, 0.5, 1, 2, 10, 60}
 	framesSizes     = []float64{0, 64, 256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20}
 )
 
-// follow shows what the server itself counts.
+// follow exports the server's own counters.
 func (m *framesMetrics) follow(reg prometheus.Registerer, s *frames.Server) {
 	for _, f := range []struct {
 		name, help string
 		read       func(frames.Stats) float64
 	}{
-		{"quorate_frames_connections", "Connections of clients.", func(s frames.Stats) float64 { return float64(s.Conns) }},
+		{"quorate_frames_connections", "Open client connections.", func(s frames.Stats) float64 { return float64(s.Conns) }},
 		{"quorate_frames_in_flight", "Requests being served.", func(s frames.Stats) float64 { return float64(s.InFlight) }},
 	} {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: f.name, Help: f.help}, func() float64 { return f.read(s.Stats()) }))
@@ -203,12 +202,12 @@ func (m *framesMetrics) follow(reg prometheus.Registerer, s *frames.Server) {
 		read       func(frames.Stats) uint64
 	}{
 		{"quorate_frames_accepted_total", "Connections accepted.", func(s frames.Stats) uint64 { return s.Accepted }},
-		{"quorate_frames_refused_total", "Connections refused in the hello: token, version, cluster, limit.", func(s frames.Stats) uint64 { return s.Refused }},
-		{"quorate_frames_garbage_total", "Connections that were no clients: something else on the port, or none of a hello in time.", func(s frames.Stats) uint64 { return s.Garbage }},
-		{"quorate_frames_cut_total", "Connections ended for broken frames or for not reading replies.", func(s frames.Stats) uint64 { return s.Cut }},
+		{"quorate_frames_refused_total", "Connections refused in the handshake because of token, version, cluster or connection limit.", func(s frames.Stats) uint64 { return s.Refused }},
+		{"quorate_frames_garbage_total", "Connections that spoke another protocol or sent no hello in time.", func(s frames.Stats) uint64 { return s.Garbage }},
+		{"quorate_frames_cut_total", "Connections closed for sending malformed frames or not reading replies.", func(s frames.Stats) uint64 { return s.Cut }},
 		{"quorate_frames_shed_total", "Requests refused because the node was at its limit.", func(s frames.Stats) uint64 { return s.Shed }},
-		{"quorate_frames_writes_total", "Write system calls towards clients.", func(s frames.Stats) uint64 { return s.Writes }},
-		{"quorate_frames_reads_total", "Read system calls from clients.", func(s frames.Stats) uint64 { return s.Reads }},
+		{"quorate_frames_writes_total", "Write system calls on client connections.", func(s frames.Stats) uint64 { return s.Writes }},
+		{"quorate_frames_reads_total", "Read system calls on client connections.", func(s frames.Stats) uint64 { return s.Reads }},
 	} {
 		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: f.name, Help: f.help}, func() float64 { return float64(f.read(s.Stats())) }))
 	}

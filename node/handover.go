@@ -8,17 +8,15 @@ import (
 )
 
 const (
-	// handOverMost bounds the wait for others to take over what this node leads: one
-	// commit of the Raft group and one round of the partitions' stores, with room for an
-	// election of the group. What is not taken by then is found silent by the others.
+	// handOverTimeout allows for one Raft commit, one round among the partitions' stores, and a Raft
+	// election. Partitions not handed over by then fail over as after a crash.
 	handOverMost = 4 * time.Second
-	// handOverLook is the time between two looks at the ring.
+	// handOverPoll is the interval between checks of the ring.
 	handOverLook = 10 * time.Millisecond
 )
 
-// handOver waits until other nodes lead, and serve, the strong partitions whose shards
-// have been told to give them up: a planned stop must not cost the time after which a
-// primary counts as silent.
+// handOver waits until this node's strong partitions have active primaries elsewhere, so that a planned
+// stop does not cost a failure timeout. The shards must already be draining.
 func (n *Node) handOver(ctx context.Context) {
 	waiting := ledBy(n.ring.Load(), n.self, n.alive)
 	if len(waiting) == 0 {
@@ -33,21 +31,21 @@ func (n *Node) handOver(ctx context.Context) {
 	left := waiting
 	for len(left) > 0 {
 		if !canElect(voters, n.self, n.alive) {
-			n.log.Warn("this node stops while it leads strong partitions: the Raft group has no majority that could name another primary", "partitions", len(left), "of", len(waiting))
+			n.log.Warn("stopping while primary of strong partitions: the Raft group has no majority to appoint another primary", "partitions", len(left), "of", len(waiting))
 			return
 		}
 		select {
 		case <-ctx.Done():
-			n.log.Warn("this node stops while it still leads strong partitions; the others will find it silent", "partitions", len(left), "of", len(waiting))
+			n.log.Warn("stopping while still primary of strong partitions; they will fail over after a timeout", "partitions", len(left), "of", len(waiting))
 			return
 		case <-look.C:
 		}
 		left = notTakenOver(n.ring.Load(), left, n.self)
 	}
-	n.log.Info("other nodes lead what this one did", "partitions", len(waiting), "took_ms", time.Since(began).Milliseconds())
+	n.log.Info("handed over all strong partitions", "partitions", len(waiting), "took_ms", time.Since(began).Milliseconds())
 }
 
-// ledBy are the partitions of which sid is the primary and somebody else could be.
+// ledBy returns the partitions that have sid as primary and another live member.
 func ledBy(r *hashring.Ring, sid hashring.SID, alive func(hashring.SID) bool) (out []uint32) {
 	if r == nil {
 		return nil
@@ -66,7 +64,7 @@ func ledBy(r *hashring.Ring, sid hashring.SID, alive func(hashring.SID) bool) (o
 	return out
 }
 
-// notTakenOver are those of the partitions that have no other active primary yet.
+// notTakenOver returns the partitions that have no other active primary yet.
 func notTakenOver(r *hashring.Ring, partitions []uint32, self hashring.SID) (left []uint32) {
 	for _, p := range partitions {
 		if c := r.Strong(p); c != nil && (r.StrongPrimary(p) == self || !c.Activated) {
@@ -76,8 +74,8 @@ func notTakenOver(r *hashring.Ring, partitions []uint32, self hashring.SID) (lef
 	return left
 }
 
-// canElect tells whether the voters that are alive can choose a leader of the Raft
-// group, which names the next primaries. Voters that nobody knows may be able to.
+// canElect reports whether the live voters can elect a Raft leader, which is needed to appoint new
+// primaries. If the voters are unknown it assumes they can.
 func canElect(voters []hashring.SID, self hashring.SID, alive func(hashring.SID) bool) bool {
 	up := 0
 	for _, v := range voters {

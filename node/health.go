@@ -38,7 +38,7 @@ func (n *Node) alive(sid hashring.SID) bool {
 	return v != nil && v.Alive(sid)
 }
 
-// seenDead tells that gossip knows the store and holds it for dead.
+// seenDead reports whether gossip knows the store and considers it dead.
 func (n *Node) seenDead(sid hashring.SID) bool {
 	v := n.view.Load()
 	if v == nil {
@@ -60,7 +60,7 @@ func (n *Node) aliveCount() int {
 	return count
 }
 
-// onView passes gossip's opinion on to the shards.
+// onView passes gossip's liveness view to the shards.
 func (n *Node) onView(v *gossip.View) {
 	n.view.Store(v)
 	n.away.look(v)
@@ -69,15 +69,15 @@ func (n *Node) onView(v *gossip.View) {
 		alive[m.SID] = v.Alive(m.SID)
 	}
 	alive[n.self] = true
-	n.clock.meet()                   // it may have found a member down
-	if !maps.Equal(alive, n.lives) { // else only what nodes say of themselves has changed
+	n.clock.meet()                   // a member may have been found down
+	if !maps.Equal(alive, n.lives) { // otherwise only metadata has changed
 		n.lives = alive
 		n.router.tell(core.Event{View: &core.View{Alive: alive}})
 	}
 	n.life.onView(v)
 }
 
-// onRing passes a newer ring on to the shards; the lifecycle has saved it.
+// onRing passes a new, already saved ring to the shards.
 func (n *Node) onRing(ring *hashring.Ring) {
 	n.ring.Store(ring)
 	n.ready.mu.Lock()
@@ -95,16 +95,15 @@ func (n *Node) onRing(ring *hashring.Ring) {
 	n.tellRing()
 }
 
-// tellRing passes the ring on to the shards, which serve from then on, once this node knows
-// what time it is.
+// tellRing gives the shards the ring, which lets them serve, provided the cluster time has settled.
 func (n *Node) tellRing() {
 	if n.clock.settled.Load() {
 		n.router.tell(core.Event{Ring: n.ring.Load()})
 	}
 }
 
-// unmet names the members that were neither reached nor found down, and says for how long the
-// ring has been known.
+// unreached returns the members that were neither reached nor found down, and how long the ring has been
+// known.
 func (n *Node) unmet(ring *hashring.Ring) (names []string, waited time.Duration) {
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()
@@ -117,24 +116,24 @@ func (n *Node) unmet(ring *hashring.Ring) (names []string, waited time.Duration)
 	return names, time.Since(n.ready.known)
 }
 
-// ignored names the settings that were given and are not as the cluster was created with.
-// That is no error: configuration files name them for the node that comes first.
+// ignored describes the explicit settings that differ from the cluster's. They are not errors:
+// configuration files contain them for whichever node creates the cluster.
 func (n *Node) ignored(ring *hashring.Ring) (out []string) {
 	for _, k := range []struct {
 		key       string
 		own, ring int
 	}{{"partitions", n.cfg.Partitions, len(ring.Partitions)}, {"replicas", n.cfg.Replicas, ring.Replicas}} {
 		if from := n.cfg.Origin[k.key]; k.own != k.ring && from != "" && from != "default" {
-			out = append(out, fmt.Sprintf("%s is %d by %s, and the cluster was created with %d, which stays", k.key, k.own, from, k.ring))
+			out = append(out, fmt.Sprintf("%s is %d (from %s), but the cluster was created with %d", k.key, k.own, from, k.ring))
 		}
 	}
-	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.life.confirmed.Load() { // an upgrade has begun with this start
-		out = append(out, "capacity is "+n.cfg.Capacity+", and counts once this node starts in a cluster whose nodes all know it")
+	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.life.confirmed.Load() { // this start was part of a rolling upgrade
+		out = append(out, "capacity is "+n.cfg.Capacity+", but takes effect only when this node restarts after all nodes support it")
 	}
 	return out
 }
 
-// onConfirmed: this boot is known to the cluster, the store answers as an owner (D6).
+// onConfirmed lets the store answer as an owner, now that the cluster has accepted this start (D6).
 func (n *Node) onConfirmed() {
 	n.ready.mu.Lock()
 	n.ready.confirmed = true
@@ -142,7 +141,7 @@ func (n *Node) onConfirmed() {
 	n.router.tell(core.Event{Confirmed: true})
 }
 
-// Ready lists what a node needs before it is of use.
+// Ready returns the readiness checks.
 func (b backend) Ready() []httpapi.Check {
 	n := b.n
 	ring := n.ring.Load()
@@ -156,8 +155,8 @@ func (b backend) Ready() []httpapi.Check {
 	checks := []httpapi.Check{{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)},
 		{Name: "members", OK: len(missing) == 0 || late, Detail: "every member has been reached or found down"},
 		{Name: "registered", OK: n.ready.confirmed || late, Detail: "this start is known to the cluster"},
-		{Name: "accepted", OK: true, Detail: "the other nodes take this node's store"},
-		{Name: "store", OK: true, Detail: "it holds all of its partitions in full"}}
+		{Name: "accepted", OK: true, Detail: "the other nodes accept this node's store"},
+		{Name: "store", OK: true, Detail: "all of its replicas are full"}}
 	if len(missing) > 0 {
 		checks[1].Detail = fmt.Sprintf("not reached yet: %v", missing)
 	}

@@ -17,49 +17,40 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// lifecycle takes a node from an empty directory to a registered member of a
-// cluster, and keeps its ring state current after that. It decides nothing about
-// data: it reads liveness from gossip, changes ring state through Raft alone, and
-// hands every new state out through OnRing once it is durable here.
-//
-// It is built before the peer transport and gossip, whose callbacks it serves:
-// newLifecycle, then peer.New, then open, then gossip.Start, then start. Calls that
-// come before start are refused as "starting". Its goroutines, all started by start
-// and joined by stop: run (find or make a cluster, register), confirm (D6 without
-// Raft), follow (fetch newer ring states), lead (what the Raft leader has to do), word
-// (tell it of strong partitions), push (send out what its judge has had committed).
+// Lifecycle takes one start of a store to registered membership in a cluster, and then keeps its ring
+// state current. The package comment describes the start-up order.
 type lifecycle struct {
 	cfg   lifeConfig
 	log   *slog.Logger
 	self  hashring.SID
 	boot  uint64
 	nonce uint64
-	drew  bool         // the nonce is of this start, not of one before it (store.MaxStarts)
-	runID hashring.SID // of this process: tells a restart from a reconnection
+	drew  bool         // this start drew its own nonce instead of reusing an earlier one (store.MaxStarts)
+	runID hashring.SID // identifies this process, to distinguish a restart from a reconnection
 	began time.Time
-	guise hashring.SID // under which others see the node of a store that must not serve; zero: none
+	guise hashring.SID // temporary id under which peers see a node with an unfit store; otherwise zero
 
-	transport lifePeer                      // set by open
-	raft      *ringraft.Raft                // nil: no part in it
-	raftDir   string                        // set by open
-	inRaft    atomic.Pointer[ringraft.Raft] // raft, for those who may come before open has returned
-	founding  atomic.Bool                   // of a new Raft group
-	group     lifeRaft                      // raft, or what stands for it
-	parts     atomic.Pointer[lifeParts]     // nil until start
+	transport lifePeer                      // set by Open
+	raft      *ringraft.Raft                // nil with Config.NoRaft
+	raftDir   string                        // set by Open
+	inRaft    atomic.Pointer[ringraft.Raft] // raft, for callers that may run before Open returns
+	founding  atomic.Bool                   // this node is founding a new Raft group
+	group     lifeRaft                      // raft, or noRaft
+	parts     atomic.Pointer[lifeParts]     // nil until Start
 	ring      atomic.Pointer[hashring.Ring]
-	adopt     sync.Mutex // orders save, publish and OnRing; held over a disk write
+	adopt     sync.Mutex // serializes save, publish and OnRing; held during a disk write
 
-	promise sync.Mutex // every change of promise or cluster id
+	promise sync.Mutex // serializes changes of the promise and the cluster id
 
-	mu        sync.Mutex // the small maps below; never held over a call
+	mu        sync.Mutex // guards the fields below; never held during a call
 	seen      map[hashring.SID]sighting
 	wanted    map[hashring.SID]uint64
-	verdicts  map[hashring.SID]string // stores whose nodes have looked at this start; not "": why they do not take it
-	leaderSID hashring.SID            // last hint of another node
+	verdicts  map[hashring.SID]string // why each peer refused this start; "" if it accepted
+	leaderSID hashring.SID            // the leader that another node last named
 	leaderAt  string
 
-	words   *words                // of this node's shards, for the leader of the Raft group
-	bench   atomic.Pointer[bench] // of this node's leadership; nil: none
+	words   *words                // from this node's shards to the Raft leader
+	bench   atomic.Pointer[bench] // nil unless this node is the Raft leader
 	pusher  *pusher
 	changes ringChanges
 	counts  judgedCounts
@@ -69,15 +60,15 @@ type lifecycle struct {
 	mayVote   atomic.Bool              // this start may take part in the Raft group (D6c)
 	pokes     [lifeLoops]chan struct{} // one for each loop
 	said      sayings
-	barriers  *barriers              // of readers of the newest ring state, while this store leads
-	doing     atomic.Pointer[string] // for a person who waits
+	barriers  *barriers              // used while this node is the Raft leader
+	doing     atomic.Pointer[string] // see Progress
 
 	fatalOnce sync.Once
-	cancel    context.CancelFunc // set by start
+	cancel    context.CancelFunc // set by Start
 	wg        sync.WaitGroup
 }
 
-// The loops that wake up when anything changed.
+// The loops that poke wakes up.
 const (
 	loopRun = iota
 	loopConfirm
@@ -86,24 +77,24 @@ const (
 	lifeLoops
 )
 
-// sighting is the process that was last seen running a store.
+// seenProcess is the process that was last seen running a store.
 type sighting struct {
 	boot  uint64
-	nonce uint64 // 0: not said
+	nonce uint64 // 0 if it sent none
 	run   hashring.SID
 }
 
-// lifeStore is what lifecycle needs of the store.
+// Store holds the identity and the saved ring state. It is a *store.Store or a *store.Suspect.
 type lifeStore interface {
 	Identity() store.Identity
 	SetCluster(hashring.ClusterID) error
 	SetPromise(store.Promise) error
 	RingState() (*hashring.State, error)
 	SaveRingChange(st *hashring.State, from uint64, change []byte) error
-	SetQuarantine(registered uint64) error // never nil
+	SetQuarantine(registered uint64) error // always returns an error
 }
 
-// lifeGossip is what lifecycle needs of gossip.
+// gossiper is the part of *gossip.Gossip that this package uses.
 type lifeGossip interface {
 	View() *gossip.View
 	Refresh()
@@ -112,13 +103,13 @@ type lifeGossip interface {
 	Copies() []string
 }
 
-// lifePeer is what lifecycle needs of the peer transport.
+// transport is the part of *peer.Transport that this package uses.
 type lifePeer interface {
 	Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error)
 	SetPeers(map[hashring.SID]string)
 }
 
-// lifeRaft is what lifecycle needs of the Raft group.
+// raftGroup is the part of *ringraft.Raft that this package uses.
 type lifeRaft interface {
 	HasState() bool
 	Bootstrap() error
@@ -138,11 +129,11 @@ type lifeParts struct {
 	raft   lifeRaft
 }
 
-// lifeConfig is what the composition root knows before anything runs.
+// Config configures a Lifecycle.
 type lifeConfig struct {
 	Name, Zone, Version string
-	API, Gossip, Peer   string // as others reach them
-	Frames              string // the same, "": off
+	API, Gossip, Peer   string // advertised addresses
+	Frames              string // advertised address; empty if disabled
 	Join                bool   // --join was given
 	Expect              int    // --bootstrap-expect as given
 	Partitions          int
@@ -150,60 +141,58 @@ type lifeConfig struct {
 	Feature             uint16 // highest protocol version of this binary
 
 	Store lifeStore
-	// OnRing gets every new ring, versions rising, one call at a time; saved before.
+	// OnRing receives each new ring after it is saved, one call at a time and in version order.
 	OnRing func(*hashring.Ring)
-	// OnConfirmed is called once, when this start of the store is known to be the
-	// newest (D6): from then on it may answer and attest as an owner.
+	// OnConfirmed is called once, when this start of the store is known to be the newest (D6). From then
+	// on the store may answer and attest as an owner.
 	OnConfirmed func()
-	// OnFatal is called at most once: the process must end. Must not block.
+	// OnFatal is called at most once, when the node must stop. It must not block.
 	OnFatal func(error)
 	Log     *slog.Logger
-	Times   lifeTimes // zero: lifeDefaults
-	// Rebuild: the data path counts full owners and fills building ones, so that this
-	// node may take its dead store's place, and grow replica lists while it leads.
+	Times   lifeTimes // DefaultTimes if zero
+	// Rebuild says that the data path can fill building replicas. Only then may this node replace its dead
+	// store, or change replica lists as the Raft leader.
 	Rebuild bool
-	Fast    bool // Raft's shorter timeouts, for tests
-	// Unfit is why the store must not serve: it is damaged, or was rolled back. Then the
-	// lifecycle registers nothing and waits until the store can be spared, and calls
-	// OnSpare, once. Nil: the store is sound.
+	Fast    bool // shortens Raft's timeouts, for tests
+	// Unfit is why the store must not serve (it is damaged or was rolled back), or nil. An unfit store
+	// does not register. It waits until it can be replaced and then calls OnReplaceable once.
 	Unfit   error
 	OnSpare func()
-	// Holdings says what the store holds, for an operator who has to choose between copies.
+	// Holdings summarizes the store's contents for an operator who must choose between copies.
 	Holdings func(context.Context) (store.Holdings, error)
-	// NoRaft leaves the Raft group alone: the store's log is not to be trusted.
+	// NoRaft keeps the store out of the Raft group because its Raft log cannot be trusted.
 	NoRaft bool
-	// Judge makes the judge of one leadership; nil: strong.NewJudge.
+	// newController lets tests replace the failover controller.
 	Judge func() lifeJudge
-	// ReplaceAfter is the silence after which the places of a store are rebuilt elsewhere; 0:
-	// never. Manual: places move for the sake of an even load only where an operator has
-	// accepted it.
+	// ReplaceAfter is how long a store may be silent before its places are rebuilt elsewhere; 0 means
+	// forever. With Manual, rebalancing moves need an operator's approval.
 	ReplaceAfter time.Duration
 	Manual       bool
-	Capacity     uint32 // as hashring.Store has it
-	// ClusterMS is the cluster's time (E8) in unix ms; nil: this machine's.
+	Capacity     uint32 // see hashring.Store
+	// ClusterMS returns the cluster time (E8) in Unix milliseconds. If nil, the local clock is used.
 	ClusterMS func() int64
-	// Full names the stores without room for another place; nil: nobody knows.
+	// Full returns the stores that have no space for another place. It may be nil.
 	Full func(context.Context, *hashring.State) map[hashring.SID]bool
-	// Spare is what the Raft log may take from on a full disk; nil: nothing.
+	// Spare is reserved space that the Raft log may use on a full disk. It may be nil.
 	Spare *store.Spare
-	// RaftPaused, when it says true, cuts this node's Raft streams; nil: never.
+	// RaftPaused cuts this node's Raft streams while it returns true. It may be nil.
 	RaftPaused func() bool
 }
 
-// lifeTimes is every wait in one place.
+// Times holds the configurable intervals and timeouts.
 type lifeTimes struct {
-	Poll          time.Duration // between two tries of anything
-	RPC           time.Duration // one control call
-	Push          time.Duration // a new state's way to all live nodes
-	Quiet         time.Duration // no new node for so long: the first ring is made
-	QuietMax      time.Duration // and at this age of the leadership at the latest
-	Name          time.Duration // a newcomer under a taken name waits so long
-	VoterPatience time.Duration // a voter must be away for so long to lose its vote
-	Reconcile     time.Duration // one attempt to change voters
-	Say           time.Duration // a waiting node says so again
-	Word          time.Duration // between two tries to deliver words of strong partitions
-	Room          time.Duration // between two looks at the disks while places move
-	Silence       time.Duration // of a store, until the ring says so
+	Poll          time.Duration // interval between retries
+	RPC           time.Duration // timeout of a control call
+	Push          time.Duration // timeout of pushing a ring state to a node
+	Quiet         time.Duration // the first ring is created once no new node has appeared for this long
+	QuietMax      time.Duration // or, at the latest, this long after the election
+	Name          time.Duration // how long a new store waits for a node name that is taken
+	VoterPatience time.Duration // a voter that is down for this long loses its vote
+	Reconcile     time.Duration // timeout of an attempt to change the voters
+	Say           time.Duration // interval between repetitions of a status log line
+	Word          time.Duration // interval between attempts to deliver reports on strong partitions
+	Room          time.Duration // interval between disk space checks while places move
+	Silence       time.Duration // how long a store is silent before the ring records it
 }
 
 func lifeDefaults() lifeTimes {
@@ -214,10 +203,10 @@ func lifeDefaults() lifeTimes {
 	}
 }
 
-// errStarting: not everything runs yet; the caller tries again.
+// errStarting rejects a call that arrives before Start. The caller retries.
 var errStarting = errors.New("this node is starting")
 
-// newLifecycle builds the lifecycle of one start of a store; nothing runs yet.
+// New returns the Lifecycle for one start of a store. It starts no goroutines.
 func newLifecycle(cfg lifeConfig) *lifecycle {
 	if cfg.Times == (lifeTimes{}) {
 		cfg.Times = lifeDefaults()
@@ -237,16 +226,16 @@ func newLifecycle(cfg lifeConfig) *lifecycle {
 	if cfg.Unfit != nil {
 		l.guise = randomSID()
 	}
-	// A store at its first start was formatted by this very process; one that must not
-	// serve is judged elsewhere.
+	// At its first start a store cannot have a copy: this process formatted it. For an unfit store,
+	// runsElsewhere does the check.
 	l.sole.Store(l.boot <= 1 || cfg.Unfit != nil)
 	l.note("starting")
 	return l
 }
 
-// open publishes the saved ring state, so that a restart serves without Raft, and
-// starts this store's part in the Raft group, over the peer port. In that order:
-// Raft begins with older states than the saved one, which must not replace it.
+// Open publishes the saved ring state, so that a restarted node can serve without Raft, and then joins the
+// Raft group over the peer port. The order matters: Raft replays older states, which must not replace the
+// saved one.
 func (l *lifecycle) open(p lifePeer, layer ringraft.Layer, dir string) error {
 	st, err := l.cfg.Store.RingState()
 	if err != nil {
@@ -278,7 +267,7 @@ func (l *lifecycle) open(p lifePeer, layer ringraft.Layer, dir string) error {
 	return nil
 }
 
-// voter is this store as a member of its Raft group; zero: it has no part in one.
+// voter returns this store's id in the Raft group, or zero if it takes no part in one.
 func (l *lifecycle) voter() (sid hashring.SID) {
 	if r := l.inRaft.Load(); r != nil {
 		sid = r.Voter()
@@ -290,9 +279,9 @@ func (l *lifecycle) raftPaused() bool {
 	return !l.sole.Load() || !l.mayVote.Load() || l.cfg.RaftPaused != nil && l.cfg.RaftPaused()
 }
 
-// hasVoted tells whether this store may have had a part in the Raft group, whose votes
-// must then be found. One that was made to take another's place begins with a cluster
-// and has none until the ring knows it.
+// hasVoted reports whether this store may have taken part in the Raft group, in which case its Raft
+// directory must exist. A replacement store has a cluster id from the outset, but cannot have voted before
+// the ring lists it.
 func (l *lifecycle) hasVoted(saved *hashring.State) bool {
 	id := l.cfg.Store.Identity()
 	if id.Cluster.IsZero() || id.Replaces == nil {
@@ -305,10 +294,10 @@ func (l *lifecycle) hasVoted(saved *hashring.State) bool {
 	return known
 }
 
-// start begins the loops.
+// Start starts the background loops.
 func (l *lifecycle) start(g lifeGossip) error {
 	if l.group == nil {
-		return errors.New("lifecycle: start comes after open")
+		return errors.New("membership: Start called before Open")
 	}
 	l.parts.Store(&lifeParts{gossip: g, peer: l.transport, raft: l.group})
 	l.setPeers()
@@ -325,7 +314,7 @@ func (l *lifecycle) start(g lifeGossip) error {
 	return nil
 }
 
-// stop ends the loops, then Raft. It may follow any of the steps of a start.
+// Stop stops the loops and then Raft. It is safe to call after a partial start.
 func (l *lifecycle) stop() error {
 	if l.cancel != nil {
 		l.cancel()
@@ -337,10 +326,10 @@ func (l *lifecycle) stop() error {
 	return l.raft.Shutdown()
 }
 
-// note remembers what this node is doing, for progress.
+// note sets the text that Progress returns.
 func (l *lifecycle) note(doing string) { l.doing.Store(&doing) }
 
-// progress says in a few words what keeps the node from serving.
+// Progress briefly describes what keeps the node from serving.
 func (l *lifecycle) progress() string {
 	if !l.cluster().IsZero() && l.confirmed.Load() {
 		return "registered; waiting for the first ring"
@@ -352,7 +341,7 @@ func (l *lifecycle) fatal(err error) {
 	l.fatalOnce.Do(func() { l.cfg.OnFatal(err) })
 }
 
-// run is the road of one start.
+// run takes a starting node to registered membership.
 func (l *lifecycle) run(ctx context.Context) {
 	err := l.makeSure(ctx)
 	if err == nil {
@@ -369,13 +358,13 @@ func (l *lifecycle) run(ctx context.Context) {
 	}
 }
 
-// cluster is the id this store belongs to; zero: none yet.
+// cluster returns the id of this store's cluster, or zero if it has none yet.
 func (l *lifecycle) cluster() hashring.ClusterID { return l.cfg.Store.Identity().Cluster }
 
-// Ring is the newest ring this node knows; nil until there is one.
+// Ring returns the newest ring this node knows, or nil.
 func (l *lifecycle) Ring() *hashring.Ring { return l.ring.Load() }
 
-// version is the newest ring version this node knows.
+// version returns the newest ring version this node knows.
 func (l *lifecycle) version() uint64 {
 	if r := l.ring.Load(); r != nil {
 		return r.Version
@@ -383,7 +372,7 @@ func (l *lifecycle) version() uint64 {
 	return 0
 }
 
-// seenAs is the id under which others see this node.
+// seenAs returns the id under which other nodes see this one.
 func (l *lifecycle) seenAs() hashring.SID {
 	if !l.guise.IsZero() {
 		return l.guise
@@ -391,7 +380,7 @@ func (l *lifecycle) seenAs() hashring.SID {
 	return l.self
 }
 
-// meta is what gossip says of this node.
+// meta returns this node's gossip metadata.
 func (l *lifecycle) meta() gossip.Meta {
 	return gossip.Meta{
 		Cluster: l.cluster(), SID: l.seenAs(), Node: l.cfg.Name, API: l.cfg.API, Peer: l.cfg.Peer, Zone: l.cfg.Zone,
@@ -399,12 +388,12 @@ func (l *lifecycle) meta() gossip.Meta {
 	}
 }
 
-// hello is how this node introduces itself on the peer port.
+// hello returns this node's handshake for the peer port.
 func (l *lifecycle) hello(minVersion, maxVersion uint16) peer.Hello {
 	return peer.Hello{Cluster: l.cluster(), SID: l.seenAs(), Node: l.cfg.Name, Boot: l.boot, Min: minVersion, Max: maxVersion}
 }
 
-// onView is gossip's OnChange.
+// onView is called when gossip's view changes.
 func (l *lifecycle) onView(*gossip.View) {
 	l.setPeers()
 	l.poke()
@@ -419,7 +408,7 @@ func (l *lifecycle) poke() {
 	}
 }
 
-// pause waits for d, or shorter when something changed; false when ctx ended.
+// pause waits for d or until the next poke. It returns false if ctx is done.
 func (l *lifecycle) pause(ctx context.Context, loop int, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -432,7 +421,7 @@ func (l *lifecycle) pause(ctx context.Context, loop int, d time.Duration) bool {
 	return true
 }
 
-// rest waits for d, whatever changes; false when ctx ended.
+// sleep waits for d, ignoring pokes. It returns false if ctx is done.
 func (l *lifecycle) rest(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -444,16 +433,16 @@ func (l *lifecycle) rest(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// sayings keeps a node that waits from saying the same thing on every try.
+// statusLog keeps a waiting node from logging the same line on every retry.
 type sayings struct {
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
-// sayingsMax bounds the table; there are a dozen things to say.
+// statusLogMax bounds the table. There are far fewer distinct messages.
 const sayingsMax = 64
 
-// say logs msg unless it was logged within Times.Say.
+// logStatus makes msg the node's Progress and logs it, at most once per Times.Log.
 func (l *lifecycle) say(level slog.Level, msg string, args ...any) {
 	l.said.mu.Lock()
 	now := time.Now()

@@ -12,34 +12,33 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// movesAtOnce is how many places a store gives or takes at a time. All share the stores'
-// pacers, so more would make each of them slower, and while one is joint its writes need
-// both stores. Fewer would leave small partitions waiting for ring changes.
+// movesAtOnce is how many places a store gives up or receives at a time. Moves share the stores' pacers,
+// so more would slow each one down and prolong its joint stage, in which writes need both stores. With
+// fewer, small partitions would mostly wait for ring changes.
 const movesAtOnce = 8
 
 // moveLimit scales movesAtOnce, which suits 64 partitions, up to 256: the same share of the
 // data moves at a time, so a join takes as many rounds of ring changes.
 func moveLimit(st *hashring.State) int { return movesAtOnce * min(max(1, len(st.Partitions)/64), 4) }
 
-// rooms is what was last heard of the disks.
+// diskCheck caches the last result of Config.Full.
 type rooms struct {
 	looked time.Time
 	full   map[hashring.SID]bool
 }
 
-// rest is the last time that there was nothing to begin. Planning costs some time on a large
-// ring, so it is done again only when something has changed, or after Room: who is silent
-// for long, and full disks, show in neither.
+// idlePlan records the inputs of the last plan that started nothing. Planning is costly on a large ring,
+// so it is repeated only when the ring or the view changes, or after Times.Disk, because neither reflects
+// long silences and full disks.
 type rest struct {
 	version uint64
 	view    *gossip.View
 	at      time.Time
 }
 
-// balance is a duty of the Raft leader: it compares the replica lists with what they should
-// be, once no new node has appeared for Quiet, and begins the most urgent changes. How a
-// move goes on is up to the store that gives the place away. Nothing is remembered: a new
-// leader plans the rest.
+// balance runs on the Raft leader. Once no new node has appeared for Times.Quiet, it compares the replica
+// lists with their targets and starts the most urgent changes. The store that gives up a place drives the
+// move from there. The plan is not stored: a new leader plans what remains.
 func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) error {
 	if !l.cfg.Rebuild || time.Since(t.changed) < l.cfg.Times.Quiet {
 		return nil
@@ -54,7 +53,7 @@ func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 	aims := hashring.Aims{Alive: view.Alive, Gone: func(sid hashring.SID) bool { return l.gone(t, view, st, sid) }, Full: func(sid hashring.SID) bool { return t.rooms.full[sid] }}
 	plan := hashring.PlanBalance(st, aims)
 	if plan.Held {
-		l.say(slog.LevelError, "so many nodes are silent that it may be the network: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
+		l.say(slog.LevelError, "so many nodes are silent that the network may be at fault: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
 			"silent_for_good", len(plan.Silent))
 	}
 	if !st.Paused && !plan.Empty() && l.cfg.Full != nil && time.Since(t.rooms.looked) >= l.cfg.Times.Room {
@@ -71,17 +70,16 @@ func (l *lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 		err = errors.Join(err, l.decree(ctx, hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: changes}}))
 	}
 	if err == nil {
-		l.log.Info("places of replica lists move", "begun", len(changes)+len(grow), "on_their_way", plan.Moving, "later", len(plan.Changes)+plan.Later-len(changes))
+		l.log.Info("replica moves started", "begun", len(changes)+len(grow), "on_their_way", plan.Moving, "later", len(plan.Changes)+plan.Later-len(changes))
 	}
 	return err
 }
 
-// begin takes of a plan what may begin now: the most urgent first, and no more than
-// moveLimit for a store; while moves are paused, only what gives one up. Changes of one
-// command are sorted by partition.
+// startable selects the changes of a plan that may start now: the most urgent first, and at most moveLimit
+// per store. While moves are paused it selects only cancellations. The changes are sorted by partition.
 //
-// Stages that change the number of owners do not count against a rebuild: they may be waiting
-// for the dead owner that it replaces.
+// Stages that change the number of owners do not count against a rebuild: they may be waiting for the dead
+// owner that it replaces.
 func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
 	busy, resizing := map[hashring.SID]int{}, map[hashring.SID]int{}
 	for p := range st.Partitions {
@@ -112,7 +110,7 @@ func begin(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hash
 		case busy[c.To]-resizing[c.To] >= moveLimit(st), c.Kind != hashring.PlaceRebuild && max(busy[c.From], busy[c.To]) >= moveLimit(st):
 		default:
 			busy[c.From]++
-			if !c.To.IsZero() { // else one store is concerned
+			if !c.To.IsZero() { // otherwise the change involves only one store
 				busy[c.To]++
 			}
 			changes = append(changes, c)
@@ -133,7 +131,7 @@ func draining(st *hashring.State, sid hashring.SID) bool {
 	return i >= 0 && st.Stores[i].State == hashring.StoreDraining
 }
 
-// endAccepted takes back what an operator has accepted once it is done.
+// endAccepted clears the operator's approval once the approved moves are done.
 func (l *lifecycle) endAccepted(ctx context.Context, st *hashring.State, plan *hashring.Plan) error {
 	if !st.Accepted || !plan.Empty() || plan.Moving+plan.Later > 0 {
 		return nil

@@ -16,17 +16,15 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// How a cluster comes to be (PROTOCOLS.md, 1.1). Every empty node waits until all --join
-// addresses have been tried once. A node that sees a cluster joins it. Where none is
-// seen and K nodes without one see each other, the one with the lowest store id, the
-// initiator, draws a set id, promises itself to the set and asks the others for their
-// promise. Once enough have given it, the initiator writes the set's id as its cluster
-// id: from that write on the cluster exists, and everybody else finds it by gossip.
-// What is enough, and who may promise what, is decided in hashring/bootstrap; here it
-// is asked, answered and written down.
+// Forming a cluster (PROTOCOLS.md, 1.1). An empty node first tries every --join address once. If it sees a
+// cluster, it joins. Otherwise, once K empty nodes see each other, the one with the lowest store id (the
+// initiator) draws a set id, promises itself to the set and asks the others to promise too. With enough
+// promises it stores the set id as its cluster id. That write creates the cluster, and the others find it
+// through gossip.
+//
+// hashring/bootstrap makes the decisions. This file sends the messages and stores the results.
 
-// expect is K: how many nodes must have said that they have no cluster; 0: never
-// make one, only join.
+// expect returns K, the number of empty nodes needed to form a cluster. 0 means join only.
 func (l *lifecycle) expect() int {
 	if l.cfg.Expect == 0 && !l.cfg.Join {
 		return 1
@@ -58,7 +56,7 @@ func (l *lifecycle) findCluster(ctx context.Context) error {
 	return nil
 }
 
-// tryCluster is one look around.
+// tryCluster makes one attempt to join or form a cluster.
 func (l *lifecycle) tryCluster(ctx context.Context, parts *lifeParts) error {
 	members := map[hashring.ClusterID][]gossip.Member{}
 	for _, m := range parts.gossip.View().Members {
@@ -89,7 +87,7 @@ func (l *lifecycle) tryJoin(ctx context.Context, id hashring.ClusterID, of []gos
 	for _, m := range of {
 		var out clusterAnswer
 		if err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out); err != nil {
-			l.say(slog.LevelWarn, "a member of a cluster is seen but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
+			l.say(slog.LevelWarn, "a cluster member is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
 			continue
 		}
 		if out.Cluster != id {
@@ -105,7 +103,7 @@ func (l *lifecycle) tryJoin(ctx context.Context, id hashring.ClusterID, of []gos
 	return nil
 }
 
-// standing is what this store has written down of the bootstrap.
+// bootstrapState returns this store's durable bootstrap state.
 func (l *lifecycle) standing() bootstrap.Store {
 	id := l.cfg.Store.Identity()
 	s := bootstrap.Store{SID: l.self, Cluster: id.Cluster}
@@ -115,13 +113,13 @@ func (l *lifecycle) standing() bootstrap.Store {
 	return s
 }
 
-// founders is this node's own list (B2).
+// founders returns this node's list of founders (B2).
 func (l *lifecycle) founders() bootstrap.Founders {
 	count, found := l.parts.Load().gossip.Founders()
 	return bootstrap.Founders{Count: count, Known: found}
 }
 
-// joinCluster makes an existing cluster this store's own.
+// joinCluster makes this store a member of an existing cluster.
 func (l *lifecycle) joinCluster(id hashring.ClusterID) error {
 	l.promise.Lock()
 	defer l.promise.Unlock()
@@ -138,11 +136,11 @@ func (l *lifecycle) joinCluster(id hashring.ClusterID) error {
 	return l.cfg.Store.SetCluster(id)
 }
 
-// tryBootstrap makes a cluster when this node is the one to do it.
+// tryBootstrap forms a cluster if this node is the initiator.
 func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) error {
 	k := l.expect()
 	if k == 0 {
-		l.say(slog.LevelInfo, "waiting for a cluster at the --join addresses; none is made without --bootstrap-expect")
+		l.say(slog.LevelInfo, "waiting for a cluster at the --join addresses; a new one is formed only with --bootstrap-expect")
 		return nil
 	}
 	var set []gossip.Member
@@ -150,7 +148,7 @@ func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) err
 		if int(m.Expect) == min(k, 255) {
 			set = append(set, m)
 		} else if m.SID != l.self && m.Expect != 0 {
-			l.say(slog.LevelWarn, "a node expects another number of nodes", "other", m.Node, "its_bootstrap_expect", m.Expect, "own", k)
+			l.say(slog.LevelWarn, "another node has a different --bootstrap-expect", "other", m.Node, "its_bootstrap_expect", m.Expect, "own", k)
 		}
 	}
 	if len(set) < k {
@@ -158,7 +156,7 @@ func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) err
 		return nil
 	}
 	if set[0].SID != l.self {
-		l.say(slog.LevelInfo, "no cluster yet: the node with the lowest store id begins one", "other", set[0].Node)
+		l.say(slog.LevelInfo, "no cluster yet: waiting for the node with the lowest store id to form one", "other", set[0].Node)
 		return nil
 	}
 	set = foundersFirst(set, l.founders())
@@ -169,17 +167,17 @@ func (l *lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) err
 	given, enough := l.gather(ctx, p, set, k)
 	if !enough {
 		f := l.founders()
-		l.say(slog.LevelInfo, "no cluster yet: not enough promises; it takes bootstrap_expect of them, and more than half of the nodes that --join "+
-			"names, this one included", "have", given, "bootstrap_expect", k, "named", f.Count, "of_them_found", len(f.Known), "set", p.Set.Short())
+		l.say(slog.LevelInfo, "no cluster yet: not enough promises; bootstrap_expect are needed, including more than half of the nodes that --join "+
+			"lists, counting this one", "have", given, "bootstrap_expect", k, "named", f.Count, "of_them_found", len(f.Known), "set", p.Set.Short())
 		return nil
 	}
 	return l.begin(p)
 }
 
-// setMax bounds a set: an identity file and a question hold no more members.
+// setMax is the largest bootstrap set that an identity file or a request may hold.
 const setMax = 255
 
-// foundersFirst puts those first whose promise is needed, and cuts the list.
+// foundersFirst moves the nodes whose promise is needed to the front and truncates the list to setMax.
 func foundersFirst(set []gossip.Member, f bootstrap.Founders) []gossip.Member {
 	slices.SortStableFunc(set, func(a, b gossip.Member) int {
 		return cmp.Compare(slices.Index(f.Known, b.SID), slices.Index(f.Known, a.SID))
@@ -187,8 +185,8 @@ func foundersFirst(set []gossip.Member, f bootstrap.Founders) []gossip.Member {
 	return set[:min(len(set), setMax)]
 }
 
-// ownSet promises this store to a set that it initiates itself; nil when it is
-// bound to another set.
+// ownSet promises this store to a set that it initiates. It returns nil if the store is bound to another
+// set.
 func (l *lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap.Promise, error) {
 	released := l.released(ctx)
 	l.promise.Lock()
@@ -201,19 +199,18 @@ func (l *lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap
 	if !own.Initiate(p, released) {
 		return nil, nil
 	}
-	if own.Promise.Set == before { // of an earlier try, perhaps before a restart; whom to ask may have changed
+	if own.Promise.Set == before { // from an earlier attempt, perhaps before a restart; the members may have changed
 		p.Set = before
 		return &p, nil
 	}
 	if err := l.cfg.Store.SetPromise(store.Promise(p)); err != nil {
 		return nil, err
 	}
-	l.log.Info("no cluster is seen: asking the other nodes to form one", "set", p.Set.Short(), "nodes", len(set))
+	l.log.Info("no cluster found: asking the other nodes to form one", "set", p.Set.Short(), "nodes", len(set))
 	return &p, nil
 }
 
-// gather asks all of set for their promise until enough have given it. given counts
-// them, this store included.
+// gather asks the members of set for promises until it has enough. given includes this store.
 func (l *lifecycle) gather(ctx context.Context, p *bootstrap.Promise, set []gossip.Member, k int) (given int, enough bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -239,7 +236,7 @@ func (l *lifecycle) gather(ctx context.Context, p *bootstrap.Promise, set []goss
 				from[m.SID] = out.Founders
 				l.compareLists(&m, out.Founders, k, len(set))
 				if count() {
-					cancel() // nobody waits for those who are slow
+					cancel() // do not wait for slow nodes
 				}
 			}
 		})
@@ -254,17 +251,17 @@ func (l *lifecycle) askPromise(ctx context.Context, m *gossip.Member, p *bootstr
 	switch {
 	case ctx.Err() != nil:
 	case errors.As(err, &refused):
-		l.say(slog.LevelWarn, "a node does not give its promise", "other", m.Node, "reason", refused.Text)
+		l.say(slog.LevelWarn, "a node refused to promise", "other", m.Node, "reason", refused.Text)
 	case err != nil:
 		l.say(slog.LevelWarn, "a node is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
 	case out.Set != p.Set:
-		l.log.Debug("a node is promised elsewhere", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
+		l.log.Debug("a node has promised another bootstrap set", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
 	}
 	return out, err
 }
 
-// compareLists says that --join lists differ, which is no harm while K is more than half
-// of all nodes (B7).
+// compareLists logs if the --join lists differ. That is harmless as long as K is more than half of all
+// nodes (B7).
 func (l *lifecycle) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k, seen int) {
 	if theirs == nil || bootstrap.Alike(l.self, l.founders(), m.SID, *theirs) {
 		return
@@ -273,12 +270,12 @@ func (l *lifecycle) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k
 	if 2*k <= seen {
 		level = slog.LevelWarn
 	}
-	l.say(level, "two nodes have different --join lists: then --bootstrap-expect must be more than half of all nodes, or two clusters may "+
-		"come of one start", "other", m.Node, "bootstrap_expect", k, "nodes_seen", seen)
+	l.say(level, "two nodes have different --join lists: --bootstrap-expect must be more than half of all nodes, or two clusters may "+
+		"form", "other", m.Node, "bootstrap_expect", k, "nodes_seen", seen)
 }
 
-// begin makes the cluster: the one write after which it exists. It must still be
-// this store's own set: a lower store id may have asked for the promise meanwhile.
+// begin creates the cluster with a single write. It first checks that the store is still promised to its
+// own set: a store with a lower id may have taken over the promise.
 func (l *lifecycle) begin(p *bootstrap.Promise) error {
 	l.promise.Lock()
 	defer l.promise.Unlock()
@@ -292,8 +289,8 @@ func (l *lifecycle) begin(p *bootstrap.Promise) error {
 	return nil
 }
 
-// resume starts the Raft group of a cluster that this store began; after a crash
-// between that write and Raft's first one it goes on here.
+// resume bootstraps the Raft group of a cluster that this store created. It also covers a crash between
+// creating the cluster and Raft's first write.
 func (l *lifecycle) resume() error {
 	own, raft := l.standing(), l.parts.Load().raft
 	if !own.Began() || l.version() > 0 || raft.HasState() {
@@ -309,12 +306,12 @@ func (l *lifecycle) onPromise(ctx context.Context, _ *lifeParts, from peer.Hello
 		return nil, err
 	}
 	if in.Set.IsZero() || len(in.Members) > setMax || !contains(in.Members, l.self) || !contains(in.Members, from.SID) {
-		return nil, fmt.Errorf("%w: a bootstrap set names both sides", errPayload)
+		return nil, fmt.Errorf("%w: a bootstrap set must include sender and receiver", errPayload)
 	}
 	founders, tells := l.founders(), from.Max >= protocolFounders
 	if !tells && !founders.AnyEnough(l.expect(), l.self, in.Members) {
-		return nil, fmt.Errorf("node %s is of a build that could found a second cluster with this promise: start nodes of one build, or "+
-			"expect more than half of all", from.Node)
+		return nil, fmt.Errorf("node %s runs an older build that could form a second cluster with this promise: run the same build on all nodes, or "+
+			"set --bootstrap-expect to more than half of them", from.Node)
 	}
 	var released bootstrap.Promise
 	if own := l.standing(); own.Bound(in.Set, from.SID) {
@@ -337,8 +334,8 @@ func (l *lifecycle) onPromise(ctx context.Context, _ *lifeParts, from peer.Hello
 	return out, nil
 }
 
-// released is this store's promise to another, if its initiator says itself that it gave
-// the set up (B5).
+// released returns this store's promise to another initiator, if that initiator confirms that it has
+// abandoned the set (B5).
 func (l *lifecycle) released(ctx context.Context) (none bootstrap.Promise) {
 	p := l.standing().Promise
 	if !p.Given() || p.Initiator == l.self {
@@ -356,7 +353,7 @@ func (l *lifecycle) released(ctx context.Context) (none bootstrap.Promise) {
 			return none
 		}
 	}
-	l.say(slog.LevelWarn, "this node is promised to a cluster being formed by a node that does not answer; start that node, or empty this "+
+	l.say(slog.LevelWarn, "this node has promised to form a cluster with a node that does not answer; start that node, or empty this "+
 		"node's data directory, which holds no data yet", "initiator", p.Initiator.Short(), "other", m.Node, "peer", m.Peer)
 	return none
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// protocolChanges is the protocol version of nodes that read ring changes.
+// protocolChanges is the first protocol version that accepts incremental ring changes.
 const protocolChanges = 8
 
-// ringChanges are the newest changes of this node's ring, each from the ring before it, for
-// nodes that are only a little behind. Beyond a part of what the whole state takes they are
-// not worth keeping.
+// ringChanges holds the most recent incremental changes of the ring, for nodes that are only slightly
+// behind. Their total size is limited to a fraction of the full state's.
 type ringChanges struct {
 	mu    sync.Mutex
 	steps []ringStep
@@ -26,7 +25,7 @@ type ringStep struct {
 	change   []byte
 }
 
-// add follows a ring that comes after known; nil: the change to it is not told.
+// add records the change from known to r. A nil change clears the history.
 func (c *ringChanges) add(known, r *hashring.Ring, change []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +41,7 @@ func (c *ringChanges) add(known, r *hashring.Ring, change []byte) {
 	c.steps = slices.Delete(c.steps, 0, gone)
 }
 
-// since gives the changes for a node that has ring version have; nil: it needs the whole.
+// since returns the changes after version have, or nil if the full state is needed.
 func (c *ringChanges) since(have uint64) (changes [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,31 +57,31 @@ func (c *ringChanges) since(have uint64) (changes [][]byte) {
 	return changes
 }
 
-// changeTo gives the change from known to r, where it may be told and saved; else nil.
+// changeTo encodes the change from known to r. It returns nil if the full state must be used.
 func (l *lifecycle) changeTo(known, r *hashring.Ring) []byte {
 	if known == nil || known.Feature < hashring.FeatureMoves {
 		return nil
 	}
 	change, err := r.Change(known)
 	if err != nil {
-		l.log.Error("a ring change is saved and sent as a whole state", "error", err)
+		l.log.Error("cannot encode a ring change; saving and sending the full state", "error", err)
 		return nil
 	}
 	return change
 }
 
-// ringNews brings one ring to other nodes, as changes where they know one of late.
+// ringUpdate sends one ring to other nodes, incrementally to those that have a recent version.
 type ringNews struct {
 	l     *lifecycle
 	ring  *hashring.Ring
-	whole func() ([]byte, error) // the state, encoded when it is first needed
+	whole func() ([]byte, error) // encodes the full state on first use
 }
 
 func (l *lifecycle) news(r *hashring.Ring) *ringNews {
 	return &ringNews{l, r, sync.OnceValues(func() ([]byte, error) { return hashring.EncodeState(r.State) })}
 }
 
-// tell gives the ring version that m then has.
+// tell sends the ring to m and returns m's resulting ring version.
 func (n *ringNews) tell(ctx context.Context, m *gossip.Member) (version uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.l.cfg.Times.Push)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// lifeMethods serves the control calls of the lifecycle.
+// handlers maps each control method to its handler.
 var lifeMethods = map[string]func(*lifecycle, context.Context, *lifeParts, peer.Hello, []byte) (versioned, error){
 	methodCluster:  (*lifecycle).onCluster,
 	methodPromise:  (*lifecycle).onPromise,
@@ -27,7 +27,7 @@ var lifeMethods = map[string]func(*lifecycle, context.Context, *lifeParts, peer.
 // handles tells whether method is one of the lifecycle's.
 func (l *lifecycle) handles(method string) bool { return lifeMethods[method] != nil }
 
-// control is the peer transport's Control for those methods.
+// control serves a control call from another node.
 func (l *lifecycle) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
 	serve := lifeMethods[method]
 	if serve == nil {
@@ -38,7 +38,7 @@ func (l *lifecycle) control(ctx context.Context, from peer.Hello, method string,
 		return nil, errStarting
 	}
 	switch method {
-	case methodCluster, methodRing, methodSurvey: // a store that is refused learns from these that it was rolled back
+	case methodCluster, methodRing, methodSurvey: // a refused store needs these to learn that it was rolled back
 	default:
 		if err := l.check(from); err != nil {
 			return nil, fmt.Errorf("%s: %w", method, err)
@@ -54,13 +54,13 @@ func (l *lifecycle) control(ctx context.Context, from peer.Hello, method string,
 // member refuses calls from outside the cluster.
 func (l *lifecycle) member(from peer.Hello) error {
 	if own := l.cluster(); own.IsZero() || from.Cluster != own {
-		return fmt.Errorf("node %s of cluster %s is no member of %s", from.Node, from.Cluster, own)
+		return fmt.Errorf("node %s of cluster %s is not a member of %s", from.Node, from.Cluster, own)
 	}
 	return nil
 }
 
-// check is the peer transport's Check: an older start of a store than the newest
-// one seen was rolled back or cloned (D6).
+// check refuses a peer whose store is retired, or whose boot count is below the newest one seen, which
+// means that it was rolled back or cloned (D6).
 func (l *lifecycle) check(h peer.Hello) error {
 	if r := l.ring.Load(); r != nil && h.Cluster == r.Cluster {
 		if st, ok := r.Store(h.SID); ok {
@@ -80,7 +80,7 @@ func (l *lifecycle) check(h peer.Hello) error {
 	return nil
 }
 
-// isMember tells whether the ring knows a store. Before there is a ring nobody is one.
+// isMember reports whether there is a ring and it lists the store.
 func (l *lifecycle) isMember(sid hashring.SID) bool {
 	r := l.ring.Load()
 	if r == nil {
@@ -94,11 +94,11 @@ func olderBoot(sid hashring.SID, boot, newest uint64) error {
 	return fmt.Errorf("boot %d of store %s is below %d, the newest seen: it was rolled back or cloned", boot, sid.Short(), newest)
 }
 
-// seenMax bounds the memory of processes seen; a cluster is a handful of nodes.
+// seenMax bounds the tables of processes and verdicts, far above any cluster's size.
 const seenMax = 1024
 
-// sight remembers the process that runs a store, and refuses a second one under
-// one boot count, which only a copy or a restored image can have.
+// recordProcess remembers which process runs a store. It refuses a second process with the same boot
+// count, which must be running a copy or a restored image.
 func (l *lifecycle) sight(h peer.Hello, in *clusterAsk) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,8 +119,8 @@ func (l *lifecycle) sight(h peer.Hello, in *clusterAsk) error {
 	return nil
 }
 
-// take accepts a start of a store of this cluster, or says why not. What is refused
-// leaves no trace: a copy must not count as the newest seen.
+// acceptStart accepts or refuses a peer's start. A refused start is not recorded, so a copy never counts
+// as the newest start seen.
 func (l *lifecycle) take(h peer.Hello, in *clusterAsk) error {
 	if err := errors.Join(l.check(h), l.lineage(h, in)); err != nil {
 		return err
@@ -155,8 +155,8 @@ func (l *lifecycle) onCluster(_ context.Context, parts *lifeParts, from peer.Hel
 	return out, nil
 }
 
-// remote commands: what another node may have the leader commit. Clusters and
-// first rings are made by the leader itself.
+// remoteKinds are the commands that other nodes may propose to the leader. The rest, such as creating the
+// cluster and its first ring, come only from the leader itself.
 var remoteKinds = map[hashring.CommandKind]bool{
 	hashring.KindRegister: true, hashring.KindCreateBucket: true, hashring.KindUpdateBucket: true,
 	hashring.KindDeleteBucket: true, hashring.KindSetStoreState: true, hashring.KindSetFeature: true,
@@ -174,7 +174,7 @@ func (l *lifecycle) onPropose(ctx context.Context, parts *lifeParts, from peer.H
 		return nil, err
 	}
 	if !remoteKinds[c.Kind] {
-		return nil, fmt.Errorf("command %s is not taken from another node", c.Kind)
+		return nil, fmt.Errorf("command %s is not accepted from another node", c.Kind)
 	}
 	if err := ownAffair(&c, from.SID, parts.gossip.View(), l.ring.Load()); err != nil {
 		return nil, err
@@ -192,9 +192,8 @@ func (l *lifecycle) onPropose(ctx context.Context, parts *lifeParts, from peer.H
 	return proposed(st, err)
 }
 
-// ownAffair refuses what a store may not say of another: that it has started or takes
-// a place, or that it is full, which its source, a full owner, says (E13); and a
-// replacement of a store that this node sees alive.
+// authorize checks that the sender may propose c. A store may register only itself, and may not replace a
+// store that this node sees alive. Only a full owner may declare another store full (E13).
 func ownAffair(c *hashring.Command, from hashring.SID, v *gossip.View, r *hashring.Ring) error {
 	about := from
 	switch c.Kind {
@@ -202,7 +201,7 @@ func ownAffair(c *hashring.Command, from hashring.SID, v *gossip.View, r *hashri
 		about = c.Register.Store.SID
 	case hashring.KindReplaceStore:
 		if about = c.ReplaceStore.Store.SID; v.Alive(c.ReplaceStore.Old) {
-			return fmt.Errorf("store %s, to be replaced, is alive", c.ReplaceStore.Old.Short())
+			return fmt.Errorf("store %s is alive and cannot be replaced", c.ReplaceStore.Old.Short())
 		}
 	case hashring.KindFilled:
 		if r == nil {
@@ -210,20 +209,20 @@ func ownAffair(c *hashring.Command, from hashring.SID, v *gossip.View, r *hashri
 		}
 		for _, pl := range c.Filled.Places {
 			if role, owner := r.Role(pl.Partition, from); pl.SID == from || !owner || role != hashring.Full {
-				return fmt.Errorf("store %s is no full owner of partition %d and cannot have filled store %s", from.Short(), pl.Partition, pl.SID.Short())
+				return fmt.Errorf("store %s is not a full owner of partition %d and cannot have filled store %s", from.Short(), pl.Partition, pl.SID.Short())
 			}
 		}
 	case hashring.KindPlaces:
 		return ownPlaces(c.Places, from, r)
 	}
 	if about != from {
-		return fmt.Errorf("%s: store %s speaks for store %s", c.Kind, from.Short(), about.Short())
+		return fmt.Errorf("%s: store %s may not act for store %s", c.Kind, from.Short(), about.Short())
 	}
 	return nil
 }
 
-// ownPlaces does the same for places: who gives one away says how far it is, who has left
-// that it has dropped what it held, and a full owner that another store has handed over.
+// authorizePlaces is authorize for place changes. A store reports its own progress in giving up a place
+// and dropping the data. A full owner reports that another store has handed over.
 func ownPlaces(c *hashring.Places, from hashring.SID, r *hashring.Ring) error {
 	for i := range c.Changes {
 		ch, own := &c.Changes[i], true
@@ -238,20 +237,20 @@ func ownPlaces(c *hashring.Places, from hashring.SID, r *hashring.Ring) error {
 			own = ch.From != from && owner && role == hashring.Full
 		}
 		if !own {
-			return fmt.Errorf("partition %d: store %s cannot say %s of store %s", ch.Partition, from.Short(), ch.Kind, ch.From.Short())
+			return fmt.Errorf("partition %d: store %s may not report %s for store %s", ch.Partition, from.Short(), ch.Kind, ch.From.Short())
 		}
 	}
 	return nil
 }
 
-// proposed turns the Raft group's answer into the call's.
+// proposed converts the result of a Raft proposal to a response.
 func proposed(st *hashring.State, err error) (versioned, error) {
 	out := proposeAnswer{head: head{lifeFormat}}
 	var not *ringraft.NotLeaderError
 	switch {
 	case err == nil:
 		if out.State, err = hashring.EncodeState(st); err != nil {
-			out.Unknown = err.Error() // it is committed, but cannot be shown
+			out.Unknown = err.Error() // committed, but the state cannot be sent
 		}
 	case errors.As(err, &out.Refusal):
 	case errors.As(err, &not):
@@ -277,7 +276,7 @@ func (l *lifecycle) onRing(ctx context.Context, parts *lifeParts, from peer.Hell
 	return l.ringAnswer(in.Have, from.Max)
 }
 
-// ringAnswer carries the state, or the changes to it, only when it is newer than have.
+// ringResponse builds a response. It includes the state or its changes only if they are newer than have.
 func (l *lifecycle) ringAnswer(have uint64, protocol uint16) (versioned, error) {
 	out := ringAnswer{head: head{lifeFormat}}
 	out.Leader, out.LeaderAt = l.leader()
@@ -306,7 +305,7 @@ func (l *lifecycle) onRingPush(_ context.Context, _ *lifeParts, from peer.Hello,
 	}
 	if len(in.Changes) > 0 {
 		if err := l.follow(in.Changes); err != nil {
-			l.log.Debug("ring changes not followed", "from", from.Node, "error", err) // the answer tells what is known
+			l.log.Debug("ring changes not applied", "from", from.Node, "error", err) // the response carries this node's version
 		}
 	} else {
 		st, err := hashring.DecodeState(in.State)

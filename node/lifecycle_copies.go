@@ -12,18 +12,17 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// One store, one process (D6b). A data directory that was copied, by a machine image, a
-// cloned disk or a snapshot, goes on where the original was: with the same ids, and where
-// the store is alone in its ring, with a Raft group of its own, whose only voter it is.
-// Nothing that the copy has written down tells it from the original. So before a start is
-// registered it asks, wherever its store may run, whether another process does. One of
-// the two ends and says what to do.
+// One store, one process (D6b). A data directory copied by a machine image, a cloned disk or a snapshot
+// has the same ids as the original. If the store is alone in its ring, the copy even has a working Raft
+// group. Nothing on disk distinguishes the two. So before a start registers, it asks every address where
+// its store may be running. If there are two processes, one of them exits with instructions for the
+// operator.
 
-// process is one run of a store, as its peers tell them apart.
+// process identifies one run of a store.
 type process struct {
 	Run     hashring.SID `json:"run"`
-	Serving bool         `json:"serving"` // confirmed: clients may have been answered
-	Home    bool         `json:"home"`    // where the ring has the store
+	Serving bool         `json:"serving"` // confirmed, so it may have answered clients
+	Home    bool         `json:"home"`    // runs at the store's registered address
 	BeganMS int64        `json:"began_ms"`
 }
 
@@ -31,9 +30,9 @@ func (l *lifecycle) process() process {
 	return process{Run: l.runID, Serving: l.confirmed.Load(), Home: l.registered().Peer == l.cfg.Peer, BeganMS: l.began.UnixMilli()}
 }
 
-// yields tells which of two processes of one store has to end: p, when the other serves
-// already, or is where the store is registered, or began earlier. Both sides compare the
-// same values, so that one goes on.
+// yields reports whether p must exit in favour of other. A process that already serves wins, then the one
+// at the registered address, then the older one. Both sides compare the same values, so one of them
+// continues.
 func (p process) yields(other process) bool {
 	switch {
 	case p.Serving != other.Serving:
@@ -46,7 +45,7 @@ func (p process) yields(other process) bool {
 	return p.Run.Compare(other.Run) > 0
 }
 
-// CopyError ends a process whose store another one runs.
+// copyError stops a process because another one runs the same store.
 type CopyError struct {
 	Store    hashring.SID
 	At       string // peer address of the other process
@@ -56,16 +55,16 @@ type CopyError struct {
 func (e *CopyError) Error() string {
 	kept := ""
 	if e.Answered {
-		kept = " Both have answered clients: what only this one was told is in its data directory and nowhere else, so keep that until you have compared."
+		kept = " Both have answered clients: writes that only this one received exist only in its data directory, so keep it until you have compared the two."
 	}
 	return fmt.Sprintf("another process runs this store: %s is also at %s, so one of the two data directories is a copy (a machine image, a cloned disk, "+
-		"a restored snapshot).%s To make this machine a node of its own, start it with an empty data directory and the addresses of the others in --join. "+
-		"If this directory is the one to go on with, stop the other process first", e.Store, e.At, kept)
+		"a restored snapshot).%s To make this machine a separate node, start it with an empty data directory and the other nodes' addresses in --join. "+
+		"To continue with this directory instead, stop the other process first", e.Store, e.At, kept)
 }
 
-// makeSure returns once no other process runs this store, as far as can be seen. Until
-// then its peers do not hear of this start and its Raft streams are cut: they would take
-// it for the store's newest, and its votes for the original's.
+// ensureSole returns once no other process can be found running this store. Until then the node does not
+// contact its peers and its Raft streams are cut. Otherwise peers would mistake this start for the store's
+// newest, and its votes for the original's.
 func (l *lifecycle) makeSure(ctx context.Context) error {
 	if l.sole.Load() {
 		return nil
@@ -81,7 +80,7 @@ func (l *lifecycle) makeSure(ctx context.Context) error {
 
 func (l *lifecycle) awaitSole(ctx context.Context) error {
 	parts := l.parts.Load()
-	if l.soleStore() { // nobody else keeps count of its starts: those who might run it must be heard first
+	if l.soleStore() { // no peer tracks this store's starts, so look for copies at the --join addresses first
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -96,21 +95,21 @@ func (l *lifecycle) awaitSole(ctx context.Context) error {
 		case l.process().yields(*other):
 			return &CopyError{Store: l.self, At: at}
 		}
-		l.say(slog.LevelWarn, "another process runs a copy of this store and began later; waiting for it to end", "store", l.self.Short(), "peer", at)
+		l.say(slog.LevelWarn, "another process runs a copy of this store and started later; waiting for it to exit", "store", l.self.Short(), "peer", at)
 		if !l.rest(ctx, l.cfg.Times.Poll) {
 			return ctx.Err()
 		}
 	}
 }
 
-// soleStore tells whether the ring known here has no other store.
+// soleStore reports whether the known ring has no other store.
 func (l *lifecycle) soleStore() bool {
 	r := l.ring.Load()
 	return r == nil || !slices.ContainsFunc(r.Stores, func(st hashring.Store) bool { return st.SID != l.self && st.State != hashring.StoreRetired })
 }
 
-// watchCopies looks for a second process that was not seen when this one started. Once a
-// start is confirmed in a ring with other stores, these tell (D6).
+// watchCopies looks for a second process that was not visible at start-up. Once a start is confirmed in a
+// ring with other stores, they detect copies instead (D6).
 func (l *lifecycle) watchCopies(ctx context.Context) error {
 	if len(l.parts.Load().gossip.Copies()) == 0 || l.confirmed.Load() && !l.soleStore() {
 		return nil
@@ -126,8 +125,8 @@ func (l *lifecycle) watchCopies(ctx context.Context) error {
 	return nil
 }
 
-// otherProcess asks where the store is registered, and where gossip says it is, who runs
-// it there. Nil: nobody, or this very process under another address.
+// otherProcess looks for another process running this store, at its registered address and at those that
+// gossip reports. It returns nil if there is none.
 func (l *lifecycle) otherProcess(ctx context.Context) (found *process, at string) {
 	addrs := l.parts.Load().gossip.Copies()
 	if st := l.registered(); st.Peer != "" {
@@ -153,18 +152,18 @@ func (l *lifecycle) otherProcess(ctx context.Context) (found *process, at string
 	return found, at
 }
 
-// processAt is the process that runs this store at addr, if another one does.
+// processAt returns the process that runs this store at addr, or nil if there is none or it is this one.
 func (l *lifecycle) processAt(ctx context.Context, addr string) *process {
 	var out clusterAnswer
 	err := l.ask(ctx, addr, methodCluster, l.introduction(), &out)
 	var no *peer.RefusedError
 	switch {
 	case errors.As(err, &no) && no.Remote.SID == l.self:
-		return &process{Serving: !l.confirmed.Load()} // it knows a later start of the store, or this node does
+		return &process{Serving: !l.confirmed.Load()} // one of the two knows a later start of the store
 	case err != nil || out.SID != l.self:
 		return nil
 	case out.Process == nil:
-		return &process{Serving: !l.confirmed.Load()} // of an older build, which does not yield
+		return &process{Serving: !l.confirmed.Load()} // an older build, which never yields
 	case out.Process.Run == l.runID:
 		return nil
 	}

@@ -11,33 +11,33 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// lifeJudge turns what stores say of strong partitions into changes of the ring state;
-// strong.Judge in production.
+// controller is the failover controller: it turns the stores' reports on strong partitions into ring
+// changes.
 type lifeJudge interface {
 	Take(now time.Duration, w strong.Word)
 	Move(now time.Duration, p uint32, to hashring.SID)
-	// Changes are one command; Next is when to ask again if nothing is heard, 0: then only.
+	// Changes returns the contents of one command. Next returns when to call it again if no report
+	// arrives, or 0 if there is no need.
 	Changes(now time.Duration, st *hashring.State, alive func(hashring.SID) bool) []hashring.StrongChange
 	Next() time.Duration
 }
 
 const (
-	// judgeGather is how long the leader lets words gather once one has come: primaries
-	// that activate together then go together, each command being a commit, and a state
-	// that every node computes anew.
+	// failoverGather is how long the leader waits for more reports after the first. Primaries that
+	// activate together then share a command, which costs a commit and a new ring on every node.
 	judgeGather = 3 * time.Millisecond
-	// judgeIdle is how long the judge may sit without anything new: the ring state and
-	// who is alive may have changed.
+	// failoverIdle is how often the controller runs without new reports, to notice changes of the ring
+	// state and of liveness.
 	judgeIdle = 250 * time.Millisecond
-	// judgeRest is the pause after a commit: every node computes what follows of a new
-	// state, so that a store that comes back must not cause a hundred of them a second.
+	// failoverPause is the pause after a commit. Every node processes each new state, so a returning store
+	// must not cause a hundred of them per second.
 	judgeRest = 15 * time.Millisecond
-	// judgeMax bounds the wait for one commit; the judge then looks again.
+	// failoverTimeout bounds the wait for one commit.
 	judgeMax = 5 * time.Second
 )
 
-// bench is where one leadership's judge hears words. Its judge knows nothing of what
-// former leaders have heard: shards say again what still holds.
+// failoverSession runs the failover controller for one term of Raft leadership. It inherits no reports
+// from earlier leaders: shards repeat those that still apply.
 type bench struct {
 	began time.Time
 	mu    sync.Mutex
@@ -50,7 +50,7 @@ func newBench(j lifeJudge) *bench {
 	return &bench{began: time.Now(), judge: j, wake: make(chan struct{}, 1)}
 }
 
-// tell gives the judge something new; false: the leadership is over.
+// tell calls f with the controller and wakes the loop. It returns false if the session has ended.
 func (b *bench) tell(f func(now time.Duration, j lifeJudge)) bool {
 	b.mu.Lock()
 	over := b.over
@@ -76,7 +76,7 @@ func (b *bench) hear(said []strong.Word) bool {
 	})
 }
 
-// changes asks the judge, and gives how long it may be left alone if nothing is heard.
+// changes returns the controller's decisions, and how long to wait if no report arrives.
 func (b *bench) changes(st *hashring.State, alive func(hashring.SID) bool) (changes []hashring.StrongChange, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -94,9 +94,9 @@ func (b *bench) end() {
 	b.mu.Unlock()
 }
 
-// judgeLoop commits what the judge finds, at once when words come and now and then
-// without any, while this node leads the Raft group. Nothing waits for the new state to
-// reach every node: a node that hangs must not hold up the failover of the next ones.
+// failoverLoop commits the controller's decisions while this node is the Raft leader. It runs when reports
+// arrive, and periodically. It does not wait for a new state to reach every node, so a hung node cannot
+// delay later failovers.
 func (l *lifecycle) judgeLoop(ctx context.Context) {
 	b := newBench(l.cfg.Judge())
 	l.bench.Store(b)
@@ -113,7 +113,7 @@ func (l *lifecycle) judgeLoop(ctx context.Context) {
 			continue
 		}
 		if err := l.judged(ctx, changes); err != nil {
-			l.say(slog.LevelWarn, "changes of strong partitions are not committed yet", "changes", len(changes), "error", err)
+			l.say(slog.LevelWarn, "changes to strong partitions are not committed yet", "changes", len(changes), "error", err)
 			if !l.rest(ctx, l.cfg.Times.Word) {
 				return
 			}
@@ -125,7 +125,7 @@ func (l *lifecycle) judgeLoop(ctx context.Context) {
 	}
 }
 
-// waits returns when words have come and gathered, or after at most; false: ctx ended.
+// waits returns shortly after a report arrives, or after most. It returns false if ctx is done.
 func (b *bench) waits(ctx context.Context, most time.Duration) bool {
 	t := time.NewTimer(most)
 	defer t.Stop()
@@ -145,8 +145,8 @@ func (b *bench) waits(ctx context.Context, most time.Duration) bool {
 	return true
 }
 
-// judged commits changes and sends the new state on its way. That all of them are
-// outdated is no error: somebody was faster.
+// commitStrong commits changes and starts pushing the new state. It is not an error if another command has
+// made them all obsolete.
 func (l *lifecycle) judged(ctx context.Context, changes []hashring.StrongChange) error {
 	ctx, cancel := context.WithTimeout(ctx, judgeMax)
 	defer cancel()
@@ -165,8 +165,8 @@ func (l *lifecycle) judged(ctx context.Context, changes []hashring.StrongChange)
 	return nil
 }
 
-// tellJudged logs what was changed, by kind: what a primary lost aloud, the rest, which
-// goes its usual way, for those who look closely.
+// logStrong logs the number of changes by kind: at info level if they include a new primary or an abort,
+// otherwise at debug level.
 func (l *lifecycle) tellJudged(changes []hashring.StrongChange, took time.Duration) {
 	kinds := map[hashring.StrongKind]int{}
 	for i := range changes {
@@ -185,8 +185,8 @@ func (l *lifecycle) tellJudged(changes []hashring.StrongChange, took time.Durati
 	l.log.Log(context.Background(), level, "strong partitions changed", args...)
 }
 
-// aliveOrSelf is gossip's opinion of a store, and of itself a node knows: one that leads
-// the group with a store that must not serve can name that for nothing.
+// aliveOrSelf reports whether gossip sees a store alive. This node's own store counts as alive unless it
+// is unfit, so a Raft leader never assigns a role to its own unfit store.
 func (l *lifecycle) aliveOrSelf(sid hashring.SID) bool {
 	if sid == l.self {
 		return l.unfit() == nil

@@ -35,23 +35,23 @@ func (l *lifecycle) leadLoop(ctx context.Context) {
 	}
 }
 
-// firstFeature is the feature level of a new cluster; it rises as soon as every
-// store speaks more.
+// firstFeature is the feature level of a new cluster. It rises as soon as every store supports a higher
+// one.
 const firstFeature = 1
 
-// term is what one leadership remembers.
+// term is the state kept during one term of Raft leadership.
 type term struct {
 	began   time.Time
-	changed time.Time                  // when the nodes seen last became more
+	changed time.Time                  // when a new node last appeared
 	nodes   map[hashring.SID]bool      // ever seen alive in this term
-	alive   map[hashring.SID]time.Time // when last seen so
+	alive   map[hashring.SID]time.Time // when each was last seen alive
 	rooms   rooms
 	rest    rest
 }
 
-// duties is the leader's work: the cluster's first command, the first ring, the
-// voters, the feature level. Each is a comparison of what is with what should be,
-// so a new leader goes on wherever the old one stopped.
+// duties does the leader's work: initializing the cluster, creating the first ring, raising the feature
+// level, balancing, and choosing voters. Each task compares the actual state with the desired one, so a
+// new leader continues where the old one stopped.
 func (l *lifecycle) duties(ctx context.Context) {
 	l.log.Info("this node leads the Raft group")
 	defer l.log.Info("this node no longer leads the Raft group")
@@ -70,7 +70,7 @@ func (l *lifecycle) duties(ctx context.Context) {
 	for raft.IsLeader() && ctx.Err() == nil {
 		t.look(l.parts.Load().gossip.View())
 		if err := l.duty(ctx, t, raft.State()); err != nil && ctx.Err() == nil {
-			l.say(slog.LevelWarn, "a duty of the Raft leader is not done yet", "error", err)
+			l.say(slog.LevelWarn, "a task of the Raft leader failed; retrying", "error", err)
 		}
 		if !l.rest(ctx, l.cfg.Times.Poll) {
 			return
@@ -78,7 +78,7 @@ func (l *lifecycle) duties(ctx context.Context) {
 	}
 }
 
-// look notes who is alive.
+// observe records which nodes are alive.
 func (t *term) look(v *gossip.View) {
 	now := time.Now()
 	for _, m := range v.Members {
@@ -107,7 +107,7 @@ func (l *lifecycle) duty(ctx context.Context, t *term, st *hashring.State) error
 	return errors.Join(l.noteSilence(ctx, t, st), l.balance(ctx, t, st), l.reconcile(ctx, t, st))
 }
 
-// decree commits a command that may have been committed before.
+// ensure commits a command. It also succeeds if the command has already taken effect.
 func (l *lifecycle) decree(ctx context.Context, c hashring.Command) error {
 	if _, err := l.propose(ctx, c); err != nil && !errors.Is(err, hashring.ErrSame) {
 		return err
@@ -115,8 +115,8 @@ func (l *lifecycle) decree(ctx context.Context, c hashring.Command) error {
 	return nil
 }
 
-// firstRing shares the partitions among all registered live stores, once no new
-// node has appeared for Quiet and everybody seen is registered, or at QuietMax.
+// firstRing distributes the partitions among the registered live stores. It waits until every visible node
+// is registered and none has appeared for Times.Quiet, but no longer than Times.QuietMax.
 func (l *lifecycle) firstRing(ctx context.Context, t *term, st *hashring.State) error {
 	now := time.Now()
 	view := l.parts.Load().gossip.View()
@@ -135,12 +135,12 @@ func (l *lifecycle) firstRing(ctx context.Context, t *term, st *hashring.State) 
 	late := now.Sub(t.began) >= l.cfg.Times.QuietMax
 	quiet := waiting == 0 && now.Sub(t.changed) >= l.cfg.Times.Quiet
 	if len(stores) == 0 || !late && !quiet {
-		l.say(slog.LevelInfo, "waiting for nodes before the first ring is made", "registered", len(stores), "not_yet", waiting)
+		l.say(slog.LevelInfo, "waiting for nodes before creating the first ring", "registered", len(stores), "not_yet", waiting)
 		return nil
 	}
 	if !late && l.votersDue(t, st) != nil {
-		// First those who vote: a cluster with a ring is ready, and one whose only voter
-		// dies then elects nobody, until that node comes back.
+		// Add the voters first. A cluster with a ring counts as ready, but if its only voter dies it
+		// cannot elect a leader until that node returns.
 		ctx, cancel := context.WithDeadline(ctx, t.began.Add(l.cfg.Times.QuietMax))
 		defer cancel()
 		return l.reconcile(ctx, t, st)
@@ -148,12 +148,12 @@ func (l *lifecycle) firstRing(ctx context.Context, t *term, st *hashring.State) 
 	err := l.decree(ctx, hashring.Command{Kind: hashring.KindFirstRing,
 		FirstRing: &hashring.FirstRing{Partitions: l.cfg.Partitions, Stores: stores}})
 	if err == nil {
-		l.log.Info("the first ring is made", "partitions", l.cfg.Partitions, "stores", len(stores), "replicas", min(st.Replicas, len(stores)))
+		l.log.Info("created the first ring", "partitions", l.cfg.Partitions, "stores", len(stores), "replicas", min(st.Replicas, len(stores)))
 	}
 	return err
 }
 
-// featureLevel is the highest level that every store in service speaks.
+// featureLevel returns the highest level that every store in service supports.
 func featureLevel(st *hashring.State) uint16 {
 	level := ^uint16(0)
 	for i := range st.Stores {
@@ -177,14 +177,13 @@ func (l *lifecycle) reconcile(ctx context.Context, t *term, st *hashring.State) 
 	defer cancel()
 	err := l.parts.Load().raft.ReconcileVoters(ctx, want, l.peerAddr)
 	if err == nil {
-		l.log.Info("voters of the Raft group", "voters", len(want))
+		l.log.Info("changed the voters of the Raft group", "voters", len(want))
 	}
 	return err
 }
 
-// votersDue are the voters that the Raft group should have and does not; nil: nothing is
-// to be done, or can be. A voter keeps its vote until it has been away for VoterPatience;
-// a newcomer must be alive now.
+// votersDue returns the desired voters, or nil if no change is needed or possible. A voter keeps its vote
+// until it has been down for Times.VoterPatience. A new voter must be alive.
 func (l *lifecycle) votersDue(t *term, st *hashring.State) []hashring.SID {
 	parts := l.parts.Load()
 	view, current := parts.gossip.View(), parts.raft.Voters()
@@ -199,7 +198,7 @@ func (l *lifecycle) votersDue(t *term, st *hashring.State) []hashring.SID {
 	}
 	for _, sid := range want {
 		if !contains(current, sid) && !view.Alive(sid) {
-			return nil // too few are alive; nobody is given up for a store that is away
+			return nil // too few are alive; never swap a voter for a store that is down
 		}
 	}
 	return want

@@ -13,20 +13,20 @@ import (
 	"github.com/quoratedb/quorate/hashring/bootstrap"
 )
 
-// Control calls of the lifecycle. Payloads are JSON with a version; unknown
-// members and versions are refused, like anything after the value.
+// Control calls. Payloads are versioned JSON. Unknown fields, unknown versions and trailing data are
+// refused.
 const (
-	methodCluster  = "cluster"   // who are you, in which cluster, and do you take me
-	methodPromise  = "promise"   // join my bootstrap set
-	methodPropose  = "propose"   // commit this ring command, if you lead
-	methodRing     = "ring"      // the ring state, if it is newer than mine
-	methodRingPush = "ring-push" // here is a newer ring state
+	methodCluster  = "cluster"   // exchange identities and ask the receiver to accept the caller's start
+	methodPromise  = "promise"   // ask the receiver to join the caller's bootstrap set
+	methodPropose  = "propose"   // ask the leader to commit a ring command
+	methodRing     = "ring"      // fetch the ring state if it is newer than the caller's
+	methodRingPush = "ring-push" // deliver a newer ring state
 )
 
-// lifeFormat is the version of all lifecycle payloads.
+// payloadFormat is the version of all payloads of this package.
 const lifeFormat = 1
 
-// head is the version member that every payload begins with.
+// head is the version field that begins every payload.
 type head struct {
 	V int `json:"v"`
 }
@@ -35,18 +35,18 @@ func (h head) format() int { return h.V }
 
 type versioned interface{ format() int }
 
-// clusterAsk introduces the asker.
+// clusterRequest introduces the caller.
 type clusterAsk struct {
 	head
 	Boot uint64       `json:"boot"`
-	Run  hashring.SID `json:"run"` // of the asker's process
-	// Starts are the nonces that the asker remembers as its own, the present one last,
-	// and Ring the version of the ring it knows (D6). Not sent below FeatureNonce.
+	Run  hashring.SID `json:"run"` // identifies the caller's process
+	// Starts holds the nonces of the caller's starts, the current one last, and Ring its ring version
+	// (D6). Not sent below FeatureNonce.
 	Starts []uint64 `json:"starts,omitempty"` // at most store.MaxStarts
 	Ring   uint64   `json:"ring,omitempty"`
 }
 
-// clusterAnswer says who answers and what it thinks of the asker.
+// clusterResponse identifies the receiver and says whether it accepts the caller.
 type clusterAnswer struct {
 	head
 	SID       hashring.SID       `json:"sid"`
@@ -55,46 +55,45 @@ type clusterAnswer struct {
 	Set       hashring.SID       `json:"set"`       // promised bootstrap set
 	Initiator hashring.SID       `json:"initiator"` // of that set
 	Ring      uint64             `json:"ring"`
-	Leader    hashring.SID       `json:"leader"` // as it knows
+	Leader    hashring.SID       `json:"leader"` // as far as the receiver knows
 	LeaderAt  string             `json:"leader_at"`
-	Voters    []hashring.SID     `json:"voters,omitempty"` // when it votes itself
+	Voters    []hashring.SID     `json:"voters,omitempty"` // set only by a voter
 	Refused   string             `json:"refused,omitempty"`
-	// Process is the one that answers. Not sent below protocolFounders.
+	// Process describes the receiver. Not sent below protocolFounders.
 	Process *process `json:"process,omitempty"`
 }
 
-// promiseAsk asks for a promise to one bootstrap set, whose id is the cluster's
-// id should it come to be.
+// promiseRequest asks for a promise to a bootstrap set. The set's id becomes the cluster id.
 type promiseAsk struct {
 	head
 	Set     hashring.SID   `json:"set"`
 	Members []hashring.SID `json:"members"`
 }
 
-// promiseAnswer: promised when both ids are the asked set's.
+// promiseResponse grants the promise if Set and Initiator match the request.
 type promiseAnswer struct {
 	head
-	Cluster   hashring.ClusterID `json:"cluster"` // not zero: join this instead
+	Cluster   hashring.ClusterID `json:"cluster"` // if not zero, join this cluster instead
 	Set       hashring.SID       `json:"set"`
 	Initiator hashring.SID       `json:"initiator"`
-	// Founders of the node that answers (B2). Not sent below protocolFounders.
+	// Founders is the receiver's list (B2). Not sent below protocolFounders.
 	Founders *bootstrap.Founders `json:"founders,omitempty"`
 }
 
-// protocolFounders is the protocol version of nodes that found by B3 and read what
-// answers have had since then.
+// protocolFounders is the first protocol version that forms clusters by B3 and accepts the Process and
+// Founders fields.
 const protocolFounders = 7
 
 // proposeAsk carries one command as hashring encodes it.
 type proposeAsk struct {
 	head
 	Command []byte `json:"command"`
-	// Have is the ring version that the proposer knows, when the changes since then will do
-	// for an answer; 0: it wants the state. Not sent below hashring.FeatureMoves.
+	// Have is the proposer's ring version if it accepts incremental changes in response, or 0 if it needs
+	// the full state. Not sent below hashring.FeatureMoves.
 	Have uint64 `json:"have,omitempty"`
 }
 
-// proposeAnswer has exactly one of state, changes, refusal, not leader or unknown.
+// proposeResponse sets exactly one of State, Changes, Refusal, NotLeader and Unknown.
 type proposeAnswer struct {
 	head
 	State     []byte            `json:"state,omitempty"`
@@ -103,17 +102,17 @@ type proposeAnswer struct {
 	NotLeader bool              `json:"not_leader,omitempty"`
 	Leader    hashring.SID      `json:"leader"` // a hint
 	LeaderAt  string            `json:"leader_at"`
-	Unknown   string            `json:"unknown,omitempty"` // outcome unknown, and why
+	Unknown   string            `json:"unknown,omitempty"` // why the outcome is unknown
 }
 
-// ringAsk: Newest asks a leader to make sure of its state first.
+// ringRequest fetches the ring state. With Newest, a leader passes a Raft barrier first.
 type ringAsk struct {
 	head
 	Have   uint64 `json:"have"`
 	Newest bool   `json:"newest"`
 }
 
-// ringAnswer carries the state when it is newer than what the asker has.
+// ringResponse carries the state if it is newer than the caller's.
 type ringAnswer struct {
 	head
 	Version  uint64       `json:"version"`
@@ -155,7 +154,7 @@ func decodePayload(b []byte, v versioned) error {
 	return nil
 }
 
-// ask makes one control call with the lifecycle's time limit.
+// ask makes one control call with a timeout of Times.RPC.
 func (l *lifecycle) ask(ctx context.Context, addr, method string, in, out versioned) error {
 	parts := l.parts.Load()
 	if parts == nil {

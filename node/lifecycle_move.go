@@ -12,18 +12,19 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// methodMove: have this store lead that partition, if you lead the Raft group.
+// methodMove asks the Raft leader to make a store the primary of a partition.
 const methodMove = "move-primary"
 
-// moveAsk is the wish of a person; the judge of the leader keeps it for a while.
+// moveRequest is an operator's request. The failover controller remembers it for a while.
 type moveAsk struct {
 	head
 	Partition uint32       `json:"partition"`
 	To        hashring.SID `json:"to"`
 }
 
-// movePrimary brings the wish to the leader's judge. It is done when the ring says so.
-// httpapi.ErrNotProposed: nobody has taken it.
+// MovePrimary asks the Raft leader to make a store the primary of partition p. It does not wait for the
+// move, which appears in a later ring. It returns httpapi.ErrNotProposed if no leader accepted the
+// request.
 func (l *lifecycle) movePrimary(ctx context.Context, p uint32, to hashring.SID) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc

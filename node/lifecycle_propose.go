@@ -17,10 +17,11 @@ import (
 // proposeMax bounds a proposal whose caller gave no deadline.
 const proposeMax = 10 * time.Second
 
-// propose commits a ring command through the leader, wherever it is. When it
-// returns a state, this node has it, and so have the live nodes that answered
-// within Times.Push, unless the command is one of those that gather. Refusals are hashring's typed errors; httpapi.ErrNotProposed:
-// certainly not committed; ringraft.ErrUnknown: nobody knows.
+// Propose commits a ring command through the Raft leader. On success this node has the returned state.
+// Except for the commands in pushedLazily, so do all live nodes that answered within Times.Push.
+//
+// Refusals are hashring's typed errors. httpapi.ErrNotProposed means that the command was not committed,
+// and ringraft.ErrUnknown that the outcome is unknown.
 func (l *lifecycle) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -41,13 +42,12 @@ func (l *lifecycle) propose(ctx context.Context, c hashring.Command) (*hashring.
 	return st, nil
 }
 
-// gathered are the commands for which nobody waits at another node. There are many of them
-// while places move, so the leader brings them around, to each node as many at once as have
-// gathered there.
+// pushedLazily are the commands that no caller waits for on another node. They are frequent while places
+// move, so the leader pushes them in the background, several at a time.
 var gathered = map[hashring.CommandKind]bool{hashring.KindFilled: true, hashring.KindPurge: true, hashring.KindPlaces: true}
 
-// commit tries the leader until it answers or ctx ends; no second try once a
-// command may have been taken.
+// commit retries until the leader answers or ctx is done. It never retries a command that may have been
+// accepted.
 func (l *lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	last := errors.New("no other node can be reached")
 	for {
@@ -73,7 +73,7 @@ func (l *lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.S
 	}
 }
 
-// leaderAddrs are the addresses to try, the likeliest first.
+// leaderAddrs returns the addresses to try, the likeliest first.
 func (l *lifecycle) leaderAddrs(parts *lifeParts, not *ringraft.NotLeaderError) []string {
 	var out []string
 	add := func(addr string) {
@@ -93,7 +93,7 @@ func (l *lifecycle) leaderAddrs(parts *lifeParts, not *ringraft.NotLeaderError) 
 	if !not.Leader.IsZero() {
 		sid, at = not.Leader, not.Addr
 	}
-	if parts.gossip.View().Alive(sid) { // a machine that is gone would cost a timeout of unknown outcome
+	if parts.gossip.View().Alive(sid) { // calling a dead machine would time out with an unknown outcome
 		add(l.peerAddr(sid))
 		add(at)
 	}
@@ -105,23 +105,22 @@ func (l *lifecycle) leaderAddrs(parts *lifeParts, not *ringraft.NotLeaderError) 
 	return out
 }
 
-// shown are the commands whose caller looks at the very state that they have made, which a
-// moment later may be gone.
+// needsExactState are the commands whose caller needs the state they produced, not a later one.
 var shown = map[hashring.CommandKind]bool{hashring.KindCreateBucket: true, hashring.KindUpdateBucket: true, hashring.KindStrong: true}
 
-// committed follows the changes that end with a command of this node, or fetches the ring
-// from where it was committed.
+// committed applies the changes returned for this node's command. If that fails, it fetches the ring from
+// addr.
 func (l *lifecycle) committed(ctx context.Context, addr string, changes [][]byte) (*hashring.State, error) {
 	if err := l.follow(changes); err != nil {
-		l.log.Debug("ring changes not followed", "error", err)
+		l.log.Debug("ring changes not applied", "error", err)
 		if err := l.fetch(ctx, addr, false); err != nil {
-			return nil, fmt.Errorf("%w: it is committed at %s, but the new ring is not known here: %w", ringraft.ErrUnknown, addr, err)
+			return nil, fmt.Errorf("%w: committed at %s, but this node could not fetch the new ring: %w", ringraft.ErrUnknown, addr, err)
 		}
 	}
 	return l.ring.Load().State, nil
 }
 
-// proposeAt asks the node at addr, and the one it points to.
+// proposeAt proposes c at addr and follows one redirect.
 func (l *lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Command) (*hashring.State, error) {
 	b, err := hashring.EncodeCommand(c)
 	if err != nil {
@@ -151,10 +150,10 @@ func (l *lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Comma
 			break
 		}
 	}
-	return nil, fmt.Errorf("%w: no leader is known there", httpapi.ErrNotProposed)
+	return nil, fmt.Errorf("%w: the node that was asked knows no leader", httpapi.ErrNotProposed)
 }
 
-// callFailed tells a call that nobody took from one that may have been carried out.
+// callFailed classifies a failed call as either not executed or possibly executed.
 func callFailed(err error) error {
 	var refused *peer.RefusedError
 	var remote *peer.RemoteError

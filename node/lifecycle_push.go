@@ -8,16 +8,16 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// toldMax bounds the memory of who has which state: stores come and go.
+// toldMax bounds pusher.told, which would otherwise grow as stores come and go.
 const toldMax = 2 * hashring.MaxStores
 
-// pusher brings the newest ring state to every live node: each node gets one state
-// after the other, the newest at that time, and none waits for another.
+// pusher sends the newest ring state to every live node. Each node has at most one push in flight, and a
+// slow node does not delay the others.
 type pusher struct {
 	signal chan struct{}
 	mu     sync.Mutex
-	busy   map[hashring.SID]bool   // a push is on its way there
-	told   map[hashring.SID]uint64 // version that it is known to have
+	busy   map[hashring.SID]bool   // a push is in flight
+	told   map[hashring.SID]uint64 // the version that each store is known to have
 	wg     sync.WaitGroup
 }
 
@@ -32,7 +32,7 @@ func (p *pusher) wake() {
 	}
 }
 
-// claim takes the right to push version v to a store, when that has an older one.
+// claim reserves the push of version v to a store. It fails if the store is busy or up to date.
 func (p *pusher) claim(sid hashring.SID, v uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,7 +43,7 @@ func (p *pusher) claim(sid hashring.SID, v uint64) bool {
 	return true
 }
 
-// known is the version that a store is known to have.
+// known returns the version that a store is known to have.
 func (p *pusher) known(sid hashring.SID) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,15 +61,15 @@ func (p *pusher) heard(sid hashring.SID, v uint64, err error) {
 	p.mu.Lock()
 	if err == nil {
 		if len(p.told) >= toldMax {
-			clear(p.told) // at worst a state goes out twice
+			clear(p.told) // at worst a state is sent twice
 		}
 		p.told[sid] = max(p.told[sid], v)
 	}
 	p.mu.Unlock()
 }
 
-// pushLoop sends states that the judge has had committed. Whoever misses one hears of
-// it by gossip, or in a message.
+// pushLoop pushes new ring states in the background. A node that misses one learns its version from gossip
+// or from a message.
 func (l *lifecycle) pushLoop(ctx context.Context) {
 	defer l.pusher.wg.Wait()
 	for {
@@ -91,7 +91,7 @@ func (l *lifecycle) pushLoop(ctx context.Context) {
 				version, err := news.tell(ctx, &m)
 				l.pusher.done(m.SID, max(r.Version, version), err)
 				if l.version() > r.Version {
-					l.pusher.wake() // newer ones have gathered
+					l.pusher.wake() // the ring changed during the push
 				}
 			})
 		}

@@ -9,20 +9,19 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// Rolled-back and copied stores (D6). The boot count alone tells them apart only until
-// they have been restarted often enough. So every start draws a nonce, durably, and
-// the ring keeps the nonce of the registered start: a store is let in, by Raft or by
-// its peers, only if it remembers that one as its own. What is found out once stays
-// out: the mark in the identity file ends every later start.
+// Rolled-back and copied stores (D6). The boot count exposes such a store only until it has been restarted
+// often enough. So every start draws and stores a nonce, and the ring keeps the nonce of the registered
+// start. Raft and peers accept a store only if it remembers that nonce. Once detected, a store stays
+// quarantined: a flag in the identity file stops every later start.
 
-// nonces tells whether the ring known here carries nonces. Older binaries refuse
-// messages with members they do not know, so below that level none is sent.
+// nonces reports whether the known ring uses nonces. Older binaries refuse unknown fields, so none is sent
+// below FeatureNonce.
 func (l *lifecycle) nonces() bool {
 	r := l.ring.Load()
 	return r != nil && r.Feature >= hashring.FeatureNonce
 }
 
-// nonceNow is this start's nonce as the ring may have it.
+// nonceNow returns this start's nonce, or 0 below FeatureNonce.
 func (l *lifecycle) nonceNow() uint64 {
 	if l.nonces() {
 		return l.nonce
@@ -30,20 +29,18 @@ func (l *lifecycle) nonceNow() uint64 {
 	return 0
 }
 
-// foreign tells whether st, this store as it is registered, is a start of another
-// directory.
+// foreign reports whether st, this store's registration, came from another copy of the directory.
 func (l *lifecycle) foreign(st *hashring.Store) bool {
 	id := l.cfg.Store.Identity()
 	return id.Foreign(st.Boot, st.Nonce)
 }
 
-// rolledBack marks the store for good, and says why this process ends.
+// rolledBack quarantines the store durably and returns the error that stops the node.
 func (l *lifecycle) rolledBack(newest uint64) error {
 	return fmt.Errorf("%w: %w", errRolledBack, l.cfg.Store.SetQuarantine(newest))
 }
 
-// remembered are the nonces of this store's starts that may be registered, for an
-// introduction; nil below FeatureNonce.
+// remembered returns the nonces of this store's starts that may be registered, or nil below FeatureNonce.
 func (l *lifecycle) remembered() []uint64 {
 	if !l.nonces() {
 		return nil
@@ -56,7 +53,7 @@ func (l *lifecycle) remembered() []uint64 {
 	return out
 }
 
-// check refuses what no node sends.
+// check validates the request.
 func (a *clusterAsk) check() error {
 	if len(a.Starts) > store.MaxStarts || slices.Contains(a.Starts, 0) {
 		return fmt.Errorf("%w: %d starts", errPayload, len(a.Starts))
@@ -64,10 +61,9 @@ func (a *clusterAsk) check() error {
 	return nil
 }
 
-// lineage refuses an asker that does not remember the newest start of its store that
-// is known here: the one in the ring, or a later one that has introduced itself and
-// is not registered. A refusal is not for ever: this node's ring may be behind, and
-// the asker's own, being newer, is what the asker was held to.
+// lineage refuses a caller that does not remember the newest start of its store known here: the registered
+// one, or a later one that has only introduced itself. A refusal is not final, because this node's ring
+// may be behind. A caller with a newer ring has already been checked against that ring.
 func (l *lifecycle) lineage(h peer.Hello, in *clusterAsk) error {
 	r := l.ring.Load()
 	if r == nil || r.Feature < hashring.FeatureNonce {
@@ -81,7 +77,7 @@ func (l *lifecycle) lineage(h peer.Hello, in *clusterAsk) error {
 		return otherLineage(h, reg.Boot, "registered")
 	}
 	if n := len(in.Starts); reg.Nonce != 0 && reg.Boot == h.Boot && n > 0 && in.Starts[n-1] == reg.Nonce {
-		return nil // registered: the ring has the last word on who else was seen
+		return nil // this start is registered, which overrides any other start seen
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,71 +19,70 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// A Raft group that has lost its majority for good (D7): machines never come back, or were
-// set back to backups of different age. Rolled-back stores wait for the group to replace
-// them, and the group waits for their votes; nobody breaks that circle but a person who says
-// which copies go on (`quorate ring recover`).
+// Recovering a Raft group that has permanently lost its majority (D7), because machines are gone or were
+// restored from backups of different ages. Rolled-back stores wait for the group to replace them, and the
+// group waits for their votes. Only an operator can break this deadlock, by deciding which copies to keep
+// (`quorate ring recover`).
 //
-// The node that is asked surveys all others and plans. One of them then founds the Raft group
-// anew, with the ring that follows from the plan, in one durable write: before it nothing has
-// happened, and after it the ring goes round as ever. A store whose votes are of the former
-// group drops them and starts again; a rolled-back one that the ring takes back serves again.
+// The node that receives the command surveys the others and makes a plan. One node then founds a new Raft
+// group with the planned ring, in a single durable write. Nothing changes before that write, and after it
+// the ring spreads as usual. A store with votes from the old group discards them and restarts. A
+// rolled-back store that the new ring takes back serves again.
 
 const (
-	methodSurvey = "survey" // what does your store hold
-	methodFound  = "found"  // found the Raft group anew
+	methodSurvey = "survey" // ask what the receiver's store holds
+	methodFound  = "found"  // ask the receiver to found a new Raft group
 )
 
-// surveyPatience is longer than a connection may take, so that a machine that is gone can be
-// told from a process that hangs.
+// surveyTimeout exceeds the dial timeout, to distinguish a dead machine from a hung process.
 const surveyPatience = 4 * time.Second
 
-// errRefounded ends a node whose votes and Raft log are of a former Raft group: the next
-// start drops them.
-var errRefounded = errors.New("the Raft group was founded anew by `quorate ring recover`")
+// ErrRefounded stops a node whose votes and Raft log belong to a former Raft group. The next start
+// discards them.
+var errRefounded = errors.New("the Raft group was re-created by `quorate ring recover`")
 
 // Refounded tells whether a node ended for that alone.
 func Refounded(err error) bool { return errors.Is(err, errRefounded) }
 
 type surveyAsk struct{ head }
 
-// surveyAnswer is what a node says of its store.
+// surveyResponse describes a node's store.
 type surveyAnswer struct {
 	head
 	SID    hashring.SID   `json:"sid"`
 	Node   string         `json:"node"`
 	Peer   string         `json:"peer"`
 	State  string         `json:"state"`  // httpapi.RefoundServes and so on
-	Boot   uint64         `json:"boot"`   // the highest that is known there of this store
-	Nonces []uint64       `json:"nonces"` // of the starts that it remembers, the newest last
-	Ring   []byte         `json:"ring"`   // the newest known there; none: there is no ring yet
-	Known  uint64         `json:"known"`  // its version
-	Own    uint64         `json:"own"`    // version of the newest that the directory itself has: how old it is
+	Boot   uint64         `json:"boot"`   // the store's highest boot count known to the node
+	Nonces []uint64       `json:"nonces"` // of the starts that it remembers, newest last
+	Ring   []byte         `json:"ring"`   // the newest ring that it knows; empty if there is none yet
+	Known  uint64         `json:"known"`  // version of Ring
+	Own    uint64         `json:"own"`    // version of the ring saved in the directory, which shows the directory's age
 	Keys   uint64         `json:"keys"`
 	Bytes  uint64         `json:"bytes"`
 	Logs   strongLogs     `json:"logs"`
-	Led    bool           `json:"led"`    // it hears a leader of the Raft group
-	Voters []hashring.SID `json:"voters"` // none: it has no part in the group
+	Led    bool           `json:"led"`    // it knows a current Raft leader
+	Voters []hashring.SID `json:"voters"` // empty if it takes no part in the group
 }
 
 type strongLogs = map[uint32]httpapi.StrongLog
 
 type foundAsk struct {
 	head
-	Known uint64 `json:"known"` // what the plan rests on: a compare-and-swap
+	Known uint64 `json:"known"` // the ring version that the plan assumes, for compare-and-swap
 	Ring  []byte `json:"ring"`
 }
 
 type foundAnswer struct{ head }
 
-// refoundGap leaves room for ring versions that were given after the newest one that is left:
-// a bucket's id is one, and no other bucket may get it. Of two groups that were founded apart
-// the one with the higher version wins, so part of it is random.
+// refoundGap skips ring versions that may have been issued after the newest surviving one: bucket ids are
+// ring versions and must not be reused. A random amount is added, because of two groups founded
+// independently the one with the higher version wins.
 const refoundGap = 1 << 20
 
-// refound shows what is left of a cluster whose Raft group has lost its majority, and what
-// would become of it; nil: it has not. apply does it. After an error nothing has happened,
-// unless it is httpapi.ErrMaybeProposed.
+// Refound plans the recovery of a cluster whose Raft group has lost its majority, and with apply carries
+// it out. It returns nil if no recovery is needed. An error means that nothing has changed, unless it is
+// httpapi.ErrMaybeProposed.
 func (l *lifecycle) refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
 	if l.parts.Load() == nil {
 		return nil, errStarting
@@ -111,7 +110,7 @@ func (l *lifecycle) refound(ctx context.Context, apply bool) (*httpapi.Refound, 
 	var remote *peer.RemoteError
 	switch {
 	case err == nil:
-		l.log.Warn("an operator has had the Raft group founded anew", "by", p.founder.Node, "ring_version", next.Version)
+		l.log.Warn("an operator has re-created the Raft group", "by", p.founder.Node, "ring_version", next.Version)
 		return out, nil
 	case errors.As(err, &remote):
 		return nil, fmt.Errorf("node %s: %w", p.founder.Node, err)
@@ -119,8 +118,8 @@ func (l *lifecycle) refound(ctx context.Context, apply bool) (*httpapi.Refound, 
 	return nil, fmt.Errorf("%w: node %s: %w", httpapi.ErrMaybeProposed, p.founder.Node, err)
 }
 
-// survey asks whoever may run a store, at the addresses that the ring and gossip have.
-// hanging are nodes where something accepts connections and gives no answer.
+// survey queries every address known to the ring or to gossip. hanging lists the nodes that accept
+// connections but do not answer.
 func (l *lifecycle) survey(ctx context.Context) (answers []*surveyAnswer, hanging []string) {
 	own := l.holdings(ctx)
 	answers = append(answers, own)
@@ -154,9 +153,9 @@ func (l *lifecycle) survey(ctx context.Context) (answers []*surveyAnswer, hangin
 			switch {
 			case err == nil:
 				answers = append(answers, &a)
-			case errors.As(err, &dial) && dial.Op == "dial", errors.As(err, &refused): // nobody, or a node of another cluster
+			case errors.As(err, &dial) && dial.Op == "dial", errors.As(err, &refused): // no node there, or one of another cluster
 			default:
-				l.log.Warn("a node does not say what its store holds", "other", node, "peer", addr, "error", err)
+				l.log.Warn("a node did not report what its store holds", "other", node, "peer", addr, "error", err)
 				hanging = append(hanging, node)
 			}
 		})
@@ -167,7 +166,7 @@ func (l *lifecycle) survey(ctx context.Context) (answers []*surveyAnswer, hangin
 	return answers, hanging
 }
 
-// askPatiently calls another node, or this one.
+// askSlow is like ask, but waits for surveyTimeout and can call this node itself.
 func (l *lifecycle) askPatiently(ctx context.Context, addr, method string, in, out versioned) error {
 	b, err := encodePayload(in)
 	if err != nil {
@@ -186,7 +185,7 @@ func (l *lifecycle) askPatiently(ctx context.Context, addr, method string, in, o
 	return decodePayload(b, out)
 }
 
-// holdings is this node's own answer to a survey.
+// holdings returns this node's response to a survey.
 func (l *lifecycle) holdings(ctx context.Context) *surveyAnswer {
 	id, raft := l.cfg.Store.Identity(), l.parts.Load().raft
 	leader, _ := raft.Leader()
@@ -203,7 +202,7 @@ func (l *lifecycle) holdings(ctx context.Context) *surveyAnswer {
 		}
 	}
 	if err != nil {
-		l.log.Warn("what this node's store holds cannot be read", "error", err)
+		l.log.Warn("cannot read what this node's store holds", "error", err)
 	}
 	newest := h.Ring
 	if newest != nil {
@@ -215,7 +214,7 @@ func (l *lifecycle) holdings(ctx context.Context) *surveyAnswer {
 	if newest != nil {
 		a.Known = newest.Version
 		if a.Ring, err = hashring.EncodeState(newest); err != nil {
-			l.log.Error("the ring state cannot be shown", "error", err)
+			l.log.Error("cannot encode the ring state", "error", err)
 		}
 	}
 	a.Keys, a.Bytes, a.Logs = h.Keys, h.Bytes, shownLogs(h.Logs)
@@ -225,7 +224,7 @@ func (l *lifecycle) holdings(ctx context.Context) *surveyAnswer {
 func (l *lifecycle) onSurvey(ctx context.Context, _ *lifeParts, from peer.Hello, payload []byte) (versioned, error) {
 	var in surveyAsk
 	err := decodePayload(payload, &in)
-	if !l.cluster().IsZero() { // else it has an empty disk, and says so
+	if !l.cluster().IsZero() { // a node with an empty disk answers any caller
 		err = errors.Join(err, l.member(from))
 	}
 	if err != nil {
@@ -234,8 +233,7 @@ func (l *lifecycle) onSurvey(ctx context.Context, _ *lifeParts, from peer.Hello,
 	return l.holdings(ctx), nil
 }
 
-// onFound makes this store the first and only voter of a new Raft group. Its part in the
-// former one ends first.
+// onFound leaves the old Raft group and makes this store the only voter of a new one.
 func (l *lifecycle) onFound(ctx context.Context, _ *lifeParts, from peer.Hello, payload []byte) (versioned, error) {
 	var in foundAsk
 	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
@@ -249,27 +247,27 @@ func (l *lifecycle) onFound(ctx context.Context, _ *lifeParts, from peer.Hello, 
 	case st.Cluster != l.cluster() || st.Group != st.Version || st.Version <= own.Known:
 		return nil, fmt.Errorf("%w: ring %d cannot follow ring %d", errPayload, st.Version, own.Known)
 	case own.Led, own.Known != in.Known, !l.founding.CompareAndSwap(false, true):
-		return nil, errors.New("the ring or the Raft group has changed meanwhile: look again")
+		return nil, errors.New("the ring or the Raft group has changed in the meantime: try again")
 	}
 	if l.raft != nil {
 		if err := l.raft.Shutdown(); err != nil {
-			l.log.Warn("the former Raft group was not left in good order", "error", err)
+			l.log.Warn("the former Raft group did not shut down cleanly", "error", err)
 		}
 	}
 	if err := ringraft.Found(l.raftDir, l.self, l.cfg.Peer, st, l.cfg.Spare); err != nil {
-		l.fatal(fmt.Errorf("this node could not found the Raft group anew: %w", err)) // its part in the former one has ended
+		l.fatal(fmt.Errorf("this node could not re-create the Raft group: %w", err)) // it has already left the old one
 		return nil, err
 	}
-	l.log.Warn("this node has founded the Raft group anew", "ring_version", st.Version)
+	l.log.Warn("this node has re-created the Raft group", "ring_version", st.Version)
 	l.wg.Go(func() {
-		l.rest(context.Background(), l.cfg.Times.Poll) // the answer leaves before this node starts again
+		l.rest(context.Background(), l.cfg.Times.Poll) // let the response go out before this node restarts
 		l.learn(st)
 	})
 	return foundAnswer{head{lifeFormat}}, nil
 }
 
-// regrouped is errRefounded when the newest ring is of another Raft group than this store's
-// votes. A store that has none joins the new group as it is.
+// regrouped returns ErrRefounded if the newest ring and this store's votes belong to different Raft
+// groups. A store without votes simply joins the new group.
 func (l *lifecycle) regrouped() error {
 	r, raft := l.ring.Load(), l.inRaft.Load()
 	if raft == nil || r == nil || raft.Join(r.Group) {
@@ -278,7 +276,7 @@ func (l *lifecycle) regrouped() error {
 	return errRefounded
 }
 
-// takenBack tells whether the ring has this rolled-back store serve again.
+// takenBack reports whether the ring lets this rolled-back store serve again.
 func (l *lifecycle) takenBack(st *hashring.Store) bool {
 	id := l.cfg.Store.Identity()
 	if !id.TakenBack(st) {
@@ -288,8 +286,7 @@ func (l *lifecycle) takenBack(st *hashring.Store) bool {
 	return true
 }
 
-// holdingsOf is lifeConfig.Holdings of a store that must not serve: nothing changes it, so it
-// is read once.
+// holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.
 func holdingsOf(w *store.Wreck) func(context.Context) (store.Holdings, error) {
 	read := sync.OnceValues(w.Holdings)
 	return func(context.Context) (store.Holdings, error) { return read() }

@@ -14,10 +14,10 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// errRolledBack ends a store for which a start of another directory is registered (D6).
+// errRolledBack stops a store whose registered start came from another copy of the directory (D6).
 var errRolledBack = errors.New("this store was rolled back or cloned")
 
-// NameTakenError ends a newcomer under a node name that another store has.
+// nameTakenError stops a new store whose node name belongs to another store.
 type NameTakenError struct {
 	Node  string
 	Other hashring.Store
@@ -26,22 +26,21 @@ type NameTakenError struct {
 
 func (e *NameTakenError) Error() string {
 	if e.Alive {
-		return fmt.Sprintf("node name %q is taken: store %s answers under it at %s (peer %s); give this node another --name",
+		return fmt.Sprintf("node name %q is taken: store %s is running with it at %s (peer %s); give this node another --name",
 			e.Node, e.Other.SID.Short(), e.Other.API, e.Other.Peer)
 	}
 	return fmt.Sprintf("node name %q belongs to store %s, last at %s (peer %s), which is down, and this data directory is a new store: "+
-		"it could take that one's place only if every node were of a version that can fill it. Upgrade them, bring the old data directory back, "+
+		"it cannot replace the old one until every node runs a version that can fill it. Upgrade them, restore the old data directory, "+
 		"or start this one under a new --name", e.Node, e.Other.SID.Short(), e.Other.API, e.Other.Peer)
 }
 
-// registration is one start's way into the ring state.
+// registration is the state kept between attempts to register.
 type registration struct {
-	attempted bool      // a command of ours may have been committed
+	attempted bool      // an earlier attempt may have been committed
 	taken     time.Time // when the name was first found taken
 }
 
-// register makes this start known through Raft; it is tried until it is done or
-// refused for good.
+// register records this start in the ring state. It retries until it succeeds or is refused permanently.
 func (l *lifecycle) register(ctx context.Context) error {
 	var reg registration
 	for {
@@ -69,7 +68,7 @@ func (l *lifecycle) me() hashring.Store {
 	return st
 }
 
-// registered is what the newest ring state known here says of this store.
+// registered returns this store's entry in the newest known ring.
 func (l *lifecycle) registered() (st hashring.Store) {
 	if r := l.ring.Load(); r != nil {
 		if s, ok := r.Store(l.self); ok {
@@ -79,8 +78,7 @@ func (l *lifecycle) registered() (st hashring.Store) {
 	return st
 }
 
-// mine tells that a registration is that of this very process. A nonce that this
-// start drew says so by itself.
+// mine reports whether this process made the registration st. A nonce drawn by this start proves it.
 func (l *lifecycle) mine(st *hashring.Store, reg *registration) bool {
 	if st.Boot != l.boot || st.Nonce != 0 && st.Nonce != l.nonce {
 		return false
@@ -94,7 +92,7 @@ func (l *lifecycle) registerOnce(ctx context.Context, reg *registration) (bool, 
 	l.refresh(ctx)
 	old := l.registered()
 	if old.State == hashring.StoreRetired {
-		return false, replacedError(&old) // nobody else answers such a store
+		return false, replacedError(&old) // peers do not answer a retired store
 	}
 	if l.mine(&old, reg) {
 		return true, nil
@@ -109,7 +107,7 @@ func (l *lifecycle) registerOnce(ctx context.Context, reg *registration) (bool, 
 	return l.registerAnswer(ctx, err, reg)
 }
 
-// registerAnswer sorts what came of one try: done, to be tried again, or the end.
+// registerAnswer classifies the result of an attempt: done (true), retry (false) or fatal (an error).
 func (l *lifecycle) registerAnswer(ctx context.Context, err error, reg *registration) (bool, error) {
 	var refusal *hashring.Refusal
 	switch {
@@ -117,7 +115,7 @@ func (l *lifecycle) registerAnswer(ctx context.Context, err error, reg *registra
 		return true, nil
 	case errors.Is(err, ringraft.ErrUnknown):
 		reg.attempted = true
-		l.say(slog.LevelWarn, "registration is on its way, outcome unknown; trying again", "error", err)
+		l.say(slog.LevelWarn, "the outcome of the registration is unknown; trying again", "error", err)
 	case errors.Is(err, hashring.ErrBootNotNewer) && errors.As(err, &refusal) && refusal.Other != nil:
 		if l.mine(refusal.Other, reg) {
 			return true, nil
@@ -133,17 +131,17 @@ func (l *lifecycle) registerAnswer(ctx context.Context, err error, reg *registra
 	case errors.Is(err, hashring.ErrNoCluster), errors.Is(err, hashring.ErrStaleEpoch):
 		// the cluster's first command, or a newer state, is about to arrive
 	case errors.As(err, &refusal):
-		return false, fmt.Errorf("the cluster does not take this node: %w", refusal)
+		return false, fmt.Errorf("the cluster refused this node: %w", refusal)
 	case errors.Is(err, httpapi.ErrNotProposed):
-		l.say(slog.LevelInfo, "not registered yet: no Raft leader is reached", "error", err)
+		l.say(slog.LevelInfo, "not registered yet: no Raft leader is reachable", "error", err)
 	default:
-		reg.attempted = true // not surely not: a mark of quarantine is for ever
+		reg.attempted = true // assume it may have been committed, because a mistaken quarantine is permanent
 		l.say(slog.LevelWarn, "not registered yet", "error", err)
 	}
 	return false, nil
 }
 
-// confirm says once that this start is the store's newest.
+// confirm announces, once, that this start is the store's newest.
 func (l *lifecycle) confirm(how string) {
 	if l.confirmed.CompareAndSwap(false, true) {
 		l.log.Info("boot confirmed", "boot", l.boot, "how", how)
@@ -153,16 +151,16 @@ func (l *lifecycle) confirm(how string) {
 	}
 }
 
-// confirmLoop introduces this start to every other store of the ring, each of its
-// starts anew: the others then refuse a second process of this store. While Raft
-// has not confirmed it, a majority of the others does (D6).
+// confirmLoop introduces this start to every other store of the ring, and again whenever one restarts, so
+// that they refuse a second process for this store. Acceptance by a majority of them confirms the start
+// even without Raft (D6).
 func (l *lifecycle) confirmLoop(ctx context.Context) {
-	taken := map[hashring.SID]uint64{} // store -> boot that took this start
+	taken := map[hashring.SID]uint64{} // the stores that accepted this start, with their boot counts
 	if !l.mayVote.Load() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.parts.Load().gossip.JoinTried(): // who knows better must be heard first
+		case <-l.parts.Load().gossip.JoinTried(): // first hear from nodes that may know a newer start
 		}
 	}
 	for l.pause(ctx, loopConfirm, 4*l.cfg.Times.Poll) {
@@ -186,14 +184,14 @@ func (l *lifecycle) confirmLoop(ctx context.Context) {
 	}
 }
 
-// vouchedFor tells whether this start may vote in the Raft group (D6c).
+// vouchedFor reports whether this start may vote in the Raft group (D6c).
 func (l *lifecycle) vouchedFor() bool {
 	voters := l.group.Voters()
 	if !contains(voters, l.self) {
 		return true
 	}
 	if _, behind := l.ahead(nil); behind {
-		return false // by the newer ring it may have no vote
+		return false // the newer ring may have taken its vote away
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -209,7 +207,7 @@ func (l *lifecycle) vouchedFor() bool {
 	return n >= hashring.Majority(len(voters))
 }
 
-// introduce asks those of the ring's live stores that have not taken this start.
+// introduce contacts the live stores that have not accepted this start yet.
 func (l *lifecycle) introduce(ctx context.Context, taken map[hashring.SID]uint64) {
 	r := l.ring.Load()
 	if r == nil {
@@ -220,7 +218,7 @@ func (l *lifecycle) introduce(ctx context.Context, taken map[hashring.SID]uint64
 		mu.Lock()
 		boot, done := taken[m.SID]
 		mu.Unlock()
-		_, known := r.Store(m.SID) // else it is new, or its store must not serve
+		_, known := r.Store(m.SID) // an unknown store is new or unfit
 		if !known && l.mayVote.Load() || done && boot == m.Boot {
 			return
 		}
@@ -231,13 +229,13 @@ func (l *lifecycle) introduce(ctx context.Context, taken map[hashring.SID]uint64
 		if out.Refused != "" {
 			l.verdict(out.SID, out.Refused)
 			if !l.confirmed.Load() {
-				l.mayVote.Store(false) // those who let it vote knew no better
+				l.mayVote.Store(false) // the peers that accepted it had older information
 			}
-			l.say(slog.LevelError, "a peer does not take this start of the store", "peer", m.Node, "reason", out.Refused)
+			l.say(slog.LevelError, "a peer refuses this start of the store", "peer", m.Node, "reason", out.Refused)
 			return
 		}
 		if l.Want(out.Ring, m.SID); out.Ring > l.version() {
-			return // it may know a registration that this node has to compare itself with first
+			return // the newer ring may hold a registration that this node must check first
 		}
 		l.verdict(out.SID, "")
 		if known {
@@ -248,7 +246,7 @@ func (l *lifecycle) introduce(ctx context.Context, taken map[hashring.SID]uint64
 	})
 }
 
-// verdict remembers why the node of a store does not take this start; "": it does.
+// verdict records why a peer refused this start, or "" if it accepted.
 func (l *lifecycle) verdict(by hashring.SID, refused string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -257,16 +255,16 @@ func (l *lifecycle) verdict(by hashring.SID, refused string) {
 	}
 }
 
-// declined is why the node of a store does not take this start; "" if it does.
+// RefusedBy returns a peer's reason for refusing this start, or "" if it has not refused.
 func (l *lifecycle) declined(by hashring.SID) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.verdicts[by]
 }
 
-// takenByMost is true when a majority of the ring's other stores took this start.
-// A store that the ring does not know, or that is alone, needs Raft; so does one that
-// is registered at this boot count, by itself or by a copy.
+// acceptedByMajority reports whether a majority of the ring's other stores accepted this start. Only Raft
+// can confirm a store that is not in the ring, is alone in it, or is already registered at this boot
+// count, whether by itself or by a copy.
 func (l *lifecycle) takenByMost(taken map[hashring.SID]uint64) bool {
 	r := l.ring.Load()
 	if r == nil || !r.HasRing() {

@@ -10,12 +10,11 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// replacing is what a newcomer under a taken node name knows of the store that has
-// the name.
+// replacing is what a new store knows about the store that holds its node name.
 type replacing struct {
-	able     bool // this node's data path handles building replicas (lifeConfig.Rebuild)
+	able     bool // Config.Rebuild
 	feature  uint16
-	alive    bool // gossip holds the other store for alive
+	alive    bool // gossip sees the other store alive
 	answered bool // a process has just answered under its id
 	waited   time.Duration
 	patience time.Duration
@@ -25,14 +24,13 @@ type replaceVerdict uint8
 
 const (
 	replaceWait replaceVerdict = iota
-	replaceNow                 // it is dead: take its place
-	replaceEnd                 // the name is another's: end and say so
+	replaceNow                 // the other store is dead: replace it
+	replaceEnd                 // the name stays taken: stop with an error
 )
 
-// verdict is the rule of the contract: a node that comes back with an empty data
-// directory takes the place of its dead store as soon as no live process answers
-// under the old id; under a live name it waits, for patience, and then ends. The ring
-// has the last word: the old store's boot count must be the one seen here, and every
+// verdict decides what a node does when it returns with an empty data directory. It replaces its dead
+// store as soon as no process answers under the old id. If one does, it waits for patience and then stops.
+// The ring makes the final check: the old store's boot count must be the one seen here, and every
 // partition must keep a full owner.
 func (r replacing) verdict() replaceVerdict {
 	live := r.alive || r.answered
@@ -46,7 +44,7 @@ func (r replacing) verdict() replaceVerdict {
 	return replaceWait
 }
 
-// nameTaken is what to do about a node name that another store has.
+// nameTaken handles a registration that was refused because another store has the node name.
 func (l *lifecycle) nameTaken(ctx context.Context, other hashring.Store, reg *registration) (bool, error) {
 	now := time.Now()
 	if reg.taken.IsZero() {
@@ -70,8 +68,8 @@ func (l *lifecycle) nameTaken(ctx context.Context, other hashring.Store, reg *re
 	return false, nil
 }
 
-// answers tells whether a process runs the store, by asking at its address. It may
-// be this node's own address by now: then somebody else answers, or nobody.
+// answers reports whether a process runs the store at its registered address. This node may have taken
+// over that address.
 func (l *lifecycle) answers(ctx context.Context, st *hashring.Store) bool {
 	if st.Peer == l.cfg.Peer {
 		return false
@@ -80,13 +78,13 @@ func (l *lifecycle) answers(ctx context.Context, st *hashring.Store) bool {
 	return l.ask(ctx, st.Peer, methodCluster, l.introduction(), &out) == nil && out.SID == st.SID
 }
 
-// replace proposes that this store takes the dead one's place.
+// replace proposes that this store replace the dead one.
 func (l *lifecycle) replace(ctx context.Context, old *hashring.Store, reg *registration) (bool, error) {
 	_, err := l.propose(ctx, hashring.Command{Kind: hashring.KindReplaceStore,
 		ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: l.me()}})
 	switch {
 	case err == nil:
-		l.log.Info("this store takes the place of the node's dead one", "dead_store", old.SID.Short(), "store", l.self.Short())
+		l.log.Info("this store replaces the node's dead store", "dead_store", old.SID.Short(), "store", l.self.Short())
 	case errors.Is(err, hashring.ErrSame):
 		return true, nil
 	case errors.Is(err, hashring.ErrLastFull):
@@ -99,24 +97,24 @@ func (l *lifecycle) replace(ctx context.Context, old *hashring.Store, reg *regis
 	return l.registerAnswer(ctx, err, reg)
 }
 
-// errReplaced ends a process whose store was taken for dead.
+// errReplaced stops a process whose store was presumed dead and replaced.
 var errReplaced = errors.New("another store has taken this store's place in the ring")
 
-// ErrRemoved ends a process whose store an operator has taken out of the cluster.
+// ErrRemoved stops a process whose store an operator has removed from the cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster")
 
-// replacedError is why a retired store ends its process.
+// replacedError returns the error that stops a retired store.
 func replacedError(me *hashring.Store) error {
 	if me.Successor.IsZero() {
-		return fmt.Errorf("%w: store %s of node %s is retired, and nobody needs what its data directory holds. To run a node here again, start it with an "+
+		return fmt.Errorf("%w: store %s of node %s is retired, and its data directory is no longer needed. To run a node here again, start it with an "+
 			"empty data directory", ErrRemoved, me.SID.Short(), me.Node)
 	}
-	return fmt.Errorf("%w: store %s of node %s was taken for dead, and store %s stands for it. What this data directory holds is of no use to the "+
-		"cluster any more: to run a node here, start it with an empty data directory, and under another --name if that one runs elsewhere",
+	return fmt.Errorf("%w: store %s of node %s was presumed dead, and store %s replaced it. This data directory is no longer of use to the "+
+		"cluster: to run a node here, start it with an empty data directory, and with another --name if the replacement runs elsewhere",
 		errReplaced, me.SID.Short(), me.Node, me.Successor.Short())
 }
 
-// growLists gives lists that are shorter than they should be a store each.
+// growLists adds one store to each replica list that is too short.
 func (l *lifecycle) growLists(ctx context.Context, places []hashring.Place) error {
 	if len(places) == 0 {
 		return nil
@@ -124,7 +122,7 @@ func (l *lifecycle) growLists(ctx context.Context, places []hashring.Place) erro
 	places = places[:min(len(places), hashring.MaxPlaces)]
 	err := l.decree(ctx, hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: places}})
 	if err == nil {
-		l.log.Info("replica lists grow", "partitions", len(places))
+		l.log.Info("replica lists extended", "partitions", len(places))
 	}
 	return err
 }

@@ -12,13 +12,12 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// learn takes in a ring state from anywhere: this store's Raft, a peer's answer or
-// a push. Only a newer one of the own cluster counts.
+// learn adopts a ring state from Raft or from a peer, if it is newer and belongs to this cluster.
 func (l *lifecycle) learn(st *hashring.State) {
 	if st == nil || st.Version <= l.version() {
 		return
 	}
-	_ = l.takeRing(func(known *hashring.Ring) (*hashring.Ring, error) { // no error of its own
+	_ = l.takeRing(func(known *hashring.Ring) (*hashring.Ring, error) { // the callback never fails
 		if known != nil && st.Version <= known.Version {
 			return known, nil
 		}
@@ -26,13 +25,13 @@ func (l *lifecycle) learn(st *hashring.State) {
 	})
 }
 
-// follow takes in ring changes. Errors: hashring.ErrNotFollowed and ErrMalformed; the whole
-// state is then needed.
+// follow applies incremental ring changes. After hashring.ErrNotFollowed or ErrMalformed the caller needs
+// the full state.
 func (l *lifecycle) follow(changes [][]byte) error {
 	return l.takeRing(func(known *hashring.Ring) (*hashring.Ring, error) { return known.Follow(changes) })
 }
 
-// takeRing saves and publishes the ring that newer makes of the known one.
+// takeRing saves and publishes the ring that newer derives from the known one.
 func (l *lifecycle) takeRing(newer func(known *hashring.Ring) (*hashring.Ring, error)) error {
 	l.adopt.Lock()
 	known := l.ring.Load()
@@ -59,8 +58,7 @@ func (l *lifecycle) takeRing(newer func(known *hashring.Ring) (*hashring.Ring, e
 	return nil
 }
 
-// mayTake refuses the ring of another cluster, and ends the process for one that tells of a
-// newer start of its store.
+// mayTake refuses another cluster's ring, and stops the node if the ring shows a newer start of its store.
 func (l *lifecycle) mayTake(st *hashring.State) bool {
 	if own := l.cluster(); st.Cluster != own || own.IsZero() {
 		l.say(slog.LevelError, "a ring state of another cluster was refused", "own_cluster", own.String(), "other_cluster", st.Cluster.String())
@@ -73,7 +71,7 @@ func (l *lifecycle) mayTake(st *hashring.State) bool {
 	return true
 }
 
-// save makes r, which comes after known, durable.
+// save makes r, the successor of known, durable.
 func (l *lifecycle) save(known, r *hashring.Ring) bool {
 	change, from := l.changeTo(known, r), uint64(0)
 	if change != nil {
@@ -87,8 +85,8 @@ func (l *lifecycle) save(known, r *hashring.Ring) bool {
 	return true
 }
 
-// outdated is why a newer ring ends this process before it is saved: it has registered
-// another directory's start of the store. The ring that this one has tells how old it is.
+// outdated returns an error if st has registered a start from another copy of this store. The node then
+// stops without saving st, so that its saved ring still shows the directory's age.
 func (l *lifecycle) outdated(st *hashring.State) error {
 	me, ok := st.Store(l.self)
 	if !ok || l.unfit() != nil || me.Boot <= l.boot && !l.foreign(me) {
@@ -97,21 +95,19 @@ func (l *lifecycle) outdated(st *hashring.State) error {
 	return l.rolledBack(me.Boot)
 }
 
-// ousted is why the newest ring ends this process: another store has taken the place of this
-// one, or the Raft group is another.
+// superseded returns an error if the newest ring has retired this store or belongs to a new Raft group.
 func (l *lifecycle) ousted() error {
 	me := l.registered()
 	switch {
 	case l.unfit() != nil:
-		return nil // it waits for just that
+		return nil // an unfit store is waiting for exactly that
 	case me.State == hashring.StoreRetired:
 		return replacedError(&me)
 	}
 	return l.regrouped()
 }
 
-// publish makes r, which is saved, this node's ring. adopt is held, or Raft is
-// not open yet.
+// publish makes the saved ring r current. The caller holds adopt, unless Raft is not open yet.
 func (l *lifecycle) publish(r *hashring.Ring) {
 	l.ring.Store(r)
 	if l.cfg.OnRing != nil {
@@ -119,10 +115,11 @@ func (l *lifecycle) publish(r *hashring.Ring) {
 	}
 }
 
-// wantedMax bounds the table of who said what.
+// wantedMax bounds Lifecycle.wanted.
 const wantedMax = 1024
 
-// Want says that sid knows ring version v: seen in a message. Quick when v is known.
+// Want records that a message from sid carried ring version v, so that a newer ring gets fetched. It is
+// cheap if v is already known.
 func (l *lifecycle) Want(v uint64, sid hashring.SID) {
 	if v <= l.version() {
 		return
@@ -138,7 +135,7 @@ func (l *lifecycle) Want(v uint64, sid hashring.SID) {
 	}
 }
 
-// followLoop fetches newer ring states from whoever has them.
+// followLoop fetches newer ring states from the nodes that have them.
 func (l *lifecycle) followLoop(ctx context.Context) {
 	for l.pause(ctx, loopFollow, 4*l.cfg.Times.Poll) {
 		failed := map[hashring.SID]bool{}
@@ -150,7 +147,7 @@ func (l *lifecycle) followLoop(ctx context.Context) {
 			if err := l.fetch(ctx, l.peerAddr(sid), false); err != nil {
 				l.log.Debug("ring state not fetched", "from", sid.Short(), "error", err)
 			}
-			failed[sid] = true // asked once a round, whatever came of it
+			failed[sid] = true // ask each node once per round, whatever the result
 		}
 		if len(failed) > 0 && !l.rest(ctx, l.cfg.Times.Poll) {
 			return
@@ -158,8 +155,7 @@ func (l *lifecycle) followLoop(ctx context.Context) {
 	}
 }
 
-// ahead names the live node that knows the newest version, when that is newer than
-// what is known here.
+// ahead returns the node with the highest ring version, if that is newer than this node's.
 func (l *lifecycle) ahead(but map[hashring.SID]bool) (best hashring.SID, ok bool) {
 	newest := l.version()
 	parts := l.parts.Load()
@@ -198,7 +194,7 @@ func (l *lifecycle) fetch(ctx context.Context, addr string, newest bool) error {
 		if err == nil {
 			return nil
 		}
-		l.log.Debug("ring changes not followed", "error", err)
+		l.log.Debug("ring changes not applied", "error", err)
 		if err := l.ask(ctx, addr, methodRing, ringAsk{head: head{lifeFormat}}, &out); err != nil {
 			return err
 		}
@@ -214,10 +210,10 @@ func (l *lifecycle) fetch(ctx context.Context, addr string, newest bool) error {
 	return nil
 }
 
-// askersMax bounds the calls that go out at once.
+// callsMax bounds concurrent outgoing calls.
 const askersMax = 32
 
-// everyLive calls f for each other live member of the cluster, some at a time.
+// everyLive calls f concurrently for each other live member of the cluster, and waits.
 func (l *lifecycle) everyLive(f func(gossip.Member)) {
 	parts := l.parts.Load()
 	if parts == nil {
@@ -238,8 +234,8 @@ func (l *lifecycle) everyLive(f func(gossip.Member)) {
 	wg.Wait()
 }
 
-// refresh fetches the newest ring state that any live node has; the leader makes
-// sure of its own first. Bounded by ctx and the time of one call.
+// Refresh fetches the newest ring state that any live node has. The leader passes a Raft barrier before it
+// answers. Each call is bounded by ctx and Times.RPC.
 func (l *lifecycle) refresh(ctx context.Context) {
 	parts := l.parts.Load()
 	if parts == nil || l.cluster().IsZero() {
@@ -256,8 +252,8 @@ func (l *lifecycle) refresh(ctx context.Context) {
 	})
 }
 
-// push tells all live nodes the ring, just changed, so that a bucket just made is
-// known wherever the client turns next. Whoever misses it hears of it by gossip.
+// push sends the current ring to all live nodes, so that a client can use a new bucket on any node at
+// once. A node that misses the push catches up through gossip.
 func (l *lifecycle) push(ctx context.Context) {
 	r := l.ring.Load()
 	if r == nil {
@@ -273,8 +269,8 @@ func (l *lifecycle) push(ctx context.Context) {
 	})
 }
 
-// peerAddr is where a store's peer port is: what its newest start says in gossip,
-// else what it registered.
+// PeerAddr returns a store's peer address: the one that its newest start gossips, or else the registered
+// one.
 func (l *lifecycle) peerAddr(sid hashring.SID) string {
 	var addr string
 	var boot uint64
@@ -291,7 +287,7 @@ func (l *lifecycle) peerAddr(sid hashring.SID) string {
 	return addr
 }
 
-// setPeers tells the transport whom to stay connected with.
+// setPeers tells the transport which stores to stay connected to.
 func (l *lifecycle) setPeers() {
 	parts, r := l.parts.Load(), l.ring.Load()
 	if parts == nil || r == nil || l.unfit() != nil || !l.sole.Load() {
@@ -307,7 +303,7 @@ func (l *lifecycle) setPeers() {
 	parts.peer.SetPeers(addrs)
 }
 
-// ringGossip is gossip's Ring: where the ring's members gossip.
+// ringGossip returns the gossip addresses of the ring's other members.
 func (l *lifecycle) ringGossip() []string {
 	r := l.ring.Load()
 	if r == nil {
@@ -322,7 +318,7 @@ func (l *lifecycle) ringGossip() []string {
 	return out
 }
 
-// hint remembers who another node says leads.
+// hint records the leader that another node has named.
 func (l *lifecycle) hint(sid hashring.SID, addr string) {
 	if sid.IsZero() || sid == l.self {
 		return
@@ -332,14 +328,14 @@ func (l *lifecycle) hint(sid hashring.SID, addr string) {
 	l.mu.Unlock()
 }
 
-// leader is the Raft leader as far as this node knows; zero and "" when unknown.
+// Leader returns the Raft leader's id and peer address, or zero values if they are unknown.
 func (l *lifecycle) leader() (hashring.SID, string) {
 	if parts := l.parts.Load(); parts != nil {
 		if sid, addr := parts.raft.Leader(); !sid.IsZero() {
 			return sid, addr
 		}
 		if contains(parts.raft.Voters(), l.self) {
-			return hashring.SID{}, "" // a voter would hear of it, what others said is past
+			return hashring.SID{}, "" // a voter would know the leader, so any hint is stale
 		}
 	}
 	l.mu.Lock()
@@ -351,8 +347,8 @@ func (l *lifecycle) leader() (hashring.SID, string) {
 	return sid, addr
 }
 
-// votes gives the voters when this store is surely one of them: one that lost its
-// vote may not have been told, but it hears of no leader any more.
+// votes returns the voters if this store is certainly one of them. A store that lost its vote may not have
+// been told, but it no longer hears from a leader.
 func (l *lifecycle) votes(raft lifeRaft) []hashring.SID {
 	if leader, _ := raft.Leader(); leader.IsZero() {
 		return nil
@@ -363,8 +359,7 @@ func (l *lifecycle) votes(raft lifeRaft) []hashring.SID {
 	return nil
 }
 
-// voters are the Raft group's voters: known here when this store is one of them,
-// else asked of one that is.
+// Voters returns the voters of the Raft group. A node that is not a voter asks the others.
 func (l *lifecycle) voters(ctx context.Context) []hashring.SID {
 	parts := l.parts.Load()
 	if parts == nil {
@@ -390,7 +385,7 @@ func (l *lifecycle) voters(ctx context.Context) []hashring.SID {
 			newest, at = out.Voters, out.Ring
 		}
 	})
-	if newest == nil { // nobody knows a leader: as it was when there was one
+	if newest == nil { // no node knows a leader: use the last known voters
 		if v := parts.raft.Voters(); contains(v, l.self) {
 			return v
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// How long stores are silent. The ring knows since when, so that it does not matter how often
-// the Raft group gets another leader meanwhile, nor which nodes start anew.
+// The ring records since when each store has been silent, so that the time survives leader changes and
+// restarts.
 
-// silent is how long this node has not heard a store; 0: it lives. Gossip has that from before
-// this term too.
+// silent returns how long this node has not heard from a store, or 0 if it is alive. Gossip supplies the
+// time before this term.
 func (t *term) silent(v *gossip.View, sid hashring.SID) time.Duration {
 	since, ok := t.alive[sid]
 	if !ok {
@@ -28,8 +28,8 @@ func (t *term) silent(v *gossip.View, sid hashring.SID) time.Duration {
 	return max(time.Since(since), 1)
 }
 
-// silenceAfter is the silence that the ring is told of: more than most restarts take, and a
-// part of what a store has until it is replaced.
+// silenceAfter returns how long a store must be silent before the ring records it: longer than most
+// restarts, but only a fraction of ReplaceAfter.
 func (l *lifecycle) silenceAfter() time.Duration {
 	if l.cfg.ReplaceAfter > 0 {
 		return min(l.cfg.Times.Silence, l.cfg.ReplaceAfter/4)
@@ -37,7 +37,7 @@ func (l *lifecycle) silenceAfter() time.Duration {
 	return l.cfg.Times.Silence
 }
 
-// noteSilence is a duty of the Raft leader.
+// noteSilence updates the stores' silence times in the ring. It runs on the Raft leader.
 func (l *lifecycle) noteSilence(ctx context.Context, t *term, st *hashring.State) (err error) {
 	if st.Feature < hashring.FeatureMoves {
 		return nil
@@ -52,8 +52,8 @@ func (l *lifecycle) noteSilence(ctx context.Context, t *term, st *hashring.State
 	return err
 }
 
-// silentSince is what the ring is to say of a store, given what it says and how long this node
-// has not heard it. What lies ahead of now came from a wrong clock.
+// silentSince returns a store's new SilentMS, given the recorded one and how long this node has not heard
+// from the store. A time in the future came from a wrong clock and is replaced.
 func silentSince(said int64, silent, after time.Duration, now int64) int64 {
 	switch {
 	case silent == 0:
@@ -64,8 +64,8 @@ func silentSince(said int64, silent, after time.Duration, now int64) int64 {
 	return said
 }
 
-// gone tells whether a store has been silent for so long that others take its places. The ring
-// says so, and this node has not heard it for a while either: it may have been back meanwhile.
+// gone reports whether a store has been silent long enough to lose its places. This node's own observation
+// must agree with the ring, because the store may have been back in between.
 func (l *lifecycle) gone(t *term, v *gossip.View, st *hashring.State, sid hashring.SID) bool {
 	s, ok := st.Store(sid)
 	return ok && l.cfg.ReplaceAfter > 0 && s.SilentMS != 0 && t.silent(v, sid) >= l.silenceAfter() && l.cfg.ClusterMS()-s.SilentMS >= l.cfg.ReplaceAfter.Milliseconds()

@@ -12,23 +12,21 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// A store that must not serve (D2, D4, D6): damaged, or rolled back. Its node is seen
-// in gossip and by its peers under a guise, an id drawn for the occasion, so that
-// nobody takes the store for alive. A damaged store's Raft log is sound and goes on
-// voting: with too few others the group would never commit what the cure needs.
+// An unfit store is damaged or rolled back and must not serve (D2, D4, D6). Its node appears to gossip and
+// peers under a random alias, so that the store does not count as alive. A damaged store with an intact
+// Raft log keeps voting, because the group may need its vote to commit the replacement.
 //
-// The cure is the same for all: the store is marked suspect, so that it is asked
-// nothing; when no partition would lose its last full owner, its directory is set
-// aside, and the node begins a new store, which takes the old one's place as that of a
-// wiped node does. Until then it waits and keeps everything.
+// Recovery is the same in every case. The store is marked suspect, so it receives no requests. It keeps
+// its data until no partition would lose its last full owner. Then its directory is set aside and the node
+// creates a new store, which replaces the old one just as after a wiped disk.
 
-// errOriginal ends a copy of a store whose original runs.
+// errOriginal stops a copy of a store whose original is running.
 var errOriginal = errors.New("another process runs this store")
 
-// unfit tells why the store must not serve; nil: it may.
+// unfit returns why the store must not serve, or nil.
 func (l *lifecycle) unfit() error { return l.cfg.Unfit }
 
-// suspectLoop waits until the store can be spared.
+// suspectLoop waits until the store can be replaced.
 func (l *lifecycle) suspectLoop(ctx context.Context) {
 	if err := l.awaitSpare(ctx); err == nil {
 		l.cfg.OnSpare()
@@ -37,9 +35,9 @@ func (l *lifecycle) suspectLoop(ctx context.Context) {
 	}
 }
 
-// awaitSpare returns once this store is out of the ring or suspect, and its peers hold
-// all that it holds. A store that is found damaged while it serves is marked suspect
-// only then: it still stands for what it can read, and may be the last that does.
+// AwaitReplaceable returns once this store is suspect or out of the ring, and its peers hold all its data.
+// A store found damaged while serving is marked suspect only at that point, because it may hold the last
+// copy of what it can still read.
 func (l *lifecycle) awaitSpare(ctx context.Context) error {
 	began := time.Now()
 	for {
@@ -53,12 +51,12 @@ func (l *lifecycle) awaitSpare(ctx context.Context) error {
 	}
 }
 
-// spare is one look at the ring, and the step that it allows.
+// replaceable makes one attempt for AwaitReplaceable.
 func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, error) {
 	l.refresh(ctx)
 	r := l.ring.Load()
 	if r == nil {
-		l.say(slog.LevelWarn, "this node's store must not serve; waiting for a member of the cluster, to learn what may become of it", "store", l.self.Short())
+		l.say(slog.LevelWarn, "this node's store must not serve; waiting for a member of the cluster to provide the ring", "store", l.self.Short())
 		return false, nil
 	}
 	st, ok := r.Store(l.self)
@@ -72,7 +70,7 @@ func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, erro
 		return false, err
 	}
 	if r.Feature < hashring.FeatureBuilding {
-		l.say(slog.LevelWarn, "this node's store must not serve, and cannot be replaced before every node is of a version that can", "feature_level", r.Feature)
+		l.say(slog.LevelWarn, "this node's store must not serve, and cannot be replaced until every node runs a version that supports replacement", "feature_level", r.Feature)
 		return false, nil
 	}
 	last := r.LastFull(l.self)
@@ -81,7 +79,7 @@ func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, erro
 		l.markSuspect(ctx, st, r.Feature)
 		return false, nil
 	case last != nil:
-		l.say(slog.LevelError, "this node's store is damaged and keeps its data: its peers cannot stand for all of it yet", "reason", last)
+		l.say(slog.LevelError, "this node's store is damaged and keeps its data: its peers do not hold all of it yet", "reason", last)
 		return false, nil
 	}
 	if l.unfit() != nil && !voteSpared(l.self, l.voters(ctx), r, l.parts.Load().gossip.View().Alive) {
@@ -91,10 +89,9 @@ func (l *lifecycle) spare(ctx context.Context, waited time.Duration) (bool, erro
 	return true, nil
 }
 
-// voteSpared tells whether the Raft group, whose voters are known, keeps a majority when self, which is suspect, is
-// set aside with its log. Of several such stores one goes after the other, in the order of
-// their ids, each once its predecessor's successor votes; were all to go at once, nobody
-// would be left to let the new ones in. A suspect store runs and votes until it goes.
+// voteSpared reports whether the Raft group keeps a majority if the suspect store self is set aside with
+// its log. Suspect stores keep voting and leave one at a time, in id order, each after the previous one's
+// replacement has become a voter. If all left at once, no majority would remain to admit the replacements.
 func voteSpared(self hashring.SID, voters []hashring.SID, r *hashring.Ring, alive func(hashring.SID) bool) bool {
 	if !contains(voters, self) {
 		return len(voters) > 0
@@ -113,7 +110,7 @@ func voteSpared(self hashring.SID, voters []hashring.SID, r *hashring.Ring, aliv
 	return left >= hashring.Majority(len(voters))
 }
 
-// markSuspect has the store taken out of service, everywhere at once.
+// markSuspect takes the store out of service in the whole cluster.
 func (l *lifecycle) markSuspect(ctx context.Context, st *hashring.Store, feature uint16) {
 	ctx, cancel := context.WithTimeout(ctx, 2*l.cfg.Times.RPC)
 	defer cancel()
@@ -123,14 +120,14 @@ func (l *lifecycle) markSuspect(ctx context.Context, st *hashring.Store, feature
 	}
 	err := l.decree(ctx, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: c})
 	if err != nil {
-		l.say(slog.LevelWarn, "this node's store must not serve; waiting for the Raft group to mark it suspect (has that lost its majority for good? `quorate ring recover`)", "error", err)
+		l.say(slog.LevelWarn, "this node's store must not serve; waiting for the Raft group to mark it suspect (if the group has permanently lost its majority, see `quorate ring recover`)", "error", err)
 		return
 	}
 	l.log.Warn("this node's store is marked suspect: it serves nothing until a new one takes its place", "store", l.self.Short())
 }
 
-// elsewhere tells whether another process runs this store, which only that of a copy
-// can be. It ends this one when that lasts.
+// runsElsewhere reports whether another process runs this quarantined store. After Times.Name it returns
+// an error, which stops this process.
 func (l *lifecycle) elsewhere(ctx context.Context, st *hashring.Store, waited time.Duration) (bool, error) {
 	var q *store.QuarantinedError
 	if !errors.As(l.unfit(), &q) {
@@ -142,16 +139,15 @@ func (l *lifecycle) elsewhere(ctx context.Context, st *hashring.Store, waited ti
 	if waited >= l.cfg.Times.Name {
 		return true, fmt.Errorf("%w, node %s at %s: %w", errOriginal, st.Node, st.Peer, l.unfit())
 	}
-	l.say(slog.LevelWarn, "this store was rolled back or cloned, and another process may run it; waiting to be sure", "store", l.self.Short(), "at_most", l.cfg.Times.Name)
+	l.say(slog.LevelWarn, "this store was rolled back or cloned, and another process may be running it; waiting to be sure", "store", l.self.Short(), "at_most", l.cfg.Times.Name)
 	return true, nil
 }
 
-// noRaft stands for the Raft group where this store has no part in it: its log is not
-// to be trusted.
+// noRaft is the raftGroup of a store whose Raft log cannot be trusted.
 type noRaft struct{}
 
 func (noRaft) HasState() bool                 { return false }
-func (noRaft) Bootstrap() error               { return errors.New("this store has no part in the Raft group") }
+func (noRaft) Bootstrap() error               { return errors.New("this store takes no part in the Raft group") }
 func (noRaft) Leader() (hashring.SID, string) { return hashring.SID{}, "" }
 func (noRaft) IsLeader() bool                 { return false }
 func (noRaft) LeaderCh() <-chan bool          { return nil }

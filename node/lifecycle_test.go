@@ -152,7 +152,7 @@ func TestLifeJoinWithoutExpectNeverBootstraps(t *testing.T) {
 	nodes := lifeCluster(t, 2, 0)
 	startAll(nodes)
 	for _, n := range nodes {
-		lifeEventually(t, "says what it waits for", func() bool { return strings.Contains(n.logs.String(), "none is made without") })
+		lifeEventually(t, "says what it waits for", func() bool { return strings.Contains(n.logs.String(), "a new one is formed only with") })
 		if !n.life.cluster().IsZero() || n.life.progress() == "" {
 			t.Fatal("a cluster was made")
 		}
@@ -295,7 +295,7 @@ func TestLifeConfirmedByPeersWithoutRaft(t *testing.T) {
 	again.stop()
 	again.change = func(c *lifeConfig) { c.Store = rolledBack{c.Store, 1} }
 	again.start()
-	lifeEventually(t, "a peer says no", func() bool { return strings.Contains(again.logs.String(), "a peer does not take this start") })
+	lifeEventually(t, "a peer says no", func() bool { return strings.Contains(again.logs.String(), "a peer refuses this start") })
 	if again.life.confirmed.Load() {
 		t.Fatal("it was confirmed")
 	}

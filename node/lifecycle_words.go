@@ -12,20 +12,20 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// wordsWait bounds one delivery of words. A leader that hangs loses its role in less;
-// the words then go to the next one.
+// reportTimeout bounds one delivery of reports. A hung leader is deposed sooner, so the retry goes to its
+// successor.
 const wordsWait = 700 * time.Millisecond
 
-// methodWords: what my shards say of strong partitions, if you lead.
+// methodReports delivers reports on strong partitions to the Raft leader.
 const methodWords = "words"
 
-// wordsAsk carries words of the asker's own store.
+// reportsRequest carries reports from the caller's own store.
 type wordsAsk struct {
 	head
 	Words []strong.Word `json:"words"`
 }
 
-// wordsAnswer: taken by the leader, or who may be it.
+// reportsResponse says that the leader accepted the call, or names the likely leader.
 type wordsAnswer struct {
 	head
 	Taken    bool         `json:"taken"`
@@ -35,8 +35,7 @@ type wordsAnswer struct {
 
 var errNoLeader = errors.New("no leader of the Raft group is known")
 
-// wordLoop brings the words of this node's shards to the leader of the Raft group. While
-// some are on their way the next ones gather.
+// reportLoop delivers the shards' reports to the Raft leader. New reports queue up during a delivery.
 func (l *lifecycle) wordLoop(ctx context.Context) {
 	for {
 		select {
@@ -48,7 +47,7 @@ func (l *lifecycle) wordLoop(ctx context.Context) {
 		for len(todo) > 0 {
 			n := min(len(todo), wordsCall)
 			if err := l.deliver(ctx, todo[:n]); err != nil {
-				l.log.Debug("words about strong partitions not delivered yet", "words", len(todo), "error", err)
+				l.log.Debug("reports on strong partitions not delivered yet", "reports", len(todo), "error", err)
 				l.words.putBack(todo)
 				if !l.rest(ctx, l.cfg.Times.Word) {
 					return
@@ -61,10 +60,9 @@ func (l *lifecycle) wordLoop(ctx context.Context) {
 	}
 }
 
-// deliver gives words to the leader: to the judge of this node when it leads, else to
-// the node that does. A node without a vote may know a leader that is gone, and nobody
-// tells it of the next one: it asks the other nodes in turn, each of which points to whom
-// it knows.
+// deliver passes reports to the failover controller, on this node or on the leader. A non-voter is not
+// told about elections and may know only a former leader, so it tries the other nodes in turn and follows
+// their redirects.
 func (l *lifecycle) deliver(ctx context.Context, held []heldWord) error {
 	said := make([]strong.Word, len(held))
 	for i := range held {
@@ -90,7 +88,7 @@ func (l *lifecycle) deliver(ctx context.Context, held []heldWord) error {
 	return err
 }
 
-// wordsAt gives words to the node at addr, or to the one it points to.
+// reportAt sends reports to addr and follows one redirect.
 func (l *lifecycle) wordsAt(ctx context.Context, addr string, said []strong.Word) error {
 	for range 2 {
 		var out wordsAnswer
@@ -108,24 +106,24 @@ func (l *lifecycle) wordsAt(ctx context.Context, addr string, said []strong.Word
 	return errNoLeader
 }
 
-// hearWords gives words to this node's judge; false: it does not lead.
+// acceptReports passes reports to the local controller. It returns false if this node is not the leader.
 func (l *lifecycle) hearWords(said []strong.Word) bool {
 	b := l.bench.Load()
 	return b != nil && b.hear(said)
 }
 
-// onWords serves methodWords. A store speaks for itself alone.
+// onReports serves methodReports. A store may send only its own reports.
 func (l *lifecycle) onWords(_ context.Context, _ *lifeParts, from peer.Hello, payload []byte) (versioned, error) {
 	var in wordsAsk
 	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
 		return nil, err
 	}
 	if len(in.Words) > wordsCall {
-		return nil, fmt.Errorf("%w: %d words, not at most %d", errPayload, len(in.Words), wordsCall)
+		return nil, fmt.Errorf("%w: %d reports, at most %d are allowed", errPayload, len(in.Words), wordsCall)
 	}
 	for i := range in.Words {
 		if w := &in.Words[i]; w.From != from.SID {
-			return nil, fmt.Errorf("store %s speaks for store %s", from.SID.Short(), w.From.Short())
+			return nil, fmt.Errorf("store %s may not act for store %s", from.SID.Short(), w.From.Short())
 		}
 	}
 	out := wordsAnswer{head: head{lifeFormat}, Taken: l.hearWords(in.Words)}

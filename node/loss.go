@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// methodStrongLogs: where your logs of strong partitions end.
+// methodStrongLogs asks where the receiver's strong logs end.
 const methodStrongLogs = "strong_logs"
 
 // strongLogs asks the shards of this node about every strong partition it holds.
@@ -35,7 +35,7 @@ func (n *Node) logEnds(ctx context.Context) map[uint32]core.StrongLog {
 	for p := range ring.Partitions {
 		c := ring.Partitions[p].Strong
 		if _, open := out[uint32(p)]; !open && c != nil && c.Holds(n.self) {
-			// Before this start is confirmed (D6) the shards have opened none, and the disk tells.
+			// The shards open no logs before this start is confirmed (D6), so read the disk.
 			out[uint32(p)] = n.store.LogEnd(uint32(p))
 		}
 	}
@@ -50,7 +50,7 @@ func shownLogs(ends map[uint32]core.StrongLog) map[uint32]httpapi.StrongLog {
 	return out
 }
 
-// holdings is what this node serves from.
+// holdings implements membership.Config.Holdings.
 func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
 	ring := n.ring.Load()
 	if ring == nil {
@@ -61,7 +61,6 @@ func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
 	return h, err
 }
 
-// Refound is the lifecycle's.
 func (b backend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
 	return b.n.life.refound(ctx, apply)
 }
@@ -80,12 +79,12 @@ func (b backend) StrongLogs(ctx context.Context) (out []httpapi.NodeLogs) {
 	return out
 }
 
-// Such a node asks no others: that what they have is shown needs one that serves.
+// StrongLogs returns nothing: only a serving node queries its peers.
 func (b sick) StrongLogs(context.Context) []httpapi.NodeLogs { return nil }
 
-// lossFigures: what an operator has had to give up, by the ring state.
+// lossMetrics count the possible data loss that operators have accepted, according to the ring state.
 var lossFigures = []figure{
-	gauge("partitions_possible_loss", "Partitions of which an operator has given up the last full owner (repair force-full).", func(s *snapshot) float64 { return float64(len(lossOf(s.ring).Eventual)) }),
+	gauge("partitions_possible_loss", "Partitions whose last full owner an operator has given up (repair force-full).", func(s *snapshot) float64 { return float64(len(lossOf(s.ring).Eventual)) }),
 	gauge("strong_partitions_possible_loss", "Partitions whose strong buckets an operator has recovered without a majority (ring recover).", func(s *snapshot) float64 { return float64(len(lossOf(s.ring).Strong)) }),
 }
 

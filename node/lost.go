@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 )
 
-// lostNote describes the damaged records that no replica can mend; empty: there are none.
+// lostNote describes the damaged records that no replica can repair, or returns "" if there are none.
 func (n *Node) lostNote(ring *hashring.Ring) string {
 	count, example := 0, ""
 	for _, s := range n.router.shards {
@@ -26,12 +26,12 @@ func (n *Node) lostNote(ring *hashring.Ring) string {
 	if count == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`damaged records without a sound copy: %d (first in %s); moves and rebuilds of their partitions wait, see "A record has no sound copy" in docs/OPERATIONS.md`, count, example)
+	return fmt.Sprintf(`damaged records without an intact copy: %d (first in %s); moves and rebuilds of their partitions wait, see "A record has no intact copy" in docs/OPERATIONS.md`, count, example)
 }
 
-// watchLost logs them for as long as there are any.
+// watchLost logs a warning while such records exist.
 func (n *Node) watchLost(log *limitlog.Logger) {
 	if note := n.lostNote(n.ring.Load()); note != "" {
-		log.Warn("lost", "damaged records cannot be mended", "detail", note)
+		log.Warn("lost", "damaged records cannot be repaired", "detail", note)
 	}
 }

@@ -66,7 +66,7 @@ func addStats(t, s *core.Stats) {
 	}
 }
 
-// figure is one line of /metrics read from the node when it is scraped.
+// metric is one line of /metrics, computed at scrape time.
 type figure struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
@@ -110,41 +110,41 @@ func gauge(name, help string, read func(*snapshot) float64) figure {
 	return figure{prometheus.NewDesc("quorate_"+name, help, nil, nil), prometheus.GaugeValue, read}
 }
 
-// figures of a node beyond what the HTTP API counts by itself.
+// nodeMetrics are the general metrics. The front ends export their own.
 var figures = []figure{
 	counter("coordinator_reads_total", "Reads coordinated by this node.", func(s *snapshot) float64 { return float64(s.core.Reads) }),
 	counter("coordinator_writes_total", "Writes acknowledged by this node.", func(s *snapshot) float64 { return float64(s.core.Writes) }),
 	counter("coordinator_refused_total", "Requests refused before they changed anything.", func(s *snapshot) float64 { return float64(s.core.Refused) }),
 	counter("coordinator_forwards_total", "Writes forwarded to an owner.", func(s *snapshot) float64 { return float64(s.core.Forwards) }),
 	counter("coordinator_hedges_total", "Reads that asked a spare replica because one was late.", func(s *snapshot) float64 { return float64(s.core.Hedges) }),
-	counter("coordinator_reads_waited_total", "Reads that waited for others, which held as many bytes of values as they may.", func(s *snapshot) float64 { return float64(s.core.ReadsWaited) }),
-	counter("coordinator_replans_total", "Requests planned anew because owners had begun a newer stage of the partition.", func(s *snapshot) float64 { return float64(s.core.Replans) }),
+	counter("coordinator_reads_waited_total", "Reads that waited because other reads had used up the memory budget for values.", func(s *snapshot) float64 { return float64(s.core.ReadsWaited) }),
+	counter("coordinator_replans_total", "Requests planned again because owners had begun a newer stage of the partition.", func(s *snapshot) float64 { return float64(s.core.Replans) }),
 	counter("coordinator_suspicions_total", "Times a store was avoided because it did not answer.", func(s *snapshot) float64 { return float64(s.core.Suspicions) }),
-	counter("read_repairs_total", "Replicas sent a newer version by a read.", func(s *snapshot) float64 { return float64(s.core.ReadRepairs) }),
+	counter("read_repairs_total", "Newer versions sent to replicas by read repair.", func(s *snapshot) float64 { return float64(s.core.ReadRepairs) }),
 	counter("skew_refused_total", "Writes refused because their stamp was too far ahead of the members' clocks.", func(s *snapshot) float64 { return float64(s.core.SkewRefused) }),
-	counter("guarded_total", "Objects that came late and brought what had been purged.", func(s *snapshot) float64 { return float64(s.core.Guarded) }),
-	counter("filled_total", "Stores in partitions that this store has filled until they were full.", func(s *snapshot) float64 { return float64(s.core.Filled) }),
+	counter("guarded_total", "Objects that arrived late and contained already purged versions.", func(s *snapshot) float64 { return float64(s.core.Guarded) }),
+	counter("filled_total", "Building replicas that this store has finished filling.", func(s *snapshot) float64 { return float64(s.core.Filled) }),
 	counter("lww_dropped_total", "Concurrent values dropped by last-write-wins buckets.", func(s *snapshot) float64 { return float64(s.core.LWWDropped) }),
 	counter("hints_kept_total", "Hints written for unreachable owners.", func(s *snapshot) float64 { return float64(s.core.HintsKept) }),
-	counter("hints_delivered_total", "Hints this store took from others.", func(s *snapshot) float64 { return float64(s.core.HintsDelivered) }),
+	counter("hints_delivered_total", "Hints that this store received from other stores.", func(s *snapshot) float64 { return float64(s.core.HintsDelivered) }),
 	counter("hints_refused_total", "Hints refused because their budget was used up.", func(s *snapshot) float64 { return float64(s.core.HintsRefused) }),
 	counter("corrupt_records_total", "Reads of records that failed their checksum.", func(s *snapshot) float64 { return float64(s.core.Corrupt) }),
-	counter("hints_dropped_total", "Hints dropped over their budget or for their age, once the other owners had what they held.", func(s *snapshot) float64 { return float64(s.core.HintsDropped) }),
-	counter("hints_moved_total", "Hints given to the owners of now, their target having left.", func(s *snapshot) float64 { return float64(s.core.HintsMoved) }),
-	counter("hint_marks_total", "Times that a partition was marked as lacking something at one of its owners.", func(s *snapshot) float64 { return float64(s.core.MarksMade) }),
-	counter("hint_marks_cleared_total", "Marks cleared, the owner having been compared in full.", func(s *snapshot) float64 { return float64(s.core.MarksCleared) }),
-	gauge("hint_marks", "Marks that stand.", func(s *snapshot) float64 { return float64(s.core.Marks) }),
+	counter("hints_dropped_total", "Hints dropped because of the size or age limit, after the other owners had their data.", func(s *snapshot) float64 { return float64(s.core.HintsDropped) }),
+	counter("hints_moved_total", "Hints sent to the current owners because their target had left.", func(s *snapshot) float64 { return float64(s.core.HintsMoved) }),
+	counter("hint_marks_total", "Times a partition was marked because one of its owners missed a write.", func(s *snapshot) float64 { return float64(s.core.MarksMade) }),
+	counter("hint_marks_cleared_total", "Marks cleared after a full comparison with the owner.", func(s *snapshot) float64 { return float64(s.core.MarksCleared) }),
+	gauge("hint_marks", "Marks currently set.", func(s *snapshot) float64 { return float64(s.core.Marks) }),
 	gauge("clock_ahead_seconds", "How far this machine's clock is ahead of the median of the members' clocks.", func(s *snapshot) float64 {
 		now := s.n.now()
 		return float64(now.WallMS-now.ClusterMS) / 1000
 	}),
-	gauge("hints_oldest_seconds", "Age of the oldest hint held for others.", func(s *snapshot) float64 { return s.hintAge() }),
-	gauge("hints", "Hints held for others.", func(s *snapshot) float64 { return float64(s.core.Hints) }),
-	gauge("hints_bytes", "Bytes of the hints held for others.", func(s *snapshot) float64 { return float64(s.core.HintBytes) }),
+	gauge("hints_oldest_seconds", "Age of the oldest hint held for other stores.", func(s *snapshot) float64 { return s.hintAge() }),
+	gauge("hints", "Hints held for other stores.", func(s *snapshot) float64 { return float64(s.core.Hints) }),
+	gauge("hints_bytes", "Bytes of hints held for other stores.", func(s *snapshot) float64 { return float64(s.core.HintBytes) }),
 	gauge("keys", "Live keys of eventual buckets in this store.", func(s *snapshot) float64 { return float64(s.core.Keys) }),
 	gauge("tombstones", "Deleted keys whose tombstones are still kept.", func(s *snapshot) float64 { return float64(s.core.Tombstones) }),
 	gauge("record_bytes", "Bytes of the records in this store, before compression.", func(s *snapshot) float64 { return float64(s.core.Bytes) }),
-	gauge("requests_open", "Requests under way in the shards.", func(s *snapshot) float64 { return float64(s.core.Ops) }),
+	gauge("requests_open", "Requests in progress in the shards.", func(s *snapshot) float64 { return float64(s.core.Ops) }),
 	gauge("unsynced_bytes", "Bytes staged and not yet durable.", func(s *snapshot) float64 { return float64(s.core.OverlayBytes) }),
 	gauge("ring_version", "Version of the ring state this node knows.", func(s *snapshot) float64 {
 		if s.ring == nil {
@@ -152,33 +152,33 @@ var figures = []figure{
 		}
 		return float64(s.ring.Version)
 	}),
-	gauge("ready", "1 while /readyz answers 200: the node serves, and the others take its store.", func(s *snapshot) float64 { return s.ready() }),
+	gauge("ready", "1 while /readyz answers 200: the node serves and its peers accept its store.", func(s *snapshot) float64 { return s.ready() }),
 	gauge("peers_alive", "Members that gossip sees alive, this node included.", func(s *snapshot) float64 { return float64(s.n.aliveCount()) }),
 	counter("store_syncs_total", "File syncs of the store.", func(s *snapshot) float64 { return float64(s.store.Syncs) }),
-	counter("store_sync_seconds_total", "Time spent in them.", func(s *snapshot) float64 { return s.store.SyncTime.Seconds() }),
+	counter("store_sync_seconds_total", "Time spent in file syncs of the store.", func(s *snapshot) float64 { return s.store.SyncTime.Seconds() }),
 	counter("store_written_bytes_total", "Bytes written by the store, compaction included.", func(s *snapshot) float64 { return float64(s.store.Written) }),
 	counter("store_stalls_total", "Writes slowed down by compaction.", func(s *snapshot) float64 { return float64(s.store.Delays) }),
 	gauge("store_table_bytes", "Bytes of the store's tables.", func(s *snapshot) float64 { return float64(s.store.TableBytes) }),
 	gauge("store_live_bytes", "Bytes of tables and log that were in use when last counted.", func(s *snapshot) float64 { return float64(s.store.LiveBytes) }),
 	gauge("store_dead_bytes", "Bytes of tables and log that hold deleted or overwritten data.", func(s *snapshot) float64 { return float64(s.store.DeadBytes) }),
-	gauge("store_reclaiming", "1 while the store rewrites data to give space back.", func(s *snapshot) float64 {
+	gauge("store_reclaiming", "1 while the store rewrites data to free disk space.", func(s *snapshot) float64 {
 		if s.store.Reclaiming {
 			return 1
 		}
 		return 0
 	}),
-	counter("store_reclaimed_bytes_total", "Disk space given back by reclaiming.", func(s *snapshot) float64 { return float64(s.store.ReclaimedBytes) }),
+	counter("store_reclaimed_bytes_total", "Disk space freed by reclaiming.", func(s *snapshot) float64 { return float64(s.store.ReclaimedBytes) }),
 	counter("prefetches_total", "Rows read outside the shards because reads from the disk were slow.", (*snapshot).prefetches),
 	counter("peer_messages_sent_total", "Messages sent to peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Sent) }),
-	counter("peer_messages_dropped_total", "Messages to peers dropped for a full or missing connection.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Dropped) }),
-	counter("peer_writes_total", "Write system calls towards peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),
+	counter("peer_messages_dropped_total", "Messages to peers dropped because the connection was congested or down.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Dropped) }),
+	counter("peer_writes_total", "Write system calls on peer connections.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),
 }
 
 func allFigures() [][]figure {
 	return [][]figure{figures, repairFigures, purgeFigures, strongFigures, lossFigures, moveFigures, foreignFigures}
 }
 
-// Describe and Collect make a node a prometheus.Collector.
+// Describe implements prometheus.Collector.
 func (n *Node) Describe(ch chan<- *prometheus.Desc) {
 	for _, list := range allFigures() {
 		for _, f := range list {
@@ -191,7 +191,7 @@ func (n *Node) Describe(ch chan<- *prometheus.Desc) {
 	ch <- debtBehind
 }
 
-// Collect reads every figure once.
+// Collect implements prometheus.Collector.
 func (n *Node) Collect(ch chan<- prometheus.Metric) {
 	s := &snapshot{n: n, core: n.totals(), store: n.store.Stats(), ring: n.ring.Load()}
 	for _, list := range allFigures() {

@@ -2,15 +2,15 @@ package node
 
 import "github.com/quoratedb/quorate/hashring"
 
-// moveFigures: what is on its way between stores, by the ring state.
+// moveMetrics describe replica moves, according to the ring state.
 var moveFigures = []figure{
-	gauge("replicas_moving", "Replicas of partitions that are on their way from one store to another.", func(s *snapshot) float64 {
+	gauge("replicas_moving", "Replicas that are moving from one store to another.", func(s *snapshot) float64 {
 		return partitionsWith(s.ring, func(p *hashring.Partition) bool { return p.Moving != nil })
 	}),
-	gauge("partitions_absent", "Partitions that wait for a store that was silent for so long that others took its place: what is deleted takes space until it is back or removed.", func(s *snapshot) float64 {
+	gauge("partitions_absent", "Partitions waiting for a silent store that has lost its place. Their deleted keys use space until it returns or is removed.", func(s *snapshot) float64 {
 		return partitionsWith(s.ring, func(p *hashring.Partition) bool { return len(p.Absent) > 0 })
 	}),
-	gauge("moves_paused", "1: an operator wants no further replica to move.", func(s *snapshot) float64 {
+	gauge("moves_paused", "1 while an operator has paused replica moves.", func(s *snapshot) float64 {
 		if s.ring != nil && s.ring.Paused {
 			return 1
 		}

@@ -9,28 +9,27 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// strongFigures are those of strong buckets: what this store's replicas do, what its
-// primaries answer, what its judge had committed.
+// strongMetrics describe this node's strong replicas, primaries and failover controller.
 var strongFigures = append([]figure{
-	strongCounter("strong_epoch_changes_total", "Configurations of later epochs, over the partitions of this store.", func(s *core.StrongStats) float64 { return float64(s.EpochChanges) }),
-	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds that primaries of this node have had answered: what leader reads cost.", func(s *core.StrongStats) float64 { return float64(s.Rounds) }),
+	strongCounter("strong_epoch_changes_total", "Epoch changes in the strong partitions of this store.", func(s *core.StrongStats) float64 { return float64(s.EpochChanges) }),
+	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds completed by this node's primaries for leader reads.", func(s *core.StrongStats) float64 { return float64(s.Rounds) }),
 	strongCounter("strong_commits_total", "Writes that primaries of this node have committed and answered.", func(s *core.StrongStats) float64 { return float64(s.Commits) }),
-	strongCounter("strong_commit_seconds_total", "Time from their arrival to the answer, together.", func(s *core.StrongStats) float64 { return s.CommitTime.Seconds() }),
-	strongCounter("strong_refused_eventual_total", "Eventual messages about strong buckets, which are refused.", func(s *core.StrongStats) float64 { return float64(s.Refused) }),
-	strongCounter("strong_no_room_total", "Messages of primaries not taken, or not in full, for want of room.", func(s *core.StrongStats) float64 { return float64(s.NoRoom) }),
-	strongCounter("strong_broken_total", "Partitions and reads of strong buckets that could not be trusted.", func(s *core.StrongStats) float64 { return float64(s.Broken) }),
-	strongCounter("strong_scrubs_total", "Partitions of strong buckets whose values were read again and added up.", func(s *core.StrongStats) float64 { return float64(s.Scrubs) }),
-	strongCounter("strong_sum_conflicts_total", "Times that values did not add up, or not to what the primary has.", func(s *core.StrongStats) float64 { return float64(s.Conflicts) }),
-	strongCounter("strong_rebuilds_total", "Partitions whose values were pulled anew because of it.", func(s *core.StrongStats) float64 { return float64(s.Rebuilds) }),
-	strongGauge("strong_diverged", "Partitions whose values here are wrong, and being pulled anew: nothing is answered from them.", func(s *core.StrongStats) float64 { return float64(s.Diverged) }),
+	strongCounter("strong_commit_seconds_total", "Total time from the arrival of committed writes to their replies.", func(s *core.StrongStats) float64 { return s.CommitTime.Seconds() }),
+	strongCounter("strong_refused_eventual_total", "Eventual-mode messages refused because they named a strong bucket.", func(s *core.StrongStats) float64 { return float64(s.Refused) }),
+	strongCounter("strong_no_room_total", "Messages from primaries refused in whole or in part for lack of space.", func(s *core.StrongStats) float64 { return float64(s.NoRoom) }),
+	strongCounter("strong_broken_total", "Strong partitions and reads whose data could not be trusted.", func(s *core.StrongStats) float64 { return float64(s.Broken) }),
+	strongCounter("strong_scrubs_total", "Strong partitions whose values were re-read and checksummed.", func(s *core.StrongStats) float64 { return float64(s.Scrubs) }),
+	strongCounter("strong_sum_conflicts_total", "Times the checksum of a partition's values differed from the stored one or the primary's.", func(s *core.StrongStats) float64 { return float64(s.Conflicts) }),
+	strongCounter("strong_rebuilds_total", "Partitions whose values were fetched again after a checksum mismatch.", func(s *core.StrongStats) float64 { return float64(s.Rebuilds) }),
+	strongGauge("strong_diverged", "Partitions whose local values are wrong and being fetched again. They answer no requests.", func(s *core.StrongStats) float64 { return float64(s.Diverged) }),
 	strongGauge("strong_partitions", "Partitions of strong buckets that this store holds.", func(s *core.StrongStats) float64 { return float64(s.Partitions) }),
-	strongGauge("strong_primaries", "Partitions that this store is the primary of.", func(s *core.StrongStats) float64 { return float64(s.Led) }),
-	strongGauge("strong_primaries_active", "Of these, those that it serves.", func(s *core.StrongStats) float64 { return float64(s.Active) }),
-	strongGauge("strong_in_flight", "Requests of strong buckets that replicas of this store work on.", func(s *core.StrongStats) float64 { return float64(s.InFlight) }),
-	strongGauge("strong_waiting", "Requests of strong buckets that wait for a primary, or for another store.", func(s *core.StrongStats) float64 { return float64(s.Waiting) }),
-	strongGauge("strong_snapshots", "Snapshots that this store is taking from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
+	strongGauge("strong_primaries", "Partitions for which this store is the primary.", func(s *core.StrongStats) float64 { return float64(s.Led) }),
+	strongGauge("strong_primaries_active", "Partitions for which this store is the active primary.", func(s *core.StrongStats) float64 { return float64(s.Active) }),
+	strongGauge("strong_in_flight", "Strong requests in progress in this store's replicas.", func(s *core.StrongStats) float64 { return float64(s.InFlight) }),
+	strongGauge("strong_waiting", "Strong requests waiting for a primary or another store.", func(s *core.StrongStats) float64 { return float64(s.Waiting) }),
+	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
 	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *core.StrongStats) float64 { return float64(s.LogBytes) }),
-	gauge("strong_partitions_inactive", "Partitions without an active primary, by the ring state that this node knows.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring)) }),
+	gauge("strong_partitions_inactive", "Partitions without an active primary, according to this node's ring state.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring)) }),
 }, judgedFigures()...)
 
 func strongCounter(name, help string, read func(*core.StrongStats) float64) figure {
@@ -53,7 +52,7 @@ func inactiveCount(r *hashring.Ring) (n int) {
 	return n
 }
 
-// strongKinds are the changes of configurations that a judge makes.
+// strongKinds are the configuration changes that the failover controller makes.
 var strongKinds = [...]hashring.StrongKind{hashring.StrongPrimary, hashring.StrongJoint, hashring.StrongSettle, hashring.StrongAbort, hashring.StrongLearners, hashring.StrongActivate}
 
 // judgedCounts counts, by strongKinds, what this node's judge has had committed.
@@ -71,7 +70,7 @@ func (j *judgedCounts) add(changes []hashring.StrongChange) {
 
 func judgedFigures() (out []figure) {
 	for k, kind := range strongKinds {
-		desc := prometheus.NewDesc("quorate_strong_changes_total", "Changes of strong configurations that this node has committed as leader of the Raft group, by kind.", nil, prometheus.Labels{"kind": string(kind)})
+		desc := prometheus.NewDesc("quorate_strong_changes_total", "Strong configuration changes that this node has committed as Raft leader, by kind.", nil, prometheus.Labels{"kind": string(kind)})
 		out = append(out, figure{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.n.life.counts[k].Load()) }})
 	}
 	return out
@@ -79,10 +78,10 @@ func judgedFigures() (out []figure) {
 
 var (
 	lagEntries   = prometheus.NewDesc("quorate_strong_follower_lag_entries", "Log entries that a follower has not acknowledged to the primaries of this node.", []string{"node"}, nil)
-	lagSnapshots = prometheus.NewDesc("quorate_strong_follower_snapshots", "Partitions led by this node in which a follower is too far behind for the log.", []string{"node"}, nil)
+	lagSnapshots = prometheus.NewDesc("quorate_strong_follower_snapshots", "Partitions led by this node in which a follower is too far behind to catch up from the log.", []string{"node"}, nil)
 )
 
-// collectLags has a line for each store that follows primaries of this node.
+// collectLags emits the lag of each node that follows a primary on this one.
 func collectLags(ch chan<- prometheus.Metric, r *hashring.Ring, lags map[hashring.SID]core.StrongLag) {
 	byNode := map[string]core.StrongLag{}
 	for sid, lag := range lags { // order-free: sums
@@ -102,7 +101,7 @@ func addLag(t, l *core.StrongLag) {
 	t.Snapshots += l.Snapshots
 }
 
-// addStrong adds up what the shards say.
+// addStrong adds one shard's statistics to t.
 func addStrong(t, s *core.StrongStats) {
 	t.EpochChanges += s.EpochChanges
 	t.Rounds += s.Rounds

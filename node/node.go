@@ -1,5 +1,5 @@
-// Package node composes one node: the only place that knows every part, owns every
-// goroutine, and fixes the order in which they start and stop.
+// Package node is the composition root. It connects the store, the shards, membership, gossip and the
+// front ends, and fixes the order in which they start and stop.
 package node
 
 import (
@@ -50,13 +50,13 @@ type Node struct {
 	api      *h1.Server
 	apiAddr  string
 
-	frames     *frames.Server // nil: off
+	frames     *frames.Server // nil if disabled
 	framesAddr string
 	clients    clientConns
 
 	ring  atomic.Pointer[hashring.Ring]
 	view  atomic.Pointer[gossip.View]
-	lives map[hashring.SID]bool // as the shards were last told of it; of onView alone
+	lives map[hashring.SID]bool // the view last sent to the shards; used only by onView
 	ready readiness
 	away  absences
 	clock *clusterClock
@@ -75,8 +75,8 @@ type Node struct {
 	stopping atomic.Bool
 }
 
-// Start opens the data directory and starts a node; it returns once every port is
-// served. /readyz says when the node is of use. Errors name what to do about them.
+// Start opens the data directory and starts a node. It returns once all ports are served, which may be
+// before /readyz reports the node ready.
 func Start(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 	return startOn(ctx, seams{}, cfg, log)
 }
@@ -109,8 +109,7 @@ func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Nod
 	return n, nil
 }
 
-// start builds the parts in the order of their dependencies: what accepts from the
-// network is served last.
+// start builds the components in dependency order, the client ports last.
 func (n *Node) start(ctx context.Context) (err error) {
 	var ports ports
 	if ports, err = openPorts(n.cfg, n.seams, n.log); err != nil {
@@ -160,7 +159,7 @@ func (n *Node) shardCount() int {
 	return runtime.GOMAXPROCS(0)
 }
 
-// hintAge is the shards' bound; below 0 there is none.
+// hintAge converts the setting for the core, where a negative age means no limit.
 func (n *Node) hintAge() time.Duration {
 	if n.cfg.HintAge == 0 {
 		return -1
@@ -177,7 +176,7 @@ func (n *Node) buildShards() {
 		cfg := core.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
 			Starts: n.store.Identity().Boot, RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
-			// A quarter of the places, and of the memory, that clients have by either way in.
+			// A quarter of the request slots and memory of one front end.
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.say))
 	}
@@ -194,10 +193,10 @@ func (n *Node) runShards() {
 	n.disk.Go(func() { n.commit.run(n.stopDisk) })
 }
 
-// wantRing hears from a shard that a peer knows a newer ring.
+// wantRing is called by a shard when a peer knows a newer ring.
 func (n *Node) wantRing(version uint64, from hashring.SID) { n.life.Want(version, from) }
 
-// say takes words of a shard for the leader of the Raft group.
+// sendReports passes a shard's reports on to the Raft leader.
 func (n *Node) say(said []strong.Word) { n.life.words.say(said) }
 
 // propose commits a ring command for the shards.
@@ -218,19 +217,19 @@ func (n *Node) serve(p *ports) {
 	})
 }
 
-// APIAddr is where the HTTP API is served.
+// APIAddr returns the listen address of the HTTP API.
 func (n *Node) APIAddr() string { return n.apiAddr }
 
-// Done gives the error that ends the process, if one does: a failed write or sync
-// (D2), a store that is not what its cluster knows (D6), a name that is taken.
+// Done delivers the first fatal error, such as a failed write or sync (D2), a rolled-back store (D6) or a
+// node name that is taken.
 func (n *Node) Done() <-chan error { return n.done }
 
-// fail reports the first fatal error. The process is expected to end.
+// fail reports the first fatal error. The receiver is expected to stop the node.
 func (n *Node) fail(err error) {
 	n.fatal.Do(func() { n.done <- err })
 }
 
-// watch waits for what must end the process, and measures the disk's free space.
+// watch handles store failures and periodically checks clocks, free space and lost records.
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
@@ -255,10 +254,10 @@ func (n *Node) watch(ctx context.Context) {
 	}
 }
 
-// condemned marks a store that cannot go on for a damaged table, so that the next
-// start does not try again: the scan before opening does not read tables.
+// markIfDamaged records a fatal error caused by a damaged table, so that the next start does not open the
+// store. The scan before opening does not read tables and would miss it.
 func (n *Node) condemned(err error) error {
-	err = fmt.Errorf("the store cannot go on: %w", err)
+	err = fmt.Errorf("the store cannot continue: %w", err)
 	var d *store.DamagedError
 	if errors.As(err, &d) {
 		err = errors.Join(err, n.store.SetDamage(d))
@@ -266,10 +265,10 @@ func (n *Node) condemned(err error) error {
 	return err
 }
 
-// resign ends the node for damage that a read has met, once its peers can
-// stand for all that the store holds; the next start sets it aside (D4).
+// stopForDamage stops the node after a read has found damage, but only once its peers hold all its data.
+// The next start sets the store aside (D4).
 func (n *Node) resign(ctx context.Context, d *store.DamagedError) {
-	n.log.Error("the store is damaged; it goes on with what it can read until its peers can do without", "file", d.File, "offset", d.Offset, "reason", d.Reason)
+	n.log.Error("the store is damaged; it serves what it can read until its peers no longer need it", "file", d.File, "offset", d.Offset, "reason", d.Reason)
 	if !n.life.cfg.Rebuild {
 		return
 	}
@@ -282,9 +281,8 @@ func (n *Node) resign(ctx context.Context, d *store.DamagedError) {
 	n.fail(errors.Join(d, n.store.SetDamage(d)))
 }
 
-// Stop drains and stops the node in the reverse order of its start: no new
-// requests, others lead what it led, the requests in flight end, everything staged is
-// synced, then the others are told and the ports close.
+// Stop shuts the node down gracefully. It refuses new requests, hands over its primaries, waits for
+// requests in flight, leaves gossip, closes the ports and syncs what is staged.
 func (n *Node) Stop(ctx context.Context) error {
 	if n.stopping.Swap(true) {
 		return nil
@@ -293,7 +291,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.handOver(ctx)
 	var errs []error
 	byFrames := make(chan error, 1)
-	go func() { byFrames <- n.stopFrames(ctx) }() // both ways in drain at once
+	go func() { byFrames <- n.stopFrames(ctx) }() // drain both front ends concurrently
 	if err := n.api.Shutdown(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
 	}
@@ -301,12 +299,12 @@ func (n *Node) Stop(ctx context.Context) error {
 	return errors.Join(append(errs, n.undo())...)
 }
 
-// undo stops what has been started, in whatever state the start is.
+// undo stops all components that were started, even after a partial start.
 func (n *Node) undo() error {
 	var errs []error
 	if n.gossip != nil {
 		if err := n.gossip.Leave(leaveTimeout); err != nil {
-			n.log.Info("stopped without telling the others", "err", err)
+			n.log.Info("stopped without notifying the other nodes", "err", err)
 		}
 	}
 	n.cancel()

@@ -16,16 +16,16 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// ports are the TCP listeners of a node and how others reach them.
+// ports holds a node's TCP listeners and advertised addresses.
 type ports struct {
 	api, peer                   net.Listener
-	frames                      net.Listener // nil: off
+	frames                      net.Listener // nil if disabled
 	token                       frames.Token
 	apiAddr, gossipAt, peerAddr string
-	framesAddr                  string // "": off
+	framesAddr                  string // empty if disabled
 }
 
-// openPorts listens before anything else starts, so that a taken port changes nothing.
+// openPorts runs first, so that a port in use fails the start before anything is changed.
 func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
 	if p.api, err = listen(s, "--api", cfg.API); err != nil {
 		return p, err
@@ -56,10 +56,9 @@ func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
 	return p, nil
 }
 
-// allowedHosts are the names by which HTTP requests may reach the node; none: any. A node
-// that others reach through the network is behind whatever guards that. One on loopback is
-// reached by each web page that somebody opens on this machine, so it answers only to its
-// own names.
+// allowedHosts returns the host names accepted in HTTP requests; nil accepts any. A node on the network
+// relies on that network's protection. A node on loopback can be reached by any web page opened on the
+// machine, so it accepts only its own names.
 func (p *ports) allowedHosts(cfg Config) []string {
 	at, ok := p.api.Addr().(*net.TCPAddr)
 	if len(cfg.AllowedHosts) == 0 && !(ok && at.IP.IsLoopback()) {
@@ -76,7 +75,7 @@ func (p *ports) allowedHosts(cfg Config) []string {
 
 func (p *ports) close() error { return errors.Join(p.peer.Close(), p.closeClients()) }
 
-// closeClients closes the ports of clients.
+// closeClients closes the HTTP and frames listeners.
 func (p *ports) closeClients() error {
 	if p.frames != nil {
 		return errors.Join(p.api.Close(), p.frames.Close())
@@ -84,7 +83,7 @@ func (p *ports) closeClients() error {
 	return p.api.Close()
 }
 
-// listen names the flag when a port cannot be had.
+// listen opens a port. Its error names the flag.
 func listen(s seams, flag, addr string) (net.Listener, error) {
 	l, err := s.listener(addr)
 	if err != nil {
@@ -106,7 +105,7 @@ func (n *Node) lifeConfig(p ports) lifeConfig {
 		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), Full: n.fullDisks, ClusterMS: func() int64 { return n.now().ClusterMS },
 	}
-	if n.store != nil { // else it must not serve, see suspect
+	if n.store != nil { // nil for a suspect store
 		cfg.Spare = n.store.Spare()
 	}
 	if n.seams.life != nil {
@@ -147,7 +146,7 @@ func (n *Node) peerConfig() peer.Config {
 	}
 }
 
-// control serves the calls of other nodes.
+// control serves control calls from other nodes.
 func (n *Node) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
 	if answer, mine, err := n.statusCall(ctx, method, payload); mine {
 		return answer, err
@@ -156,7 +155,7 @@ func (n *Node) control(ctx context.Context, from peer.Hello, method string, payl
 }
 
 func (n *Node) gossipConfig() gossip.Config {
-	told := "" // what it is bound to
+	told := "" // empty advertises the bind address
 	if n.cfg.Advertise != "" || gossip.Unspecified(n.cfg.Gossip) {
 		told = n.life.cfg.Gossip
 	}

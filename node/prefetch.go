@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// prefetchReaders is how many reads one shard may have at the disk.
+	// prefetchReaders is how many disk reads one shard may have in flight.
 	prefetchReaders = 16
 	// maxHeld and maxHeldBytes bound the events of a shard that wait for the disk. Clients
 	// get half, so that new requests are refused before messages of running ones are dropped.
@@ -38,7 +38,7 @@ type prefetcher struct {
 	fetches     map[rowName]*fetch
 	held, bytes int // of the events in fetches
 	expired     time.Time
-	todo        chan *fetch // has room for all fetches
+	todo        chan *fetch // buffered to hold all fetches
 	done        *queue[*fetch]
 	ready       []core.Event
 	started     atomic.Uint64 // for metrics
@@ -71,7 +71,7 @@ func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{})
 	return p
 }
 
-// read is one reader.
+// read is the loop of one reader goroutine.
 func (p *prefetcher) read(stop <-chan struct{}) {
 	for {
 		select {
@@ -86,8 +86,8 @@ func (p *prefetcher) read(stop <-chan struct{}) {
 	}
 }
 
-// filter returns the events for the next step: held ones whose rows have been read, then
-// those of events that need not wait. The result is valid until the next call.
+// filter returns the events for the next step: held events whose rows have been read, then the new events
+// that need not wait. The result is valid until the next call.
 func (p *prefetcher) filter(events []core.Event) []core.Event {
 	for i := range events {
 		if r := events[i].Ring; r != nil && r.HasRing() {
@@ -136,7 +136,7 @@ func (p *prefetcher) hold(e core.Event, now time.Time) bool {
 	}
 	if max(p.held, len(p.fetches)) >= maxHeld/share || p.bytes >= maxHeldBytes/share {
 		if e.Request != nil { // a message is dropped, as by a full mailbox
-			p.refuse(e.Request, "too many requests wait for this node's disk")
+			p.refuse(e.Request, "too many requests are waiting for this node's disk")
 		}
 		return true
 	}
@@ -157,7 +157,7 @@ func (p *prefetcher) release(f *fetch, now time.Time) {
 	for _, e := range f.events {
 		p.held, p.bytes = p.held-1, p.bytes-e.size
 		if e.Request != nil {
-			r := *e.Request // the front end may still read its own
+			r := *e.Request // copied because the front end may still read the original
 			r.Timeout = max(e.left(now), time.Millisecond)
 			e.Request = &r
 		}
@@ -190,7 +190,7 @@ func (p *prefetcher) refuse(r *core.Request, why string) {
 	p.out.reply(r.Waiter, reply)
 }
 
-// left is the time until the deadline of a client's request.
+// left returns the time until the request's deadline.
 func (e *heldEvent) left(now time.Time) time.Duration {
 	timeout := e.Request.Timeout
 	if timeout <= 0 {

@@ -12,7 +12,7 @@ type rowRef struct {
 	partition  uint32
 	bucket     hashring.BucketID
 	key        []byte
-	summary    bool // of the record will probably do
+	summary    bool // the record's summary will probably suffice
 	strong     bool
 	generation uint64
 	// local predicts that the core will read the row from this store. A wrong guess only costs time.

@@ -36,7 +36,7 @@ type timedEngine struct {
 	generations map[uint32]uint64
 }
 
-// Record is for core.Engine.
+// Record implements core.Engine.
 func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	start := time.Since(t.began)
 	o, err := t.backing.Record(p, b, key)
@@ -44,7 +44,7 @@ func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*versio
 	return o, err
 }
 
-// Summary is for core.Engine.
+// Summary implements core.Engine.
 func (t *timedEngine) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	start := time.Since(t.began)
 	o, err := t.backing.Summary(p, b, key)
@@ -52,7 +52,7 @@ func (t *timedEngine) Summary(p uint32, b hashring.BucketID, key []byte) (*versi
 	return o, err
 }
 
-// bytesRead is about what a store has read for o.
+// bytesRead estimates how much the store read for o.
 func bytesRead(o *version.Object) int {
 	if o.IsSummary() {
 		return 0
@@ -60,7 +60,7 @@ func bytesRead(o *version.Object) int {
 	return o.Size()
 }
 
-// StrongValue is for core.Engine.
+// StrongValue implements core.Engine.
 func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	t.generations[p] = generation
 	start := time.Since(t.began)
@@ -69,7 +69,7 @@ func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.Bucket
 	return v, err
 }
 
-// observe scores a read of the core. While the store is cold, the readers have the misses.
+// observe scores a read by the core. While the store is cold, only the prefetch readers score misses.
 func (t *timedEngine) observe(start time.Duration, size int) {
 	if took := time.Since(t.began) - start; took > cachedRead && !t.cold {
 		t.missed(took, size)

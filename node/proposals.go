@@ -15,25 +15,24 @@ import (
 )
 
 const (
-	// maxProposals bounds those that wait: every partition may fill some stores and
-	// purge once. What comes above it is told to come again.
+	// maxProposals bounds the queue, allowing a few fills and one purge per partition. Excess proposals
+	// are refused, and their shards retry.
 	maxProposals = 4 * hashring.MaxPartitions
-	// proposalBytes bounds one command's clocks as text, under MaxCommandBytes with
-	// room for the numbers around MaxPlaces of them.
+	// proposalBytes bounds the encoded clocks of one command. The rest of MaxCommandBytes is left for the
+	// other fields of up to MaxPlaces entries.
 	proposalBytes = hashring.MaxCommandBytes / 2
-	// proposalRest is the pause after a refusal: its cause, a newer ring, is on its way
-	// to the shards, which would otherwise ask the same thing again at once.
+	// proposalPause follows a refusal. It lets the newer ring that caused the refusal reach the shards,
+	// which would otherwise repeat the proposal at once.
 	proposalRest = 100 * time.Millisecond
 )
 
-// proposer brings what the shards want in the ring state to the Raft group. While one
-// command is in flight the next ones gather, so that partitions which end together,
-// of all shards, go together: each command is a commit and a state pushed to all.
+// proposer submits the shards' proposals to the Raft group. Proposals that arrive while a command is in
+// flight are batched, because each command costs a commit and a push to all nodes.
 type proposer struct {
 	waiting *queue[core.Proposal]
 	propose func(context.Context, hashring.Command) (*hashring.State, error)
 	ring    func() *hashring.Ring    // the newest known
-	decided func(uint64, core.Event) // to the shard of that token
+	decided func(uint64, core.Event) // notifies the shard that issued the token
 	log     *slog.Logger
 }
 
@@ -42,7 +41,7 @@ func newProposer(propose func(context.Context, hashring.Command) (*hashring.Stat
 	return &proposer{newQueue[core.Proposal](), propose, ring, decided, log}
 }
 
-// add takes a proposal of a shard.
+// add queues a shard's proposal.
 func (p *proposer) add(pr core.Proposal) {
 	if !p.waiting.put(pr, maxProposals) {
 		p.decide(pr, false)
@@ -73,8 +72,8 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-// fresh drops what the known ring would refuse for its epoch: most of what is stale is
-// found here, without a commit.
+// fresh refuses proposals whose epoch is behind the known ring. This catches most stale ones without a
+// commit.
 func (p *proposer) fresh(todo []core.Proposal) []core.Proposal {
 	r := p.ring()
 	if r == nil {
@@ -92,8 +91,8 @@ func (p *proposer) fresh(todo []core.Proposal) []core.Proposal {
 	return out
 }
 
-// settle commits a batch; a refused one is halved until those that are in order have
-// passed. False when any was not applied.
+// settle commits a batch. It bisects a refused batch until the valid proposals have passed, and reports
+// whether all were applied.
 func (p *proposer) settle(ctx context.Context, batch []core.Proposal) bool {
 	if ctx.Err() != nil {
 		return false
@@ -121,7 +120,7 @@ func (p *proposer) decide(pr core.Proposal, applied bool) {
 	p.decided(pr.Token, core.Event{Decided: &core.Decided{Token: pr.Token, Applied: applied}})
 }
 
-// place is the partition and the epoch that a proposal names.
+// place returns a proposal's partition and epoch.
 func place(pr *core.Proposal) (partition uint32, epoch uint64) {
 	switch {
 	case pr.Filled != nil:
@@ -132,9 +131,9 @@ func place(pr *core.Proposal) (partition uint32, epoch uint64) {
 	return pr.Purge.Partition, pr.Purge.Epoch
 }
 
-// batches cuts proposals into commands: of one kind, a partition once, ascending,
-// within the bounds of a command. What a filled place changes makes a purge round or
-// a second place of its partition stale, so the order of the commands is free.
+// batches splits proposals into commands. Each has one kind, lists distinct partitions in ascending order,
+// and stays within the size limits. The commands may go in any order, because filling a place makes the
+// partition's other proposals stale.
 func batches(todo []core.Proposal) (out [][]core.Proposal) {
 	todo = slices.Clone(todo)
 	slices.SortStableFunc(todo, func(a, b core.Proposal) int {
@@ -172,7 +171,7 @@ func kindOf(pr *core.Proposal) int {
 	return 2
 }
 
-// maxTogether of the proposal's kind fit one command.
+// maxTogether returns how many proposals of this kind fit in one command.
 func maxTogether(pr *core.Proposal) int {
 	if pr.Place != nil {
 		return hashring.MaxMoved
@@ -180,7 +179,7 @@ func maxTogether(pr *core.Proposal) int {
 	return hashring.MaxPlaces
 }
 
-// textBytes is about what a proposal's clock takes in the command: base64 of it.
+// textBytes estimates the base64 size of a proposal's clock.
 func textBytes(pr *core.Proposal) int {
 	if pr.Purge == nil {
 		return 0

@@ -5,16 +5,15 @@ import (
 	"time"
 )
 
-// queue hands items from many goroutines to one, in order, many at a time. A slice
-// under a short mutex beats a channel here: the taker empties it in one step, and
-// that is what makes batches.
+// queue is a FIFO with many producers and one consumer. Unlike a channel, it lets the consumer take all
+// items at once, which is how batches form.
 type queue[T any] struct {
 	mu     sync.Mutex
 	items  []T
-	signal chan struct{} // holds one token while there may be something
-	since  time.Duration // when the first of items was put
+	signal chan struct{} // holds a token while the queue may be non-empty
+	since  time.Duration // when the oldest item was added
 	delay
-	// crowded tells whether refusing more of such items would shorten the wait; nil: always.
+	// crowded reports whether shedding such items would shorten the wait. Nil means always.
 	crowded func(items []T) bool
 }
 
@@ -22,7 +21,7 @@ func newQueue[T any]() *queue[T] {
 	return &queue[T]{signal: make(chan struct{}, 1), delay: delay{began: time.Now()}}
 }
 
-// put appends unless the queue holds bound items already (0: no bound).
+// put appends an item unless the queue already holds bound items. A bound of 0 means no limit.
 func (q *queue[T]) put(item T, bound int) bool {
 	q.mu.Lock()
 	if bound > 0 && len(q.items) >= bound {
@@ -48,7 +47,7 @@ func (q *queue[T]) wake() {
 	}
 }
 
-// take empties the queue into the taker's hands; spare is an old slice to fill next.
+// take removes and returns all items. The queue reuses spare as its next buffer.
 func (q *queue[T]) take(spare []T) []T {
 	q.mu.Lock()
 	items, since := q.items, q.since

@@ -9,17 +9,17 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// refoundPlan says with what a Raft group is founded anew, and by whom.
+// refoundPlan says which node founds the new Raft group, and from which state.
 type refoundPlan struct {
-	base    *hashring.State // the newest ring that is left
+	base    *hashring.State // the newest surviving ring
 	how     hashring.Refound
 	founder *surveyAnswer
-	refused string // why it may not be done now
+	refused string // why the plan cannot be applied now
 	heard   map[hashring.SID]*surveyAnswer
 }
 
-// planRefound compares what a survey has found; nil: the Raft group has a leader, or there
-// has been no ring yet. Equal surveys have equal plans.
+// planRefound derives a plan from a survey, deterministically. It returns nil if the Raft group has a
+// leader or no ring exists yet.
 func planRefound(answers []*surveyAnswer, hanging []string) (*refoundPlan, error) {
 	p := &refoundPlan{heard: map[hashring.SID]*surveyAnswer{}}
 	var newest *surveyAnswer
@@ -47,13 +47,13 @@ func planRefound(answers []*surveyAnswer, hanging []string) (*refoundPlan, error
 	}
 	p.sort()
 	if len(hanging) > 0 {
-		p.refuse("node %s accepts connections and does not answer: it may only be slow. Wait for it, or stop it", hanging[0])
+		p.refuse("node %s accepts connections but does not answer: it may only be slow. Wait for it, or stop it", hanging[0])
 	}
 	if n, of := votes(answers); n >= hashring.Majority(of) {
-		p.refuse("%d of the Raft group's %d voters answer: they elect a leader by themselves", n, of)
+		p.refuse("%d of the Raft group's %d voters answer: they can elect a leader by themselves", n, of)
 	}
 	if p.founder == nil {
-		p.refuse("no node answers whose store can be read")
+		p.refuse("no node with a readable store answers")
 	}
 	return p, nil
 }
@@ -64,8 +64,8 @@ func (p *refoundPlan) refuse(format string, args ...any) {
 	}
 }
 
-// sort tells the ring's stores apart: those that serve, copies, and those that are away. A
-// store that serves founds the group, else the newest copy.
+// sort classifies the ring's stores as serving, rolled-back copies, or away. The founder is a serving
+// store if there is one, and otherwise the newest copy.
 func (p *refoundPlan) sort() {
 	var copies []*surveyAnswer
 	for i := range p.base.Stores {
@@ -92,7 +92,7 @@ func (p *refoundPlan) sort() {
 	p.how.Logs = p.logs
 }
 
-// votes counts the voters of the Raft group that answer, of all as the newest member has them.
+// votes returns how many voters answered and how many there are, according to the most up-to-date member.
 func votes(answers []*surveyAnswer) (there, of int) {
 	var newest *surveyAnswer
 	for _, a := range answers {
@@ -111,7 +111,7 @@ func votes(answers []*surveyAnswer) (there, of int) {
 	return there, len(newest.Voters)
 }
 
-// logs is hashring.Refound.Logs.
+// logs implements hashring.Refound.Logs.
 func (p *refoundPlan) logs(partition int) (out []hashring.SID) {
 	c := p.base.Partitions[partition].Strong
 	log := func(sid hashring.SID) httpapi.StrongLog {
@@ -133,7 +133,7 @@ func compareLogs(a, b httpapi.StrongLog) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Index, b.Index))
 }
 
-// show is the plan for the person who decides; next is the ring that follows from it.
+// show presents the plan to the operator. next is the resulting ring.
 func (p *refoundPlan) show(next *hashring.State) *httpapi.Refound {
 	out := &httpapi.Refound{Refused: p.refused, Partitions: len(next.Partitions), Stores: []httpapi.RefoundStore{}, PossibleLoss: []int{}, PossibleLossStrong: []int{}}
 	for i := range next.Partitions {

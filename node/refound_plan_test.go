@@ -56,7 +56,7 @@ func TestPlanRefound(t *testing.T) {
 	for want, change := range map[string]func(a []*surveyAnswer) ([]*surveyAnswer, []string){
 		none: func(a []*surveyAnswer) ([]*surveyAnswer, []string) { a[2].Led = true; return a, nil },
 		"":   func(a []*surveyAnswer) ([]*surveyAnswer, []string) { return a[2:], nil }, // one is left
-		"n1 accepts connections and does not answer": func(a []*surveyAnswer) ([]*surveyAnswer, []string) { return a[1:], []string{"n1"} },
+		"n1 accepts connections but does not answer": func(a []*surveyAnswer) ([]*surveyAnswer, []string) { return a[1:], []string{"n1"} },
 		"2 of the Raft group's 3 voters answer": func(a []*surveyAnswer) ([]*surveyAnswer, []string) {
 			a[0].Voters, a[0].State, a[0].Nonces = a[2].Voters, httpapi.RefoundServes, []uint64{1}
 			return a, nil
@@ -66,7 +66,7 @@ func TestPlanRefound(t *testing.T) {
 			a[1].State = httpapi.RefoundServes
 			return a, nil
 		},
-		"no node answers whose store can be read": func(a []*surveyAnswer) ([]*surveyAnswer, []string) {
+		"no node with a readable store answers": func(a []*surveyAnswer) ([]*surveyAnswer, []string) {
 			for i := range a {
 				a[i].State = httpapi.RefoundDamaged
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// fullDisks names the stores that have no room for one more place beside those that they are
-// getting; each counts as large as all are on average. Who does not answer is not full.
+// fullDisks returns the stores that lack space for one more place beyond those they are already receiving,
+// assuming places of average size. A store that does not answer is not considered full.
 func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.SID]bool {
 	full, disk, places := map[hashring.SID]bool{}, int64(0), 0
 	seen := n.seeAll(ctx, st)
@@ -36,7 +36,7 @@ func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.S
 	return full
 }
 
-// hundredths reads --capacity, which the configuration has checked; 0 is that of a usual node.
+// hundredths converts the already validated --capacity to hundredths. The default capacity becomes 0.
 func hundredths(capacity string) uint32 {
 	v, err := strconv.ParseFloat(capacity, 64)
 	if err != nil || v == 1 {

@@ -10,8 +10,7 @@ import (
 	"github.com/quoratedb/quorate/node/frames"
 )
 
-// router brings messages to the shard they belong to, replies to the client that
-// waits, and everything else to the peers.
+// router delivers messages to shards or peers, and replies to waiting clients.
 type router struct {
 	self   hashring.SID
 	shards []*shard
@@ -29,8 +28,8 @@ func (r *router) message(m *core.Message) {
 	r.deliver(m)
 }
 
-// deliver takes a message that has arrived. A shard that is too far behind drops
-// it: its sender's timer deals with that as with a lossy network.
+// deliver passes an incoming message to its shard. An overloaded shard drops it, which the sender handles
+// like network loss.
 func (r *router) deliver(m *core.Message) {
 	if m.Kind == core.MsgBeats {
 		for i, s := range r.shards {
@@ -56,7 +55,7 @@ func (r *router) tell(e core.Event) {
 	}
 }
 
-// decided tells the shard of the token what became of its proposal.
+// decided reports a proposal's outcome to the shard that issued the token.
 func (r *router) decided(token uint64, e core.Event) {
 	if i := core.ShardOf(token); i < len(r.shards) {
 		r.shards[i].tell(e)
@@ -67,13 +66,13 @@ func (r *router) decided(token uint64, e core.Event) {
 func (r *router) reply(waiter any, reply *core.Reply) {
 	switch w := waiter.(type) {
 	case *waiting:
-		w.ch <- reply // has room for the one reply it gets
+		w.ch <- reply // buffered, so it never blocks
 	case frames.Waiter:
 		w.Reply(reply)
 	}
 }
 
-// shardOf is the index of the shard of the request's partition.
+// shardOf returns the index of the shard that serves the request's partition.
 func (r *router) shardOf(ring *hashring.Ring, req *core.Request) int {
 	if ring == nil || !ring.HasRing() || len(r.shards) == 1 {
 		return 0
@@ -84,7 +83,7 @@ func (r *router) shardOf(ring *hashring.Ring, req *core.Request) int {
 // waiting is a front end's goroutine that waits for its reply.
 type waiting struct{ ch chan *core.Reply }
 
-// waiter takes a waiting from the idle ones.
+// waiter returns a waiting from the pool.
 func (r *router) waiter() *waiting {
 	if w, ok := r.idle.Get().(*waiting); ok {
 		return w
@@ -92,8 +91,8 @@ func (r *router) waiter() *waiting {
 	return &waiting{make(chan *core.Reply, 1)}
 }
 
-// do hands a request to its shard and waits. The core answers every request by its
-// deadline; ctx only ends the wait of a client that has gone.
+// do passes a request to its shard and waits for the reply. The core answers every request by its
+// deadline, so ctx matters only if the client disconnects.
 func (r *router) do(ctx context.Context, ring *hashring.Ring, req *core.Request) *core.Reply {
 	w := r.waiter()
 	req.Waiter = w
@@ -105,20 +104,20 @@ func (r *router) do(ctx context.Context, ring *hashring.Ring, req *core.Request)
 	case reply := <-w.ch:
 		r.idle.Put(w)
 		return reply
-	case <-ctx.Done(): // w is left to its late reply
+	case <-ctx.Done(): // w is not reused, because its reply is still to come
 		return gone(req, ctx.Err())
 	}
 }
 
 func busy(req *core.Request) *core.Reply {
-	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "too many requests wait for this shard", RetryAfter: api.ShedRetryAfter}
+	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: api.ShedRetryAfter}
 }
 
 func gone(req *core.Request, why error) *core.Reply {
-	return &core.Reply{Code: core.Internal, Outcome: fate(req, core.Unknown), Detail: "the wait for the reply ended: " + why.Error()}
+	return &core.Reply{Code: core.Internal, Outcome: fate(req, core.Unknown), Detail: "stopped waiting for the reply: " + why.Error()}
 }
 
-// fate is the outcome of a write, none of a read.
+// fate returns o for a put or delete, and OutcomeNone otherwise.
 func fate(req *core.Request, o core.Outcome) core.Outcome {
 	if req.Op == core.OpPut || req.Op == core.OpDelete {
 		return o

@@ -7,9 +7,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// seams are the places where a node meets the network, and its lifecycle's settings.
-// The zero value is the real one; tests of whole nodes put a network in memory there,
-// or other settings.
+// seams lets tests replace a node's network and adjust its membership settings. Production uses the zero
+// value.
 type seams struct {
 	listen func(addr string) (net.Listener, error)                  // API and peer port
 	dial   func(ctx context.Context, addr string) (net.Conn, error) // peer ports

@@ -26,7 +26,7 @@ func TestIgnoredSettingsAreNamed(t *testing.T) {
 	until(t, "ready", func() error { return wantStatus(t, n, http.MethodGet, "/readyz", nil, 200) })
 	_, verbose := ask(t, n, http.MethodGet, "/readyz?verbose", nil)
 	for where, text := range map[string]string{"log": logs.String(), "readyz": string(verbose)} {
-		if !strings.Contains(text, "partitions is 16 by --partitions, and the cluster was created with 8") || strings.Contains(text, "replicas is 5") {
+		if !strings.Contains(text, "partitions is 16 (from --partitions), but the cluster was created with 8") || strings.Contains(text, "replicas is 5") {
 			t.Errorf("%s: %s", where, text)
 		}
 	}

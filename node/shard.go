@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// maxStep is how many events one step takes: enough that a batch is worth its
-	// sync, few enough that a step stays well below a millisecond.
+	// maxStep is the most events in one step: enough to amortize a sync, and few enough to keep a step
+	// well below a millisecond.
 	maxStep = 256
-	// maxMailbox bounds the events that wait for a shard. Client requests are
-	// refused above it; peer messages are dropped, as a full network would.
+	// maxMailbox bounds the events waiting for a shard. Above it client requests are refused and peer
+	// messages are dropped, as on a congested network.
 	maxMailbox = 16 << 10
 	statsEvery = time.Second
 )
@@ -43,21 +43,21 @@ type shard struct {
 	clock   func() core.Now
 	want    func(version uint64, from hashring.SID)
 	propose func(core.Proposal)
-	say     func([]strong.Word) // to the leader of the Raft group; keeps nothing of the slice
-	doubt   func(error)         // of the store: damage that a step has met
+	say     func([]strong.Word) // to the Raft leader; does not retain the slice
+	doubt   func(error)         // tells the store about damage found in a step
 	stats   atomic.Pointer[core.Stats]
-	asks    chan func(*core.Core) // questions of people, between two steps
+	asks    chan func(*core.Core) // operator queries, run between steps
 
 	prefetch *prefetcher // between the mailbox and the core
 }
 
-// outlet is where messages and replies of shards go.
+// outlet receives the shards' messages and replies.
 type outlet interface {
 	message(m *core.Message)
 	reply(waiter any, r *core.Reply)
 }
 
-// backing is the store as a node needs it.
+// backing is the part of the store that shards and the committer use.
 type backing interface {
 	core.Engine
 	RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool
@@ -80,7 +80,7 @@ func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock f
 // tell gives the shard an event that must not be lost.
 func (s *shard) tell(e core.Event) { s.mailbox.put(e, 0) }
 
-// offer gives it one that may be refused.
+// offer gives the shard an event unless its mailbox is full.
 func (s *shard) offer(e core.Event) bool { return s.mailbox.put(e, maxMailbox) }
 
 // run steps the core until stop is closed.
@@ -98,11 +98,11 @@ func (s *shard) run(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		// Let those who can run add their events first: they share this step and its writes.
+		// Let runnable goroutines add their events first, to share this step and its write.
 		runtime.Gosched()
 		events = s.mailbox.take(events)
 		next := s.step(s.prefetch.filter(events))
-		clear(events) // what has been handled must not be kept alive
+		clear(events) // release handled events to the garbage collector
 		if now := time.Now(); now.Sub(published) > statsEvery {
 			published = now
 			stats := s.core.Stats()
@@ -184,5 +184,5 @@ func (s *shard) load(store backing, stop <-chan struct{}) {
 	}
 }
 
-// seeded gives every shard randomness of its own from the system's.
+// seeded returns a new, randomly seeded generator.
 func seeded() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }

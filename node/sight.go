@@ -17,22 +17,22 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// How the stores of the ring stand, for people. Gossip tells which processes run, and a
-// process that runs may serve nothing. So every node is asked over the peer port, which is
-// the way of data too: who is refused there is of no use, whatever gossip says.
+// Store status for operators. Gossip shows only that a process is running, not that it serves. So each
+// node is also probed on the peer port, which carries the data: a node that is refused there cannot serve,
+// whatever gossip says.
 
-// absence is a store that gossip has lost.
+// absence describes a store that gossip sees as down.
 type absence struct {
 	SID     hashring.SID `json:"sid"`
 	Since   time.Time    `json:"-"`
-	AgoMS   int64        `json:"ago_ms"`            // the same for other nodes, whose clocks differ
-	Stopped bool         `json:"stopped,omitempty"` // it had said that it stops
+	AgoMS   int64        `json:"ago_ms"`            // Since as an age, because other nodes' clocks differ
+	Stopped bool         `json:"stopped,omitempty"` // it announced its shutdown
 }
 
-// absencesMax bounds what is remembered; the oldest goes first.
+// absencesMax bounds the list. The oldest entries are dropped first.
 const absencesMax = 1024
 
-// absences remembers since when stores are away: gossip forgets its dead after an hour.
+// absences records when stores went down, because gossip forgets dead members after an hour.
 type absences struct {
 	mu   sync.Mutex
 	list []absence // by Since
@@ -68,13 +68,13 @@ func (a *absences) all() []absence {
 	return out
 }
 
-// seen is one node's answer about itself.
+// probeResult is the result of probing one store.
 type seen struct {
 	sight  httpapi.Sight
-	report *nodeReport // nil: none came
+	report *nodeReport // nil if the node did not answer
 }
 
-// seeAll looks at every store of the ring that is not retired, all at once; bounded in time.
+// probeAll concurrently probes all stores that are not retired, within statusTimeout.
 func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SID]*seen {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -100,7 +100,7 @@ func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SI
 		} else if other, ok := underName(view, ring, st.Node); ok {
 			all.Go(func() { n.seeOther(ctx, s, &other) })
 		} else if connected, _ := n.peers.Reach(st.SID); connected {
-			all.Go(func() { // it may only be that gossip has a wrong address
+			all.Go(func() { // gossip may merely have a wrong address
 				var r seen
 				n.see(ctx, &r, st.SID, n.life.peerAddr(st.SID))
 				s.sight.OneWay = r.sight.OneWay
@@ -112,7 +112,7 @@ func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SI
 	return out
 }
 
-// addAbsences says since when those are away that do not run, by whoever lost them last.
+// addAbsences sets the time at which each dead store went down, using the latest that any node reports.
 func addAbsences(out map[hashring.SID]*seen, now time.Time) {
 	for _, by := range out {
 		if by.report == nil {
@@ -127,7 +127,7 @@ func addAbsences(out map[hashring.SID]*seen, now time.Time) {
 	}
 }
 
-// see asks the node of a store that gossip sees alive.
+// probe requests the status of a store's node.
 func (n *Node) see(ctx context.Context, s *seen, sid hashring.SID, addr string) {
 	r, err := n.askStatus(ctx, addr)
 	var no *peer.RefusedError
@@ -137,15 +137,15 @@ func (n *Node) see(ctx context.Context, s *seen, sid hashring.SID, addr string) 
 		s.report, s.sight.Starting, s.sight.Unfit = r, r.Starting, r.Unfit
 	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
 		s.sight.Refused = no.Reason
-	case !connected: // else it is only slow
+	case !connected: // a connected node is merely slow
 		s.sight.Silent = err.Error()
 	case errors.As(err, &unreached):
 		s.sight.OneWay = addr
 	}
 }
 
-// underName finds the live node that has a store's name and another store: a new one that
-// is to take its place, or one that must not serve and shows itself under a guise.
+// underName finds a live node that has the given name but a store id not in service: either a replacement
+// store, or an unfit store under its alias.
 func underName(v *gossip.View, ring *hashring.State, name string) (gossip.Member, bool) {
 	if v == nil {
 		return gossip.Member{}, false
@@ -161,7 +161,7 @@ func underName(v *gossip.View, ring *hashring.State, name string) (gossip.Member
 	return gossip.Member{}, false
 }
 
-// seeOther asks that node what it is.
+// probeOther requests the status of a node that underName found.
 func (n *Node) seeOther(ctx context.Context, s *seen, m *gossip.Member) {
 	r, err := n.askStatus(ctx, m.Peer)
 	var no *peer.RefusedError
@@ -169,7 +169,7 @@ func (n *Node) seeOther(ctx context.Context, s *seen, m *gossip.Member) {
 	case err == nil && r.Unfit != "":
 		s.sight.Unfit = r.Unfit
 	case err == nil:
-		s.sight.Starting = "its node runs with a new store, which is to take this one's place"
+		s.sight.Starting = "its node is running with a new store that will replace this one"
 	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
 		s.sight.Refused = no.Reason
 	}
@@ -184,8 +184,8 @@ func (n *Node) askStatus(ctx context.Context, addr string) (*nodeReport, error) 
 	return r, json.Unmarshal(b, r)
 }
 
-// refused is why this node is of no use to its cluster: more of the other nodes refuse its
-// store than take it. "": it is not so.
+// refused returns the peers' reasons if more of them refuse this node's store than accept it, and
+// otherwise "".
 func (n *Node) refused(ring *hashring.State) string {
 	taken := 0
 	var why []string
@@ -212,13 +212,13 @@ func (n *Node) refused(ring *hashring.State) string {
 	return strings.Join(why[:min(len(why), refusalsShown)], "; ")
 }
 
-// refusalsShown bounds the reasons that a person is shown; they are mostly the same.
+// refusalsShown bounds the reasons shown. They are usually identical.
 const refusalsShown = 3
 
-// notConfirmed is what a node says of itself until its start is known to the cluster.
-const notConfirmed = "this start is not registered yet: the node coordinates and does not answer as an owner"
+// notConfirmed is a node's status until the cluster has confirmed its start.
+const notConfirmed = "this start is not registered yet: the node coordinates requests but does not answer as an owner"
 
-// report is what this node says of itself.
+// report returns this node's status.
 func (n *Node) report() nodeReport {
 	t, disk := n.totals(), n.store.Stats()
 	r := nodeReport{Version: buildinfo.Version, Keys: t.Keys, Bytes: t.Bytes, Hints: t.Hints, HintBytes: t.HintBytes, DebtKeys: t.Repair.DebtKeys, Testing: n.testing.on(), Foreign: n.foreign.list(),

@@ -7,23 +7,22 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// spaceEvery is how often free space is looked at.
+// spaceEvery is how often free space is checked.
 const spaceEvery = time.Second
 
-// noteFull is what a node says of itself below the reserve.
-const noteFull = "its disk is below --disk-reserve-bytes: it takes deletes and no new values"
+// noteFull is the status note of a node below the reserve.
+const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but no new values"
 
-// space is what the last look at the disk has found.
+// space is the result of the last free space check.
 type space struct {
 	low    atomic.Bool           // below the reserve
-	room   atomic.Pointer[int64] // bytes beyond it; nil: not known
-	unkept bool                  // no bytes can be kept; watch's alone
+	room   atomic.Pointer[int64] // bytes above the reserve; nil if unknown
+	unkept bool                  // the spare file could not be allocated; used only by watchSpace
 }
 
-// watchSpace tells the shards when free space crosses the reserve (D3). Half of the reserve
-// is kept as real bytes, for the store itself when another program has taken the rest: as
-// much as one compaction writes before it deletes. What the store frees on a full disk goes
-// back to them, so that it can be started there again and again.
+// watchSpace tells the shards when free space crosses the reserve (D3). It keeps half of the reserve
+// allocated in the spare file, enough for one compaction if another program fills the disk. Space that the
+// store frees on a full disk returns to that file, so the node can restart there repeatedly.
 func (n *Node) watchSpace() {
 	bytes, err := n.store.FreeBytes()
 	if err != nil {
@@ -40,7 +39,7 @@ func (n *Node) watchSpace() {
 	n.space.room.Store(&room)
 	err = spare.Keep(reserve/2, free)
 	if err != nil && !low && !n.space.unkept {
-		n.log.Warn("no bytes can be kept for the moment when the disk is full: the node may not start then", "bytes", reserve/2, "err", err)
+		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", reserve/2, "err", err)
 	}
 	n.space.unkept = err != nil
 	if n.space.low.Swap(low) == low {

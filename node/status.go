@@ -13,22 +13,21 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// What nodes ask each other for people, beside "status": what a node keeps for others,
-// how its repair goes, and to begin comparisons now.
+// Control calls behind operator commands: list hints, show repair progress, and start comparisons.
 const (
 	methodHints       = "hints"
 	methodRepair      = "repair"
 	methodStartRepair = "repair_start"
 )
 
-// partitionAsk is the payload of the calls that may be about one partition; -1: all.
+// partitionAsk selects one partition, or all with -1.
 type partitionAsk struct {
 	Partition int `json:"partition"`
 }
 
-var errAsk = errors.New("the call's payload is not its JSON")
+var errAsk = errors.New("the call's payload is not valid JSON")
 
-// statusCall serves those calls; false: it is none of them.
+// statusCall serves the status calls. mine is false for any other method.
 func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (answer []byte, mine bool, err error) {
 	var ask partitionAsk
 	if method == methodHints || method == methodStartRepair {
@@ -53,7 +52,7 @@ func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (a
 	return answer, true, err
 }
 
-// storeNodes are the nodes of the stores that are not retired.
+// storeNodes returns the node names of the stores that are not retired.
 func storeNodes(ring *hashring.Ring) (names []string) {
 	if ring == nil {
 		return nil
@@ -66,8 +65,8 @@ func storeNodes(ring *hashring.Ring) (names []string) {
 	return names
 }
 
-// askAll asks every live node of the ring the same, all at once, and gives its answers
-// in the order of the stores; ok is false where there is none.
+// askAll calls all live nodes concurrently and returns their answers in store order. ok is false for a
+// node that did not answer.
 func askAll[T any](ctx context.Context, n *Node, method string, ask any, own func(ctx context.Context) T) []askedOf[T] {
 	ring := n.ring.Load()
 	if ring == nil {
@@ -152,7 +151,7 @@ func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, o *core.Partition
 	}
 }
 
-// Hints asks every live node what it keeps.
+// Hints collects the hint statistics of all live nodes.
 func (b backend) Hints(ctx context.Context, partition int) []httpapi.NodeHints {
 	var out []httpapi.NodeHints
 	for _, a := range askAll(ctx, b.n, methodHints, partitionAsk{partition}, func(context.Context) httpapi.NodeHints { return b.n.hintsReport(partition, b.n.now().ClusterMS) }) {
@@ -162,7 +161,7 @@ func (b backend) Hints(ctx context.Context, partition int) []httpapi.NodeHints {
 	return out
 }
 
-// repairReport asks the shards of this node.
+// repairReport collects the repair status of this node's shards.
 func (n *Node) repairReport(ctx context.Context) httpapi.NodeRepair {
 	out := httpapi.NodeRepair{Node: n.cfg.Name, Answered: true}
 	ring := n.ring.Load()
@@ -179,7 +178,7 @@ func (n *Node) repairReport(ctx context.Context) httpapi.NodeRepair {
 
 func (n *Node) addRepair(out *httpapi.NodeRepair, ring *hashring.Ring, s *core.RepairStatus) {
 	out.RateBytes += s.Rate
-	var keys uint64 // of this partition, the most of its pairs
+	var keys uint64 // the maximum over this partition's pairs
 	quiet := true
 	for i := range s.Rows {
 		r := &s.Rows[i]
@@ -228,7 +227,7 @@ func nodeName(ring *hashring.Ring, sid hashring.SID) string {
 	return sid.Short()
 }
 
-// Repair asks every live node.
+// Repair collects the repair status of all live nodes.
 func (b backend) Repair(ctx context.Context) []httpapi.NodeRepair {
 	var out []httpapi.NodeRepair
 	for _, a := range askAll(ctx, b.n, methodRepair, struct{}{}, b.n.repairReport) {
@@ -238,7 +237,7 @@ func (b backend) Repair(ctx context.Context) []httpapi.NodeRepair {
 	return out
 }
 
-// startRepair begins comparisons here, of one partition or of all.
+// startRepair starts comparisons on this node, for one partition or for all.
 func (n *Node) startRepair(ctx context.Context, partition int) (out httpapi.NodeAsked) {
 	for i, s := range n.router.shards {
 		if partition < 0 || partition%len(n.router.shards) == i {
@@ -248,7 +247,7 @@ func (n *Node) startRepair(ctx context.Context, partition int) (out httpapi.Node
 	return out
 }
 
-// StartRepair asks every live node to.
+// StartRepair starts comparisons on all live nodes.
 func (b backend) StartRepair(ctx context.Context, partition int) []httpapi.NodeAsked {
 	out := []httpapi.NodeAsked{}
 	for _, a := range askAll(ctx, b.n, methodStartRepair, partitionAsk{partition}, func(ctx context.Context) httpapi.NodeAsked { return b.n.startRepair(ctx, partition) }) {
@@ -258,11 +257,11 @@ func (b backend) StartRepair(ctx context.Context, partition int) []httpapi.NodeA
 	return out
 }
 
-// askTimeout bounds how long a person's question waits for a shard.
+// askTimeout bounds how long an operator query waits for a shard.
 const askTimeout = time.Second
 
-// ask runs f between two steps of the shard, and returns after it; not at all when the
-// shard has ended or has no time.
+// ask runs f between two steps of the shard and waits for it. It skips f if the shard has stopped or stays
+// busy for askTimeout.
 func (s *shard) ask(ctx context.Context, f func(*core.Core)) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -23,8 +23,8 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// raftDamage is a Raft directory that cannot be trusted: the store must not vote again
-// under its id, so it is replaced as a damaged one is.
+// raftDamage reports a Raft directory that cannot be trusted. The store must never vote under its id
+// again, so it is replaced like a damaged store.
 type raftDamage struct{ err error }
 
 func (e *raftDamage) Error() string { return "the Raft directory is damaged: " + e.err.Error() }
@@ -37,9 +37,8 @@ func raftError(err error) error {
 	return fmt.Errorf("raft: %w", err)
 }
 
-// Mendable tells whether an error that ended a node, or a start, is one of its store's
-// that the next Start deals with: damage, a store that was rolled back (D4, D6), or votes of
-// a former Raft group.
+// Recoverable reports whether calling Start again can recover from err: a damaged or rolled-back store
+// (D4, D6), or votes from a former Raft group.
 func Mendable(err error) bool {
 	var damaged *store.DamagedError
 	var quarantined *store.QuarantinedError
@@ -47,10 +46,10 @@ func Mendable(err error) bool {
 	return errors.As(err, &damaged) || errors.As(err, &quarantined) || errors.As(err, &raft) || Refounded(err)
 }
 
-// suspect is the node while its store must not serve: the control plane alone, and an
-// API that says so.
+// suspect runs a node whose store must not serve. It has only the control plane, and an HTTP API that
+// reports the problem.
 type suspect struct {
-	n     *Node // not started: configuration, log, seams, testing
+	n     *Node // never started; supplies configuration, log, seams and testing
 	why   error
 	wreck *store.Wreck
 	life  *lifecycle
@@ -63,9 +62,8 @@ type suspect struct {
 	rest  sync.WaitGroup
 }
 
-// setAside waits until the store that cannot be opened can be spared, sets its directory
-// aside and leaves the beginning of a new store. Its error is why, where nobody can tell
-// whose the directory is; ctx's, when that ends first; or what ended the wait.
+// setAside waits until a store that cannot be opened is replaceable, then moves its files aside and
+// prepares a new store. If the directory's identity cannot be read, the error includes why.
 func setAside(ctx context.Context, n *Node, why error) (err error) {
 	cfg := n.cfg
 	if err := n.testing.init(&cfg); err != nil {
@@ -75,7 +73,7 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	if s.wreck, err = store.OpenWreck(n.cfg.Data); err != nil {
 		return errors.Join(why, err)
 	}
-	n.log.Error("this node's store must not serve; it keeps its data until its peers can do without", "reason", why)
+	n.log.Error("this node's store must not serve; it keeps its data until its peers no longer need it", "reason", why)
 	err = s.start()
 	if err == nil {
 		select {
@@ -92,7 +90,7 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	if errors.Is(err, store.ErrNotTakenBack) {
 		var where string
 		if where, err = s.wreck.SetAside(why); err == nil {
-			n.log.Warn("the store is set aside and a new one takes its place; the folder is not needed any more once the cluster shows no building partitions",
+			n.log.Warn("the store is set aside and a new one takes its place; the folder can be deleted once the cluster shows no building partitions",
 				"store", s.life.self.Short(), "folder", where)
 		}
 	}
@@ -146,7 +144,7 @@ func (s *suspect) start() (err error) {
 	return nil
 }
 
-// join enters Raft, where its log is sound, and gossip.
+// join starts gossip and, if its log is intact, Raft.
 func (s *suspect) join() (err error) {
 	dir := filepath.Join(s.n.cfg.Data, "raft")
 	if err = s.life.open(s.peers, s.peers.Raft(), dir); err != nil {
@@ -164,11 +162,11 @@ func (s *suspect) join() (err error) {
 	return s.life.start(s.seen)
 }
 
-// stop ends what has been started.
+// stop stops all components that were started.
 func (s *suspect) stop() error {
 	var errs []error
 	if s.api != nil {
-		// An operator's command may be what ends this: its answer still leaves.
+		// An operator's command may have caused this stop, so let its response go out.
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		if s.api.Shutdown(ctx) != nil {
 			errs = append(errs, s.api.Close())
@@ -177,7 +175,7 @@ func (s *suspect) stop() error {
 	}
 	if s.seen != nil {
 		if err := s.seen.Leave(leaveTimeout); err != nil {
-			s.n.log.Info("stopped without telling the others", "err", err)
+			s.n.log.Info("stopped without notifying the other nodes", "err", err)
 		}
 	}
 	if s.life != nil {
@@ -193,7 +191,7 @@ func (s *suspect) stop() error {
 	return errors.Join(errs...)
 }
 
-// sick is such a node as the HTTP API sees it.
+// suspectBackend is the httpapi.Backend of a suspect node.
 type sick struct{ s *suspect }
 
 var _ httpapi.Backend = sick{}
@@ -234,7 +232,7 @@ func (b sick) Cluster(context.Context) httpapi.ClusterStatus {
 	return out
 }
 
-// see is what such a node knows of a store: gossip's opinion, and why its own must not serve.
+// liveness returns gossip's view of another store, or why this node's own store must not serve.
 func (b sick) see(sid hashring.SID) httpapi.Sight {
 	if sid == b.s.life.self {
 		return httpapi.Sight{Unfit: b.detail()}
@@ -243,7 +241,7 @@ func (b sick) see(sid hashring.SID) httpapi.Sight {
 	return httpapi.Sight{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
 }
 
-// control tells other nodes what this one is, and serves the calls of the lifecycle.
+// control answers status calls and passes all others to membership.
 func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
 	if method == methodStatus {
 		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: sick{s}.detail()})
@@ -251,7 +249,7 @@ func (s *suspect) control(ctx context.Context, from peer.Hello, method string, p
 	return s.life.control(ctx, from, method, payload)
 }
 
-// Such a node asks no others: all of them are silent to it.
+// Hints lists all nodes as not answering, because a suspect node does not query its peers.
 func (b sick) Hints(context.Context, int) (out []httpapi.NodeHints) {
 	for _, name := range storeNodes(b.Ring()) {
 		out = append(out, httpapi.NodeHints{Node: name})

@@ -239,7 +239,7 @@ func TestStoresThatMustNotServe(t *testing.T) {
 		defer res.Body.Close()
 		var text [4096]byte
 		n, _ := res.Body.Read(text[:])
-		if s := string(text[:n]); res.StatusCode != 503 || !strings.Contains(s, "last_full_owner") && !strings.Contains(s, "cannot stand for all") {
+		if s := string(text[:n]); res.StatusCode != 503 || !strings.Contains(s, "last_full_owner") && !strings.Contains(s, "do not hold all of it") {
 			return fmt.Errorf("%d %s", res.StatusCode, s)
 		}
 		return nil

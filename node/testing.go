@@ -15,10 +15,8 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// testSection is what checks of whole clusters need from inside a node: detours for its
-// traffic, and faults that only the node itself can have. Everything is off in
-// production: the configuration refuses the section unless QUORATE_TESTING=1, and
-// /v1/cluster shows what is on.
+// testSection lets cluster tests redirect a node's traffic and inject faults inside it. The configuration
+// refuses these settings unless QUORATE_TESTING=1, and /v1/cluster lists the active ones.
 type testSection struct {
 	peerVia, gossipVias map[string]string
 	start               switches
@@ -29,21 +27,21 @@ type testSection struct {
 	raftIsOff  atomic.Bool
 	diskFull   atomic.Bool
 	diskHangs  atomic.Bool
-	lastSwitch []byte // of the loop that reads the file alone
+	lastSwitch []byte // used only by the loop that polls the file
 }
 
-// switches are the faults that come and go.
+// switches are the faults that can change at run time.
 type switches struct {
 	ClockOffset textDuration `json:"clock-offset"`
 	RaftPaused  bool         `json:"raft-paused"`
 	DiskFull    bool         `json:"disk-full"`
-	DiskHangs   bool         `json:"disk-hangs"` // of the file alone: a node could not start
+	DiskHangs   bool         `json:"disk-hangs"` // only in the file: a node could not start with it
 }
 
 // textDuration is a duration written as 90s.
 type textDuration time.Duration
 
-// UnmarshalText reads it.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (d *textDuration) UnmarshalText(text []byte) error {
 	v, err := time.ParseDuration(string(text))
 	*d = textDuration(v)
@@ -90,7 +88,7 @@ func (t *testSection) set(s switches) {
 	t.diskHangs.Store(s.DiskHangs)
 }
 
-// on lists what differs from a node in production.
+// on lists the active test settings.
 func (t *testSection) on() (out []string) {
 	for _, s := range []struct {
 		name string
@@ -106,7 +104,7 @@ func (t *testSection) on() (out []string) {
 	return out
 }
 
-// dialPeer is for peer.Config.Dial: nil, the transport's own, without detours.
+// dialPeer returns peer.Config.Dial, which is nil if nothing is redirected.
 func (t *testSection) dialPeer() func(context.Context, string) (net.Conn, error) {
 	if t.peerVia == nil {
 		return nil
@@ -119,7 +117,7 @@ func (t *testSection) dialPeer() func(context.Context, string) (net.Conn, error)
 	}
 }
 
-// gossipVia is for gossip.Config.Via.
+// gossipVia implements gossip.Config.Via.
 func (t *testSection) gossipVia(addr string) string {
 	if via, ok := t.gossipVias[addr]; ok {
 		return via
@@ -127,7 +125,7 @@ func (t *testSection) gossipVia(addr string) string {
 	return addr
 }
 
-// raftPaused is for the Raft group: nil, never, where nothing can switch it.
+// raftPaused returns membership.Config.RaftPaused, which is nil if Raft can never be paused.
 func (t *testSection) raftPaused() func() bool {
 	if t.file == "" && !t.start.RaftPaused {
 		return nil
@@ -135,12 +133,11 @@ func (t *testSection) raftPaused() func() bool {
 	return t.raftIsOff.Load
 }
 
-// hangingDisk is the store as the committer sees it while a test may have the disk hang:
-// syncs wait, everything else goes on.
+// hangingDisk blocks commits while hangs is set. Other operations are unaffected.
 type hangingDisk struct {
 	backing
 	hangs *atomic.Bool
-	stop  <-chan struct{} // the node ends: what is staged is synced
+	stop  <-chan struct{} // unblocks commits at shutdown
 }
 
 func (d hangingDisk) CommitAll(turn []store.Staged) error {
@@ -156,7 +153,7 @@ func (d hangingDisk) CommitAll(turn []store.Staged) error {
 	return d.backing.CommitAll(turn)
 }
 
-// syncer is the store for the committer.
+// syncer returns the store that the committer writes to.
 func (n *Node) syncer() backing {
 	if n.testing.file == "" {
 		return n.store
@@ -164,7 +161,7 @@ func (n *Node) syncer() backing {
 	return hangingDisk{n.store, &n.testing.diskHangs, n.stopDisk}
 }
 
-// followTesting reads the file of switches until ctx ends.
+// followTesting polls the switches file until ctx is done.
 func (n *Node) followTesting(ctx context.Context) {
 	if n.testing.file == "" {
 		return
@@ -174,7 +171,7 @@ func (n *Node) followTesting(ctx context.Context) {
 		defer tick.Stop()
 		for {
 			if changed, err := n.testing.read(); err != nil {
-				n.log.Error("the file of testing switches", "error", err)
+				n.log.Error("cannot read the testing switches file", "error", err)
 			} else if changed {
 				n.log.Warn("testing switches", "on", n.testing.on())
 			}
@@ -187,7 +184,7 @@ func (n *Node) followTesting(ctx context.Context) {
 	})
 }
 
-// read takes over the file when its text changed; without it the keys hold.
+// read applies the file if it has changed. Without a file the configured values apply.
 func (t *testSection) read() (changed bool, err error) {
 	text, err := readSome(t.file, switchesMax)
 	if os.IsNotExist(err) {

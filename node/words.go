@@ -11,21 +11,21 @@ import (
 )
 
 const (
-	// wordsMax bounds the words that wait to be sent: of each partition one of each
-	// kind, and some learners. What comes above it is said again by its shard.
+	// reportsMax bounds the queue: one report per partition and kind, plus some for learners. Excess
+	// reports are dropped, and their shards repeat them.
 	wordsMax = 6 * hashring.MaxPartitions
-	// wordsCall bounds the words of one message: some 200 bytes each as JSON.
+	// reportsPerCall bounds one message. A report is about 200 bytes of JSON.
 	wordsCall = 2048
-	// wordKeep is how long a word that could not be delivered is tried again. Shards
-	// repeat what still holds sooner than that.
+	// reportKeep is how long an undelivered report is retried. Shards repeat reports that still apply
+	// sooner than that.
 	wordKeep = 2 * time.Second
 )
 
-// wordKey tells words apart: a later one of the same key says the same thing, newer.
+// reportKey identifies a report. A newer report replaces an older one with the same key.
 type wordKey struct {
 	partition uint32
 	kind      strong.ProposalKind
-	learner   hashring.SID // strong.LearnerReady: of whom
+	learner   hashring.SID // only for strong.LearnerReady
 }
 
 func keyOf(w *strong.Word) wordKey {
@@ -41,17 +41,16 @@ type heldWord struct {
 	at   time.Time
 }
 
-// words gathers what the shards of this node have to say to the leader of the Raft
-// group: the latest word of each partition and kind.
+// reportQueue holds the latest report of each partition and kind until it is sent to the Raft leader.
 type words struct {
 	mu     sync.Mutex
 	held   map[wordKey]heldWord
-	signal chan struct{} // holds one token while there may be something
+	signal chan struct{} // holds a token while the queue may be non-empty
 }
 
 func newWords() *words { return &words{held: map[wordKey]heldWord{}, signal: make(chan struct{}, 1)} }
 
-// say takes words of a shard. It keeps nothing of the slice.
+// add queues reports. It does not retain the slice.
 func (w *words) say(said []strong.Word) {
 	now := time.Now()
 	w.mu.Lock()
@@ -72,8 +71,8 @@ func (w *words) wake() {
 	}
 }
 
-// take empties the book, ordered by partition and kind. Words that r has made
-// pointless, being of an epoch that has passed, are left out.
+// take empties the queue and returns the reports sorted by partition and kind, omitting those that r has
+// made obsolete.
 func (w *words) take(r *hashring.Ring) []heldWord {
 	w.mu.Lock()
 	held := w.held
@@ -91,8 +90,7 @@ func (w *words) take(r *hashring.Ring) []heldWord {
 	return out
 }
 
-// putBack returns words that were not delivered, unless newer ones have come or they
-// are too old.
+// putBack requeues undelivered reports, unless they are superseded or too old.
 func (w *words) putBack(undelivered []heldWord) {
 	now := time.Now()
 	w.mu.Lock()
@@ -106,7 +104,7 @@ func (w *words) putBack(undelivered []heldWord) {
 	}
 }
 
-// outdated tells whether the ring has moved on from what the word speaks of.
+// outdated reports whether the ring has made w obsolete.
 func outdated(r *hashring.Ring, w *strong.Word) bool {
 	if r == nil || int(w.Partition) >= len(r.Partitions) {
 		return false

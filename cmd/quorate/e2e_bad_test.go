@@ -135,7 +135,7 @@ func TestE2EDataDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	refused(t, half, "database is gone")
+	refused(t, half, "database is missing")
 
 	n.start()
 	n.ready()

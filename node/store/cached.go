@@ -5,7 +5,7 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// RecordCached reports whether Record, or with summary Summary, would answer from the row cache.
+// RecordCached reports whether Record (or Summary, if summary is set) would hit the row cache.
 func (s *Store) RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool {
 	var room [keyRoom]byte
 	return s.rows.holds(appendRecordKey(room[:0], p, b, key), summary)

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// writeBytes ends one synced write between two batches: far below the write
-	// buffer, and where goleveldb stops merging concurrent writes too.
+	// writeBytes is the size at which a synced write takes no further batch. It is far below the write
+	// buffer, and matches goleveldb's limit for merging concurrent writes.
 	writeBytes = 1 << 20
 	// keepBytes is the largest buffer kept for the next commit.
 	keepBytes = 4 << 20
 )
 
-// commit is the buffers of one Commit.
+// commit holds the buffers of one CommitAll.
 type commit struct {
 	batch      leveldb.Batch
 	key, value []byte
-	rubbish    []rubbish // once the batch is durable
-	logs       bool      // it is its turn to change logs
+	rubbish    []rubbish // to sweep once the batch is durable
+	logs       bool      // this commit holds logs.turn
 }
 
-// Staged is the batches of one shard that have gathered.
+// Staged holds the pending batches of one shard.
 type Staged struct {
 	Shard   int
 	Batches []*core.Batch
@@ -37,10 +37,9 @@ func (s *Store) Commit(shard int, batches []*core.Batch) error {
 	return s.CommitAll([]Staged{{shard, batches}})
 }
 
-// CommitAll makes the batches of each shard durable in their order, each of them
-// whole or not at all. What has gathered goes in one synced write as long as it
-// stays small. An error is fatal (D2): see Fatal; a *DamagedError when compaction
-// has met a damaged table, which ends all writes.
+// CommitAll makes each shard's batches durable, in order and each atomically. Batches share a synced write
+// up to writeBytes. Any error is fatal (D2, see Fatal). It is a *DamagedError if compaction found a
+// damaged table, which stops all writes.
 func (s *Store) CommitAll(turn []Staged) (err error) {
 	if !s.inUse.enter() {
 		return ErrClosed
@@ -70,7 +69,7 @@ func (s *Store) CommitAll(turn []Staged) (err error) {
 	return s.write(c)
 }
 
-// gathered is how many bytes the next write will have.
+// gathered returns the size of the next write in bytes.
 func (s *Store) gathered(c *commit) int {
 	n := len(c.batch.Dump())
 	if c.logs {
@@ -88,7 +87,7 @@ func (s *Store) write(c *commit) error {
 	}
 	if c.batch.Len() == 0 {
 		s.writtenLogs(c)
-		s.sweepUp(c.rubbish) // without a write it waits for none
+		s.sweepUp(c.rubbish) // there is no write to wait for
 		c.rubbish = c.rubbish[:0]
 		return nil
 	}
@@ -107,7 +106,7 @@ func (s *Store) write(c *commit) error {
 	return nil
 }
 
-// remember tells the cache of the rows of a durable batch.
+// cacheUpdater applies a durable batch to the row cache.
 type remember struct{ rows *rowCache }
 
 func (r remember) Put(key, value []byte) {
@@ -151,7 +150,7 @@ func (c *commit) add(shard int, b *core.Batch) {
 	}
 }
 
-// record puts the record and its leaf row side by side (D5).
+// record adds a record and its leaf row to the same batch (D5).
 func (c *commit) record(w *core.RecordWrite) {
 	c.key = appendRecordKey(c.key[:0], w.Partition, w.Bucket, w.Key)
 	if w.Object == nil {

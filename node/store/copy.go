@@ -9,21 +9,20 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// A store that was rolled back (D6) is sound as far as it goes, and after a restore of a
-// whole cluster it may be the newest copy of its data. Holdings says what there is, for the
-// operator who decides (`quorate ring recover`), and TakeBack lets the store serve again once
-// a ring has it registered for that.
+// A rolled-back store (D6) is old but intact, and after a restore of the whole cluster it may be the
+// newest copy of its data. Holdings describes it to the operator (`quorate ring recover`), and TakeBack
+// returns it to service once a ring allows that.
 
-// Holdings is what a store holds.
+// Holdings summarizes a store's contents.
 type Holdings struct {
-	Ring  *hashring.State // the newest that it has saved; nil: none
-	Keys  uint64          // of eventual buckets, deleted ones not counted
-	Bytes uint64          // of their records
+	Ring  *hashring.State // the newest saved ring, or nil
+	Keys  uint64          // live keys of eventual buckets
+	Bytes uint64          // size of their records
 	Logs  map[uint32]core.StrongLog
 }
 
-// Holdings reads the database of a rolled-back store. Errors: *DamagedError, or what keeps it
-// from being opened.
+// Holdings reads the database of a rolled-back store. It returns a *DamagedError or any error from opening
+// the database.
 func (w *Wreck) Holdings() (h Holdings, err error) {
 	err = w.database(func(s *Store) error {
 		if h.Ring, err = s.RingState(); err != nil || h.Ring == nil {
@@ -41,7 +40,7 @@ func (w *Wreck) Holdings() (h Holdings, err error) {
 	return h, err
 }
 
-// Size counts the live keys of eventual buckets in so many partitions, and their bytes.
+// Size counts the live keys of eventual buckets and their bytes, given the number of partitions.
 func (s *Store) Size(partitions int) (keys, bytes uint64, err error) {
 	for p := range uint32(partitions) {
 		c, err := s.Counters(p)
@@ -53,8 +52,8 @@ func (s *Store) Size(partitions int) (keys, bytes uint64, err error) {
 	return keys, bytes, nil
 }
 
-// LogEnd is where the log of a strong partition ends on disk; not Full when it cannot be
-// read. Only while no shard writes to it.
+// LogEnd returns where a strong partition's log ends on disk. Full is false if the log is unreadable. No
+// shard may be writing to it.
 func (s *Store) LogEnd(p uint32) (end core.StrongLog) {
 	if !s.inUse.enter() {
 		return end
@@ -100,18 +99,18 @@ func (w *Wreck) database(f func(*Store) error) error {
 	return errors.Join(err, s.db.Close())
 }
 
-// TakenBack tells whether st, this store as a ring has it registered, lets the rolled-back
-// store serve again: an operator has seen this very directory, after it was found out.
+// TakenBack reports whether the registration st lets this rolled-back store serve again, which means that
+// an operator approved this exact directory after it was quarantined.
 func (id *Identity) TakenBack(st *hashring.Store) bool {
 	return id.Quarantine != nil && id.Damage == nil && st.State == hashring.StoreUp &&
 		st.Boot > id.Quarantine.Registered && st.Nonce == hashring.TakenBack(id.Nonce())
 }
 
-// ErrNotTakenBack is a store that goes on waiting for what becomes of it.
+// ErrNotTakenBack means that the ring does not end the store's quarantine.
 var ErrNotTakenBack = errors.New("no ring has taken this store back")
 
-// TakeBack ends the quarantine of a store that ring has taken back. The ring is saved first:
-// the next start must not go by an older one.
+// TakeBack ends the quarantine of a store that ring has taken back. It saves the ring first, so that the
+// next start cannot use an older one.
 func (w *Wreck) TakeBack(ring *hashring.State) error {
 	next := w.Identity()
 	st, ok := ring.Store(next.SID)

@@ -15,20 +15,19 @@ import (
 	"github.com/quoratedb/quorate/internal/logdb"
 )
 
-// Disk is where a store lives: a locked directory, or in tests one that loses power.
+// Disk is a locked data directory. Tests substitute one that simulates power loss.
 type Disk interface {
 	Path() string
-	// Empty tells whether nothing but the lock was ever put here. Otherwise what is
-	// one name that is there.
+	// Empty reports whether the directory is unused. If not, what names one of its entries.
 	Empty() (empty bool, what string, err error)
 	ReadFile(name string) ([]byte, error)
-	// ReplaceFile puts a synced file in the place of name, atomically; durable after SyncDir.
+	// ReplaceFile atomically replaces name with a synced file. The change is durable after SyncDir.
 	ReplaceFile(name string, b []byte) error
 	SyncDir() error
-	// Database opens the folders of goleveldb and of the log; create makes them.
+	// Database opens the directories of goleveldb and the log, creating them if create is set.
 	Database(create bool) (tree, log leveldisk.Base, err error)
 	DropDatabase() error
-	// Spare gives way where the disk is full; nil: there is none.
+	// Spare returns the space reserved for a full disk, or nil.
 	Spare() *Spare
 	FreeBytes() (uint64, error)
 	Close() error
@@ -38,11 +37,11 @@ const (
 	identityName = "identity"
 	databaseName = "data"
 	lockName     = "lock"
-	raftName     = "raft"  // of the node's Raft group, beside the database
-	spareName    = "spare" // of the bytes kept for a full disk
+	raftName     = "raft"  // the Raft log's directory
+	spareName    = "spare" // see Spare
 )
 
-// Spare is a file of bytes that are kept for a full disk.
+// Spare is a file that reserves space for use when the disk is full.
 type Spare = leveldisk.Spare
 
 type dirDisk struct {
@@ -51,7 +50,7 @@ type dirDisk struct {
 	spare *Spare
 }
 
-// openDir makes dir if it is missing and locks it.
+// openDir creates dir if necessary and locks it.
 func openDir(dir string) (*dirDisk, error) {
 	if err := leveldisk.MkdirAll(dir); err != nil {
 		return nil, unwritable(dir, err)
@@ -62,7 +61,7 @@ func openDir(dir string) (*dirDisk, error) {
 		return nil, unwritable(dir, err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("%w: another quorate holds %s; stop it first, or give this node a directory of its own", ErrInUse, dir)
+		return nil, fmt.Errorf("%w: another quorate process holds %s; stop it first, or give this node its own directory", ErrInUse, dir)
 	}
 	return d, nil
 }
@@ -79,8 +78,8 @@ func (d *dirDisk) Empty() (bool, string, error) {
 		return false, "", err
 	}
 	for _, e := range entries {
-		// lost+found: the root of a mounted file system. A hidden identity file is what
-		// a crash in the very first write left. A store that was set aside is nobody's.
+		// Ignore lost+found at the root of a file system, a temporary identity file left by a crash during
+		// the first write, and stores that were set aside.
 		if n := e.Name(); n != lockName && n != spareName && n != "lost+found" && !strings.HasPrefix(n, asidePrefix) && !strings.HasPrefix(n, "."+identityName) {
 			return false, n, nil
 		}
@@ -105,7 +104,7 @@ func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
 	if tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create); err != nil {
 		return nil, nil, err
 	}
-	// Earlier formats have no log. If it has vanished, the database misses its segments.
+	// Always create it, because earlier formats have no log. The database detects missing segments.
 	if err = d.spare.Try(func() (err error) {
 		log, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName, logdb.SegmentsDir), true)
 		return err
@@ -164,13 +163,13 @@ func loadIdentity(d Disk) (Identity, error) {
 		id := Identity{SID: newSID(), Format: Format, formatting: true}
 		return id, saveIdentity(d, id)
 	case slices.Contains([]string{databaseName, raftName}, what):
-		return Identity{}, fmt.Errorf("%w: %s has %q and no %q; bring back what is missing, or move the directory away to start empty, as a new store that the peers refill",
+		return Identity{}, fmt.Errorf("%w: %s has %q but no %q; restore the missing file, or move the directory away to start as a new store that the peers refill",
 			ErrNoIdentity, d.Path(), what, identityName)
 	}
-	return Identity{}, fmt.Errorf("%w: %s holds %q; choose a directory of its own", ErrForeign, d.Path(), what)
+	return Identity{}, fmt.Errorf("%w: %s contains %q; choose a dedicated directory", ErrForeign, d.Path(), what)
 }
 
-// saveIdentity is durable when it returns.
+// saveIdentity writes the identity file durably.
 func saveIdentity(d Disk, id Identity) error {
 	b, err := EncodeIdentity(id)
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// replaceFile writes beside path: left to itself renameio takes $TMPDIR where that is on the
-// same file system, and what a crash leaves would lie there for ever.
+// replaceFile puts its temporary file next to path. By default renameio may use $TMPDIR, where a file left
+// by a crash would never be removed.
 func replaceFile(path string, b []byte) error {
 	return renameio.WriteFile(path, b, 0o640, renameio.WithTempDir(filepath.Dir(path)))
 }
 
-// fileLimit is the limit of open files; Go has raised it to the hard limit at start.
+// fileLimit returns the limit on open files, which Go raises to the hard limit at start.
 func fileLimit() (uint64, error) {
 	var l syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
@@ -30,8 +30,8 @@ func freeBytes(dir string) (uint64, error) {
 	return st.Bavail * uint64(st.Bsize), nil
 }
 
-// BlocksRead counts what this process has read from devices rather than the page cache.
-// ok is false where the system does not tell.
+// BlocksRead counts the blocks this process has read from devices rather than the page cache. ok is false
+// if the system does not provide the count.
 func (*Store) BlocksRead() (n int64, ok bool) {
 	var u syscall.Rusage
 	err := syscall.Getrusage(syscall.RUSAGE_SELF, &u)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// replaceFile does by hand what renameio does elsewhere; it is not made for Windows.
+// replaceFile emulates renameio, which does not support Windows.
 func replaceFile(path string, b []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"*")
 	if err != nil {
@@ -29,7 +29,7 @@ func replaceFile(path string, b []byte) error {
 	return nil
 }
 
-// fileLimit: handles are bounded by memory only.
+// fileLimit reports no limit: handles are bounded only by memory.
 func fileLimit() (uint64, error) { return math.MaxUint64, nil }
 
 func freeBytes(dir string) (uint64, error) {

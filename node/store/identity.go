@@ -12,13 +12,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Format of a data directory that this program writes. It reads those before, too, and
-// makes them its own at a start: an older program would not see what is in packs.
-//   - 1: a log entry of strong mode is a row.
-//   - 2: or is in a pack.
-//   - 3: the ring is at hashring.FeatureMoves, and is saved as changes, too. Only then is it
-//     written, so that the program may be exchanged for an older one until then.
-//   - 4: the ring is at hashring.FeatureLog, and writes go to the log (D8). Likewise only then.
+// Formats of a data directory. Open upgrades an older directory to Format, which locks out programs that
+// cannot read packs. Later formats are written only once the ring reaches their feature level, so a
+// downgrade stays possible until then.
+//   - 1: each strong log entry is a row.
+//   - 2: entries may be in packs.
+//   - 3: the ring is also saved incrementally (hashring.FeatureMoves).
+//   - 4: writes go to the log (D8, hashring.FeatureLog).
 const (
 	Format      = 2
 	FormatMoves = 3
@@ -31,22 +31,22 @@ const maxPromised = 255
 // maxIdentity bounds the identity file: a promise of 255 members is 9 KiB.
 const maxIdentity = 64 << 10
 
-// Identity says whose directory this is.
+// Identity identifies the store in a data directory.
 type Identity struct {
 	SID     hashring.SID       `json:"sid"`
-	Cluster hashring.ClusterID `json:"cluster"` // zero: in no cluster yet
-	Format  uint16             `json:"-"`       // stands in the file's first line
-	Boot    uint64             `json:"boot"`    // starts of this store, from 1 (D6)
+	Cluster hashring.ClusterID `json:"cluster"` // zero until the store joins a cluster
+	Format  uint16             `json:"-"`       // stored in the file's first line
+	Boot    uint64             `json:"boot"`    // counts the store's starts, from 1 (D6)
 	Promise *Promise           `json:"promise,omitempty"`
-	// Starts are those of this directory that may be found registered, oldest first,
-	// the present one last; at most MaxStarts (D6). Shared: do not write to it.
+	// Starts lists up to MaxStarts starts of this directory that may be registered, ending with the
+	// current one (D6). The slice is shared and must not be modified.
 	Starts     []Start     `json:"starts,omitempty"`
 	Quarantine *Quarantine `json:"quarantine,omitempty"`
 	Damage     *Damage     `json:"damage,omitempty"`
-	// Replaces is the store whose place this one was made to take (Wreck.SetAside).
+	// Replaces is the store that this one was created to replace (Suspect.SetAside).
 	Replaces *Replaced `json:"replaces,omitempty"`
 
-	// formatting: the database may be half made and nothing was ever promised.
+	// formatting means that the database may be incomplete and has never acknowledged anything.
 	formatting bool
 }
 
@@ -57,7 +57,7 @@ type Promise struct {
 	Members   []hashring.SID `json:"members"`
 }
 
-// identityFile is Identity with what only the file knows.
+// identityFile is the JSON form of an Identity.
 type identityFile struct {
 	Identity
 	Formatting bool `json:"formatting,omitempty"`
@@ -70,8 +70,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeIdentity is the identity file: a line with the format, one of JSON, one
-// with the CRC-32C of both.
+// EncodeIdentity returns the three lines of an identity file: the format, the JSON, and a CRC-32C of both.
 func EncodeIdentity(id Identity) ([]byte, error) {
 	body, err := json.Marshal(identityFile{id, id.formatting})
 	if err != nil {

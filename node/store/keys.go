@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Kind is what a row of a partition is. The numbers are on disk.
+// Kind is the type of a row. The values are stored on disk.
 type Kind byte
 
 const (
@@ -18,8 +18,8 @@ const (
 	KindHint     Kind = 3  // target, bucket, key -> generation, object (E3)
 	KindCounters Kind = 4  // -> counters
 	_            Kind = 5  // tombstone index (E5)
-	KindEntry    Kind = 6  // index -> log entry of strong mode that is in no pack
-	KindHard     Kind = 7  // -> what a strong partition has promised, and where it stands
+	KindEntry    Kind = 6  // index -> strong log entry outside a pack
+	KindHard     Kind = 7  // -> a strong partition's hard state
 	_            Kind = 8  // move checkpoint
 	_            Kind = 9  // purge clock and quarantine markers (E6)
 	KindValue    Kind = 10 // generation, bucket, key -> value of strong mode
@@ -28,21 +28,20 @@ const (
 	KindMeta     Kind = 15
 )
 
-// NoPartition holds the rows of the store as a whole: KindPack and KindMeta.
+// NoPartition is the partition number of store-wide rows: KindPack and KindMeta.
 const NoPartition = math.MaxUint32
 
 // Rows of KindMeta, by the byte after the kind.
 const (
 	metaOwner = 'o' // sid and boot count, to compare with the identity file
 	metaHLC   = 'h' // shard, two bytes -> durable bound of its clock (E9)
-	metaLog   = 'l' // partition, four bytes -> the first pack whose entries of it count
-	metaRing  = 'r' // the last ring state saved whole; with a version, eight bytes: the change to it
+	metaLog   = 'l' // partition, four bytes -> the first pack that may hold its live entries
+	metaRing  = 'r' // -> the last full ring state; version, eight bytes -> the change to that version
 )
 
-// All keys begin with partition (4 bytes) and kind (1); numbers are big-endian, so
-// that a partition is a range, a bucket in it is one, and a slice of either can be
-// walked in key order. Hints put the target first: the store that comes back pulls
-// its own hints and walks nobody else's.
+// appendHead appends the prefix of every key: partition (4 bytes) and kind (1). Numbers are big-endian, so
+// each partition, and each bucket within it, is a contiguous range. Hint keys continue with the target, so
+// a returning store scans only its own hints.
 
 func appendHead(dst []byte, p uint32, k Kind) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, p), byte(k))
@@ -72,7 +71,7 @@ func appendEntryKey(dst []byte, p uint32, index uint64) []byte {
 
 func appendHardKey(dst []byte, p uint32) []byte { return appendHead(dst, p, KindHard) }
 
-// appendGeneration is what all values, or all completion records, of one begin with.
+// appendGeneration appends the key prefix of a generation's values or completion records.
 func appendGeneration(dst []byte, p uint32, k Kind, generation uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendHead(dst, p, k), generation)
 }
@@ -81,7 +80,7 @@ func appendValueKey(dst []byte, p uint32, generation uint64, b hashring.BucketID
 	return appendBucketKey(appendGeneration(dst, p, KindValue, generation), b, key)
 }
 
-// appendDoneKey puts the stamp first: what expires is a range.
+// appendDoneKey puts the timestamp first, so that expired records form a range.
 func appendDoneKey(dst []byte, p uint32, generation uint64, id strong.RequestID) []byte {
 	dst = binary.BigEndian.AppendUint64(appendGeneration(dst, p, KindDone, generation), uint64(id.StampMS))
 	return append(dst, id.Nonce[:]...)
@@ -95,7 +94,7 @@ func appendMetaLogKey(dst []byte, p uint32) []byte {
 	return binary.BigEndian.AppendUint32(appendMetaKey(dst, metaLog), p)
 }
 
-// appendPackKey lets packs be walked in the order in which they were written.
+// appendPackKey orders packs as they were written.
 func appendPackKey(dst []byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendHead(dst, NoPartition, KindPack), number)
 }
@@ -107,7 +106,7 @@ type Key struct {
 	Leaf      uint16       // KindLeaf
 	Target    hashring.SID // KindHint
 	Bucket    hashring.BucketID
-	Key       []byte // shared with what was decoded
+	Key       []byte // aliases the decoded bytes
 	Meta      []byte // KindMeta
 
 	Index      uint64           // KindEntry; the number of a KindPack
@@ -115,7 +114,7 @@ type Key struct {
 	ID         strong.RequestID // KindDone
 }
 
-// ErrKey is a row that this program does not write.
+// ErrKey reports a key that this program does not write.
 var ErrKey = errors.New("not a key of this store")
 
 const headSize = 4 + 1
@@ -175,7 +174,7 @@ func DecodeKey(b []byte) (k Key, err error) {
 	return k, nil
 }
 
-// upper is the least key above everything that begins with prefix; nil: none.
+// upper returns the smallest key above all keys with the prefix, or nil if there is none.
 func upper(prefix []byte) []byte {
 	out := append([]byte(nil), prefix...)
 	for i := len(out) - 1; i >= 0; i-- {

@@ -30,7 +30,7 @@ func summarize(dst, key, row []byte) []byte {
 	return dst
 }
 
-// rowAt is a copy of the iterator's row. With brief it may lack its values, and is valid only
+// rowAt returns a copy of the iterator's row. With brief, the row may lack its values and is valid only
 // until the iterator moves. Errors: core.ErrCorrupt.
 func rowAt(it *logdb.Iterator, brief bool) (row []byte, err error) {
 	if brief {

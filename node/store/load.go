@@ -13,13 +13,12 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// loadRows bounds a slice whose load names no bound.
+// loadRows is the default for Load.MaxRows.
 const loadRows = 1000
 
-// Load reads one slice: at most MaxRows rows and about MaxBytes bytes, but at least
-// one row, of what is durable. Each slice seeks anew, so no iterator pins old
-// tables between slices. A row that cannot be trusted ends the slice with
-// core.ErrCorrupt and the rows before it; a hint of which that is so is a Damaged row.
+// Load reads one slice of durable rows: at most MaxRows and about MaxBytes, but at least one row. Each
+// slice seeks again, so no iterator pins old tables between slices. At a corrupt row it returns the
+// preceding rows and core.ErrCorrupt. A corrupt hint is returned as a Damaged row instead.
 func (s *Store) Load(l core.Load) core.Loaded {
 	if !s.inUse.enter() {
 		return core.Loaded{Token: l.Token, Err: ErrClosed}
@@ -87,7 +86,7 @@ func walk(it *logdb.Iterator, l *core.Load, row func(it *logdb.Iterator, brief b
 	return out
 }
 
-// recordRange is the keys with the prefix from Start on, or behind After.
+// recordRange returns the keys that have the prefix, are at or after Start, and follow After.
 func recordRange(l *core.Load) util.Range {
 	prefix := appendRecordKey(nil, l.Partition, l.Bucket, l.Prefix)
 	start := prefix
@@ -103,8 +102,7 @@ func recordRange(l *core.Load) util.Range {
 	return util.Range{Start: start, Limit: upper(prefix)}
 }
 
-// hintRange is the target's hints behind the cursor, which is the tail of the last
-// row's key.
+// hintRange returns the target's hints after the cursor, which is the suffix of the last row's key.
 func hintRange(l *core.Load) util.Range {
 	prefix := append(appendHead(nil, l.Partition, KindHint), l.Target[:]...)
 	start := prefix
@@ -137,7 +135,7 @@ func hintRow(it *logdb.Iterator, brief bool) (core.Row, error) {
 		return core.Row{}, err
 	}
 	o, gen, err := decodeHint(row)
-	if err != nil { // it must not keep those behind it
+	if err != nil { // a damaged hint must not block the following ones
 		return core.Row{Bucket: k.Bucket, Key: cursor[8:], Target: k.Target, Cursor: cursor, Damaged: true}, nil
 	}
 	return core.Row{Bucket: k.Bucket, Key: cursor[8:], Object: trim(o, brief), Target: k.Target, Gen: gen, Cursor: cursor}, nil

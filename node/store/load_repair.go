@@ -16,15 +16,15 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The loads of repair: leaf rows, objects by name, and what a purge round concerns.
+// Loads for repair: leaf rows, objects by key, and candidates for purging.
 
 const (
-	// purgeWalkRows and purgeWalkBytes bound what one slice of LoadPurgeable walks over,
-	// found or not: some milliseconds.
+	// purgeWalkRows and purgeWalkBytes limit the rows that one LoadPurgeable scans, matching or not, to a
+	// few milliseconds of work.
 	purgeWalkRows  = 4096
 	purgeWalkBytes = 1 << 20
-	// leapRows is how many rows of a leaf nobody asked for are walked over before the
-	// next leaf is sought: a seek costs about as much.
+	// leapRows is how many unwanted rows are skipped before seeking to the next leaf. A seek costs about
+	// as much.
 	leapRows = 16
 )
 
@@ -81,7 +81,7 @@ func leafRow(it *logdb.Iterator) (Key, uint64, error) {
 	return k, binary.BigEndian.Uint64(row), nil
 }
 
-// leafRange is from behind LeafAfter, or from the first of Leaves if that is later, to LeafUpto.
+// leafRange starts after LeafAfter or at the first of Leaves, whichever is later, and ends at LeafUpto.
 func leafRange(l *core.Load) util.Range {
 	head := appendHead(nil, l.Partition, KindLeaf)
 	r := util.Range{Start: head, Limit: upper(head)}
@@ -99,8 +99,7 @@ func leafRange(l *core.Load) util.Range {
 	return r
 }
 
-// loadObjects reads the records of the keys that are named. A damaged one takes no
-// other with it.
+// loadObjects reads the records of the given keys. A damaged record does not fail the others.
 func (s *Store) loadObjects(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	size, keep := 0, cacheNothing
@@ -136,9 +135,8 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 	return trim(o, brief)
 }
 
-// loadPurgeable walks the partition's records for those that are only tombstones or
-// expire by AtMS. A record that cannot be trusted is passed over: it stays as it is
-// until it is mended. Damage in the table ends the slice.
+// loadPurgeable scans the partition for records that hold only tombstones or expire by AtMS. It skips a
+// corrupt record, which stays until it is repaired. A damaged table ends the slice.
 func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := purgeRange(l)

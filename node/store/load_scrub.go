@@ -15,13 +15,11 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// scrubRows bounds the rows of one slice of a scrub: each is a read of its own beside
-// the walk.
+// scrubRows bounds one slice of a scrub. Each row costs a point read in addition to the scan.
 const scrubRows = 1024
 
-// loadScrub holds records against their checksums and leaf rows, or leaf rows against
-// their records, in a snapshot: a write replaces both at once, so whatever does not fit
-// there is wrong.
+// loadScrub verifies records against their checksums and leaf rows, or leaf rows against their records. It
+// reads a snapshot, and writes replace both rows atomically, so any mismatch is damage.
 func (s *Store) loadScrub(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	snap, err := s.db.Snapshot()
@@ -88,14 +86,14 @@ func isDamage(err error) bool {
 	return errors.Is(readError(err), core.ErrCorrupt) || errors.Is(err, syscall.EIO)
 }
 
-// right tells whether a record and its leaf row fit, one of which is the row at hand,
-// and what more was read. A record that is right is counted.
+// verify reports whether a record and its leaf row match, given either one, and how many extra bytes it
+// read. It adds a matching record to counted.
 func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bool, read int, err error) {
 	record, leaf := value, value
 	if k.Kind == KindRecord {
 		name, ok := s.names[k.Bucket]
 		if !ok {
-			o, err := wire.DecodeRecord(value) // of a bucket that was dropped
+			o, err := wire.DecodeRecord(value) // its bucket was deleted
 			if err == nil {
 				counted.Count(o)
 			}

@@ -10,47 +10,47 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// logs is where the log entries of all strong partitions are: in which pack, or in a row
-// of their own. What counts in the packs a start has to find out from the rows alone:
-//   - What lies at or below Hard.Base counts for nothing. The hard row that says so is in
-//     the batch of the CutHead, so that needs no trace.
-//   - What is cut off at the tail would count again. So the entries that count are moved
-//     out of the packs that it was in, and these are deleted, in the same batch.
-//   - A log that is cut off whole begins anew, maybe at a lower index: a row says from
-//     which pack on its entries count (metaLog).
+// logs indexes the log entries of all strong partitions. Each entry is in a pack or in its own row. Packs
+// also hold dead entries, which Open must recognize from the rows alone:
+//   - Entries at or below Hard.Base are dead. The hard row is in the same batch as the CutHead, so nothing
+//     else needs to be written.
+//   - Entries cut from the tail would look live again. So the same batch moves the live entries out of the
+//     affected packs and deletes those packs.
+//   - A log that is cut entirely starts over, possibly at a lower index. A metaLog row names the first
+//     pack that may hold its live entries.
 type logs struct {
-	// turn is held by a commit that changes logs from its first change until it is
-	// durable. What is not guarded by mu below is its own.
+	// turn is held by a commit from its first log change until it is durable. It guards the fields that mu
+	// does not.
 	turn sync.Mutex
 
-	mu             sync.Mutex // for work in memory only
+	mu             sync.Mutex // never held during I/O
 	parts          map[uint32]*partLog
-	begins         map[uint32]uint64 // of partitions whose log was cut off whole
+	begins         map[uint32]uint64 // the metaLog rows
 	oldest, newest *pack
-	next           uint64 // the number of the next pack: above all that are in packs and in begins
-	bytes, live    int    // of all packs, and what of them counts
-	broken         error  // a pack cannot be read: no log can be trusted
+	next           uint64 // the next pack number: above those of all packs and all begins
+	bytes, live    int    // total and live bytes of all packs
+	broken         error  // a pack is unreadable, so no log can be trusted
 	fresh          []*pack
-	open           *pack // the one of fresh that takes entries; nil: a new one
+	open           *pack // the fresh pack that accepts entries, or nil
 	cut            []*pack
 
-	spare [][]byte // room for bodies
+	spare [][]byte // reusable buffers for pack bodies
 	slack int      // packSlack
-	stuck bool     // a pack cannot be moved: what does not count stays
+	stuck bool     // a pack could not be moved, so packs are no longer compacted
 }
 
 // partLog is the log of one partition.
 type partLog struct {
-	first  uint64  // index of the first place
+	first  uint64  // index of locations[0]
 	places []place // by index
-	begin  uint64  // entries in packs below do not count
-	packed bool    // packs from begin on hold, or held, entries of it
-	err    error   // it does not hold together: all its entries in packs are kept
+	begin  uint64  // entries in earlier packs are dead
+	packed bool    // packs from begin on hold or once held its entries
+	err    error   // the log is inconsistent; all its packed entries are kept
 }
 
-// place of an entry.
+// location says where an entry is stored.
 type place struct {
-	pack     *pack // nil: a row of its own
+	pack     *pack // nil if the entry has its own row
 	at, size uint32
 	head     strong.Header
 }
@@ -62,7 +62,7 @@ func (l *partLog) index(i uint64) (place, bool) {
 	return l.places[i-l.first], true
 }
 
-// counts tells whether the entry that stands there in a pack is one of the log.
+// isLive reports whether the entry at this offset of pack k is still part of the log.
 func (l *partLog) counts(index uint64, k *pack, at int) bool {
 	if l.err != nil {
 		return k.number >= l.begin
@@ -71,7 +71,7 @@ func (l *partLog) counts(index uint64, k *pack, at int) bool {
 	return ok && is.pack == k && int(is.at) == at
 }
 
-// changeLog adds what one write changes of a log.
+// changeLog applies one write to a partition's log.
 func (s *Store) changeLog(c *commit, p uint32, w *strong.Write) error {
 	lg, err := s.logOf(p)
 	if err != nil {
@@ -97,7 +97,7 @@ func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
 	}
 	switch at := e.Index - lg.first; {
 	case at > uint64(len(lg.places)):
-		return fmt.Errorf("strong partition %d: entry %d beside a log of %d entries from %d on", p, e.Index, len(lg.places), lg.first)
+		return fmt.Errorf("strong partition %d: entry %d is not contiguous with a log of %d entries starting at %d", p, e.Index, len(lg.places), lg.first)
 	case at == uint64(len(lg.places)):
 		lg.places = append(lg.places, l.store(c, p, lg, e))
 	default:
@@ -107,7 +107,7 @@ func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
 	return nil
 }
 
-// store puts an entry into the present pack, or into a row of its own.
+// store puts an entry into the open pack or into its own row.
 func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) place {
 	c.value = wire.AppendStrongEntry(c.value[:0], e)
 	if e.Size() <= packedMost {
@@ -118,7 +118,7 @@ func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) place {
 	return place{head: strong.HeaderOf(e)}
 }
 
-// add puts an encoded entry into the present pack.
+// add puts an encoded entry into the open pack.
 func (l *logs) add(p uint32, lg *partLog, b []byte, head strong.Header) place {
 	if l.open == nil {
 		l.openNext()
@@ -136,7 +136,7 @@ func (l *logs) add(p uint32, lg *partLog, b []byte, head strong.Header) place {
 	return at
 }
 
-// count adds an entry to what counts in its pack, or takes it away.
+// count adds an entry to its pack's live totals (n = 1) or subtracts it (n = -1).
 func (l *logs) count(at place, n int) {
 	bytes := n * (frameSize + int(at.size))
 	at.pack.live += n
@@ -179,8 +179,8 @@ func (l *logs) unlink(k *pack) {
 	l.bytes -= k.size
 }
 
-// drop takes an entry off its log. What is cut off at the tail of what stays of a log must
-// not be found again.
+// drop removes an entry from its log. With tail, it schedules the entry's pack to be rewritten, so that
+// Open cannot find the entry again.
 func (l *logs) drop(c *commit, p uint32, index uint64, at *place, tail bool) {
 	k := at.pack
 	if k == nil {
@@ -190,7 +190,7 @@ func (l *logs) drop(c *commit, p uint32, index uint64, at *place, tail bool) {
 	}
 	l.count(*at, -1)
 	if tail && k == l.open {
-		l.open = nil // it is written as it is, or not at all
+		l.open = nil // add no more entries to this pack
 	}
 	switch {
 	case k.live == 0:
@@ -201,8 +201,8 @@ func (l *logs) drop(c *commit, p uint32, index uint64, at *place, tail bool) {
 	}
 }
 
-// remove deletes a pack in which nothing counts. A fresh one is not written, unless it
-// gets more entries before.
+// remove deletes a pack without live entries. A fresh pack is simply not written, unless it receives more
+// entries first.
 func (l *logs) remove(c *commit, k *pack) {
 	if k.body == nil {
 		l.unlink(k)
@@ -211,8 +211,8 @@ func (l *logs) remove(c *commit, k *pack) {
 	}
 }
 
-// cutTail drops the entries from there on. goleveldb has no deletion of ranges, so each
-// row is named; they are as many as the log holds at most.
+// cutTail drops the entries at and after from. goleveldb has no range deletion, so rows are deleted one by
+// one.
 func (l *logs) cutTail(c *commit, p uint32, lg *partLog, from uint64) {
 	keep := uint64(0)
 	if from > lg.first {
@@ -224,7 +224,7 @@ func (l *logs) cutTail(c *commit, p uint32, lg *partLog, from uint64) {
 	clear(lg.places[keep:])
 	lg.places = lg.places[:keep]
 	if keep == 0 && lg.packed {
-		l.open = nil // its number is below
+		l.open = nil // its number is below the new begin
 		lg.begin, lg.packed = l.next, false
 		c.key = appendMetaLogKey(c.key[:0], p)
 		c.value = appendBegin(c.value[:0], lg.begin)
@@ -232,7 +232,7 @@ func (l *logs) cutTail(c *commit, p uint32, lg *partLog, from uint64) {
 	}
 }
 
-// cutHead drops the entries up to there.
+// cutHead drops the entries up to and including to.
 func (l *logs) cutHead(c *commit, p uint32, lg *partLog, to uint64) {
 	if to < lg.first {
 		return
@@ -245,7 +245,7 @@ func (l *logs) cutHead(c *commit, p uint32, lg *partLog, to uint64) {
 	lg.first += n
 }
 
-// headers of a log, and the index of the first.
+// headers returns a log's first index and its entry headers.
 func (l *logs) headers(lg *partLog) (first uint64, out []strong.Header) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,7 +259,7 @@ func (l *logs) headers(lg *partLog) (first uint64, out []strong.Header) {
 	return lg.first, out
 }
 
-// find is where an entry is; b is a copy of it if it is not durable there yet.
+// find returns an entry's location. If its pack is not durable yet, b is a copy of the entry.
 func (l *logs) find(lg *partLog, index uint64) (at place, b []byte, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -270,7 +270,7 @@ func (l *logs) find(lg *partLog, index uint64) (at place, b []byte, ok bool) {
 	return at, b, ok
 }
 
-// StrongEntry is a log entry, nil if there is none. Errors: core.ErrCorrupt.
+// StrongEntry returns a log entry, or nil if there is none. Errors: core.ErrCorrupt.
 func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -282,7 +282,7 @@ func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 	}
 	e, err := wire.DecodeStrongEntry(b)
 	if err == nil && e.Index != index {
-		err = fmt.Errorf("%w: entry %d in the place of %d", core.ErrCorrupt, e.Index, index)
+		err = fmt.Errorf("%w: found entry %d instead of %d", core.ErrCorrupt, e.Index, index)
 	}
 	if err != nil {
 		return nil, err
@@ -290,7 +290,7 @@ func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 	return e, nil
 }
 
-// entry reads an encoded entry, nil if there is none.
+// entry returns an encoded entry, or nil if there is none.
 func (s *Store) entry(p uint32, index uint64) ([]byte, error) {
 	lg, err := s.logOf(p)
 	if err != nil {
@@ -303,8 +303,7 @@ func (s *Store) entry(p uint32, index uint64) ([]byte, error) {
 	return s.entryFrom(lg, p, index, at)
 }
 
-// entryFrom reads it from where it was. Its pack may have gone meanwhile: then it has been
-// moved, and is looked for again.
+// entryFrom reads an entry from its last known location, and looks it up again if it has moved.
 func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at place) ([]byte, error) {
 	for {
 		b, err := s.entryAt(p, index, at)
@@ -316,13 +315,13 @@ func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at place) ([]byte
 			return b, nil
 		}
 		if now == at {
-			return nil, fmt.Errorf("%w: entry %d of strong partition %d is gone", core.ErrCorrupt, index, p)
+			return nil, fmt.Errorf("%w: entry %d of strong partition %d is missing", core.ErrCorrupt, index, p)
 		}
 		at = now
 	}
 }
 
-// entryAt reads an encoded entry at its place; nil: there is no such row.
+// entryAt reads the encoded entry at a location. It returns nil if the row does not exist.
 func (s *Store) entryAt(p uint32, index uint64, at place) ([]byte, error) {
 	var room [keyRoom]byte
 	if at.pack == nil {

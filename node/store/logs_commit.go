@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// enterLogs begins the part of a commit that changes logs; release ends it.
+// enterLogs locks the logs for this commit.
 func (s *Store) enterLogs(c *commit) {
 	if !c.logs {
 		s.logs.turn.Lock()
@@ -16,7 +16,7 @@ func (s *Store) enterLogs(c *commit) {
 	}
 }
 
-// leaveLogs ends it. After a write that failed, what is in memory is not what is on disk.
+// leaveLogs unlocks the logs. After a failed write it marks them broken, since memory and disk differ.
 func (s *Store) leaveLogs(c *commit, err error) {
 	if !c.logs {
 		return
@@ -31,7 +31,7 @@ func (s *Store) leaveLogs(c *commit, err error) {
 	l.turn.Unlock()
 }
 
-// freshBytes of the packs that the batch will have.
+// freshBytes returns the size of the packs that the batch will contain.
 func (l *logs) freshBytes() (n int) {
 	for _, k := range l.fresh {
 		n += len(k.body)
@@ -39,14 +39,14 @@ func (l *logs) freshBytes() (n int) {
 	return n
 }
 
-// closePacks moves what has to be moved and puts the packs of this write into the batch.
+// closePacks rewrites cut and sparse packs, and adds the fresh ones to the batch.
 func (s *Store) closePacks(c *commit) error {
 	l := &s.logs
 	for len(l.cut) > 0 {
 		k := l.cut[len(l.cut)-1]
 		l.cut = l.cut[:len(l.cut)-1]
 		if k.live == 0 {
-			continue // gone, or it will not be written
+			continue // already deleted, or never to be written
 		}
 		if err := s.move(c, k); err != nil {
 			return s.damagedRow("a pack of log entries", err)
@@ -54,7 +54,7 @@ func (s *Store) closePacks(c *commit) error {
 	}
 	for n := 0; n < movesMost && l.crowded(); n++ {
 		if err := s.move(c, l.oldest); err != nil {
-			s.Doubt(err) // it goes on without, until it is replaced
+			s.Doubt(err) // continue without compacting packs until the store is replaced
 			l.stuck = true
 		}
 	}
@@ -73,14 +73,13 @@ func (s *Store) closePacks(c *commit) error {
 	return nil
 }
 
-// crowded tells that too much of what the packs hold does not count. Where that is more
-// than what counts, moving all packs once would free more than it copies: so no write
-// waits for more than twice its bytes in the long run.
+// needsCompaction reports whether dead bytes exceed live bytes by more than the slack. Moving all packs
+// then frees more than it copies, which bounds the amortized write amplification at two.
 func (l *logs) crowded() bool {
 	return !l.stuck && l.bytes-l.live > l.live+l.slack && l.oldest.body == nil
 }
 
-// writtenLogs takes note that the packs of the batch are durable.
+// writtenLogs records that the batch's packs are durable.
 func (s *Store) writtenLogs(c *commit) {
 	l := &s.logs
 	if !c.logs {
@@ -98,7 +97,7 @@ func (s *Store) writtenLogs(c *commit) {
 	l.fresh = l.fresh[:0]
 }
 
-// move copies what counts in a pack into the present one, and deletes it.
+// move copies a pack's live entries to the open pack and deletes it.
 func (s *Store) move(c *commit, k *pack) error {
 	l := &s.logs
 	row, err := k.body, error(nil)

@@ -20,8 +20,7 @@ type found struct {
 	place
 }
 
-// loadLogs finds out at a start what the packs hold. Damage is no error of the start: it
-// is that of every log.
+// loadLogs indexes the packs during Open. A damaged pack does not fail Open, but breaks every log.
 func (s *Store) loadLogs() error {
 	l := &s.logs
 	l.parts, l.begins, l.next, l.slack = map[uint32]*partLog{}, map[uint32]uint64{}, 1, packSlack
@@ -75,7 +74,7 @@ func (s *Store) loadBegins() error {
 	return readError(it.Error())
 }
 
-// loadPacks reads all packs, oldest first, and gives the entries in them by partition.
+// loadPacks reads all packs, oldest first, and returns their entries by partition.
 func (s *Store) loadPacks() (map[uint32][]found, error) {
 	prefix := appendHead(nil, NoPartition, KindPack)
 	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
@@ -107,8 +106,8 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 	return all, readError(it.Error())
 }
 
-// readLog makes a partition's log of what was found of it in packs, and of its rows. With
-// an error it has what was found in packs.
+// readLog assembles a partition's log from its packed entries and its entry rows. On error the log lists
+// only the packed entries.
 func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 	lg := &partLog{begin: s.logs.begins[p]}
 	for i := range packed {
@@ -119,7 +118,7 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 		return lg, err
 	}
 	if hard == nil && len(packed) > 0 {
-		return lg, fmt.Errorf("%w: there is a log and no hard row", core.ErrCorrupt)
+		return lg, fmt.Errorf("%w: there is a log but no hard row", core.ErrCorrupt)
 	}
 	base := uint64(0)
 	if hard != nil {
@@ -130,7 +129,7 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 	if err != nil {
 		return lg, err
 	}
-	// An entry is in one place: whatever moves it deletes it there in the same batch.
+	// There are no duplicates: a move deletes the old copy in the same batch.
 	slices.SortFunc(all, func(a, b found) int { return cmp.Compare(a.index, b.index) })
 	for i := range all {
 		if want := base + 1 + uint64(i); all[i].index != want {
@@ -144,8 +143,8 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 	return lg, nil
 }
 
-// entryRows appends what stands behind base in rows of its own. It begins there and not
-// at the first row, since before it may lie the traces of a million deletions.
+// entryRows appends the entries after base that have their own rows. It seeks to base because a million
+// deletion markers may precede it.
 func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	r := util.Range{Start: appendEntryKey(nil, p, base+1), Limit: upper(appendHead(nil, p, KindEntry))}
 	it := s.db.NewIterator(&r)
@@ -167,7 +166,7 @@ func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	return all, readError(it.Error())
 }
 
-// logOf is the log of a partition, read if it is not known. Errors: core.ErrCorrupt.
+// logOf returns a partition's log, reading it on first use. Errors: core.ErrCorrupt.
 func (s *Store) logOf(p uint32) (*partLog, error) {
 	l := &s.logs
 	l.mu.Lock()

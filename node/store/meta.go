@@ -16,7 +16,7 @@ func appendHLCKey(dst []byte, shard int) []byte {
 	return appendMetaKey(dst, metaHLC, byte(shard>>8), byte(shard))
 }
 
-// HLCBound is the greatest clock bound that any shard made durable before this start (E9).
+// HLCBound returns the greatest clock bound that any shard made durable before this start (E9).
 func (s *Store) HLCBound() version.HLC { return s.hlcBound }
 
 func (s *Store) readBounds() (bound version.HLC, err error) {
@@ -36,7 +36,7 @@ func (s *Store) readBounds() (bound version.HLC, err error) {
 	return bound, nil
 }
 
-// damagedRow is damage in a row without which the store cannot start.
+// damagedRow wraps an error from reading a row that the store cannot run without.
 func (s *Store) damagedRow(what string, err error) error {
 	if errors.Is(err, core.ErrCorrupt) {
 		err = &leveldisk.ErrDamaged{File: "database", Reason: what + ": " + err.Error()}
@@ -44,7 +44,7 @@ func (s *Store) damagedRow(what string, err error) error {
 	return s.explain("read "+what, err)
 }
 
-// explain gives damage its place and the way out, and any other error what was tried.
+// explain converts damage to a *DamagedError, and prefixes any other error with the operation.
 func (s *Store) explain(what string, err error) error {
 	if d, is := leveldisk.AsDamaged(err); is {
 		return &DamagedError{Dir: s.disk.Path(), File: databaseName + "/" + d.File, Offset: d.Offset, Reason: d.Reason}
@@ -56,7 +56,7 @@ func (s *Store) explain(what string, err error) error {
 func (s *Store) checkOwner(id Identity) error {
 	v, err := s.db.Get(appendMetaKey(nil, metaOwner))
 	if v == nil && err == nil {
-		return fmt.Errorf("%w: the database in %s names no store and the identity file names %v", ErrMismatch, s.disk.Path(), id.SID)
+		return fmt.Errorf("%w: the database in %s names no store but the identity file names %v", ErrMismatch, s.disk.Path(), id.SID)
 	}
 	if err != nil {
 		return s.damagedRow("the owner row", err)
@@ -66,10 +66,10 @@ func (s *Store) checkOwner(id Identity) error {
 	case err != nil:
 		return s.damagedRow("the owner row", err)
 	case sid != id.SID:
-		return fmt.Errorf("%w: in %s the database is of store %v and the identity file of %v; put back what belongs together, or move the directory away to start empty, as a new store that the peers refill",
+		return fmt.Errorf("%w: in %s the database belongs to store %v but the identity file to %v; restore a matching pair, or move the directory away to start as a new store that the peers refill",
 			ErrMismatch, s.disk.Path(), sid, id.SID)
 	case boot > id.Boot:
-		return fmt.Errorf("%w: in %s the database has seen start %d and the identity file only %d; put back what belongs together, or move the directory away to start empty, as a new store that the peers refill",
+		return fmt.Errorf("%w: in %s the database has seen start %d but the identity file only %d; restore a matching pair, or move the directory away to start as a new store that the peers refill",
 			ErrMismatch, s.disk.Path(), boot, id.Boot)
 	}
 	return nil

@@ -94,14 +94,14 @@ func TestRefused(t *testing.T) {
 		want any // error to be, or pointer to a type
 		text string
 	}{
-		{"no database", func(d string) { remove(filepath.Join(d, databaseName)) }, ErrNoDatabase, "bring back what is missing"},
+		{"no database", func(d string) { remove(filepath.Join(d, databaseName)) }, ErrNoDatabase, "restore the database"},
 		{"empty database", func(d string) {
 			remove(filepath.Join(d, databaseName))
 			if err := os.Mkdir(filepath.Join(d, databaseName), 0o750); err != nil {
 				t.Fatal(err)
 			}
 		}, ErrNoDatabase, "move the directory away"},
-		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "bring back what is missing"},
+		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "restore the missing file"},
 		{"newer format", func(d string) {
 			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 5\nanything at all\n") })
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
@@ -120,7 +120,7 @@ func TestRefused(t *testing.T) {
 			if err := os.Rename(filepath.Join(filled(t), databaseName), filepath.Join(d, databaseName)); err != nil {
 				t.Fatal(err)
 			}
-		}, ErrMismatch, "put back what belongs together"},
+		}, ErrMismatch, "restore a matching pair"},
 		{"rolled back identity", func(d string) {
 			path := filepath.Join(d, identityName)
 			old, err := os.ReadFile(path)

@@ -8,22 +8,22 @@ import (
 	"github.com/quoratedb/quorate/internal/logdb"
 )
 
-// Options of Open; the zero value is what a node runs with. Sizes are in bytes.
+// Options configures Open. Zero fields take their defaults. Sizes are in bytes.
 type Options struct {
-	// WriteBuffer is the size of goleveldb's memtable, 0: 4 MiB. The write buffer of the log
-	// is four times as large, and a segment sixteen times.
+	// WriteBuffer is the size of goleveldb's memtable (default 4 MiB). The log's write buffer is four
+	// times as large, and a segment sixteen times.
 	WriteBuffer int
-	// TableSize is the size of a table, 0: 8 MiB.
+	// TableSize is the size of a table (default 8 MiB).
 	TableSize int
-	// LargeValue is the size from which an encoded record stays in the log, 0: 256.
+	// LargeValue is the size from which an encoded record stays in the log (default 256).
 	LargeValue int
-	// OpenFiles is how many tables and segments are kept open, half each. 0: an eighth of
-	// the process's limit, from 256 to 4,096.
+	// OpenFiles is how many tables and segments are kept open, half each. The default is an eighth of the
+	// process's limit, between 256 and 4,096.
 	OpenFiles int
-	// OtherFiles is how many file descriptors the process needs beside those, 0: 256. With
-	// fewer the store is not opened.
+	// OtherFiles is how many more file descriptors the process needs (default 256). Open fails if the
+	// limit is too low.
 	OtherFiles int
-	// CacheBytes bounds the rows kept in memory, 0: 32 MiB.
+	// CacheBytes is the size of the row cache (default 32 MiB).
 	CacheBytes int
 	// Reserve is the free disk space below which the node refuses new values (D3).
 	Reserve int64
@@ -52,14 +52,14 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	}
 }
 
-// usableBytes is what reclaiming may use: it is one of the things the spare is kept for (D3).
+// usableBytes returns the space that reclaiming may use, which includes the spare file (D3).
 func (s *Store) usableBytes() int64 {
-	free, _ := s.disk.FreeBytes() // if it is unknown, nothing is free
+	free, _ := s.disk.FreeBytes() // on error, assume no free space
 	return int64(min(free, 1<<62)) + s.disk.Spare().Held()
 }
 
-// FilesLeft is how many file descriptors the process has beside those of the tables; at
-// most a million. Errors: ErrTooFewFiles.
+// FilesLeft returns how many file descriptors the tables leave to the process, at most about a million.
+// Errors: ErrTooFewFiles.
 func (o Options) FilesLeft() (int, error) {
 	limit, err := fileLimit()
 	if err != nil {

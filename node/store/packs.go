@@ -7,43 +7,40 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// A pack is one row with the log entries that one synced write carries, of whatever
-// partitions. An entry lives for seconds; as a row of its own it would cost two, itself
-// and its deletion, and so a pack costs two for all of them: it goes when none of its
-// entries counts any more. They share their damage, too: whose entries an unreadable
-// pack held nobody can tell, so it is that of all logs of the store (D4).
+// A pack is one row that holds the log entries of one synced write, from any partitions. Entries live for
+// seconds. As separate rows each would cost a put and a delete, whereas a pack costs one of each and is
+// deleted with its last live entry. The price is shared damage: an unreadable pack could have held any
+// partition's entries, so it breaks all logs of the store (D4).
 
 const (
-	// packBytes closes a pack: about the size of a block that is read for one entry, and
-	// that is copied to save one.
+	// packBytes is the size at which a pack is closed. About this much is read to fetch or move one entry.
 	packBytes = 64 << 10
-	// packedMost is the largest entry (strong.Entry.Size) in a pack. A larger one spares
-	// less than 1 % by sharing a row, and never has to be copied in one of its own.
+	// packedMax is the largest entry (strong.Entry.Size) that is packed. A larger one would save less than
+	// 1%, and in its own row it never has to be copied.
 	packedMost = 8 << 10
-	// packSlack is how many more bytes that do not count packs may hold than bytes that do:
-	// so few that a start reads them in no time, so many that where all partitions are
-	// busy packs go by themselves before.
+	// packSlack is how far dead bytes may exceed live bytes before packs are compacted. It is small enough
+	// for Open to read quickly, and large enough that packs of busy partitions empty by themselves.
 	packSlack = 8 << 20
-	// movesMost bounds the packs that one write moves to save space: each copies and
-	// frees at most packBytes and an entry.
+	// movesMax bounds the packs that one write compacts. Each move copies and frees at most packBytes plus
+	// one entry.
 	movesMost = 4
 )
 
-// A row of a pack is sealed: its number (8 bytes), then for each entry its frame, that is
-// partition and size (4 bytes each), and the entry as node/wire stores it.
+// A pack's row is sealed. It holds the pack number (8 bytes) and then, for each entry, a frame of
+// partition and size (4 bytes each) followed by the entry in node/wire's encoding.
 const (
 	packHead  = 1 + 8
 	frameSize = 4 + 4
 )
 
-// pack is what is known of a pack in memory.
+// pack is the in-memory state of a pack.
 type pack struct {
 	number    uint64
 	size      int    // bytes of its entries with their frames
-	live      int    // entries that count
-	liveBytes int    // of these, with their frames
+	live      int    // number of live entries
+	liveBytes int    // bytes of live entries with their frames
 	body      []byte // its row, until that is durable
-	cut       bool   // an entry of it was cut off at the tail of its log: it is to be moved
+	cut       bool   // holds an entry cut from a log's tail, so it must be rewritten
 
 	older, newer *pack
 }
@@ -56,20 +53,20 @@ func appendFrame(dst []byte, p uint32, size int) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, p), uint32(size))
 }
 
-// openPack checks a pack's row and gives it without its checksum. Errors: core.ErrCorrupt.
+// openPack verifies a pack's row and returns it without the checksum. Errors: core.ErrCorrupt.
 func openPack(row []byte, number uint64) ([]byte, error) {
 	body, err := unseal(row)
 	if err != nil {
 		return nil, err
 	}
 	if len(body) < packHead-1 || binary.BigEndian.Uint64(body) != number {
-		return nil, fmt.Errorf("%w: another row in the place of pack %d", core.ErrCorrupt, number)
+		return nil, fmt.Errorf("%w: found another row instead of pack %d", core.ErrCorrupt, number)
 	}
 	return row[:len(row)-4], nil
 }
 
-// eachFrame calls each with the entries of an open pack in order: partition, and where
-// they stand. Errors: core.ErrCorrupt, or that of each, which ends it.
+// eachFrame calls each with the partition, offset and size of every entry of an opened pack, in order. It
+// stops at core.ErrCorrupt or at the first error from each.
 func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 	for at := packHead; at < len(row); {
 		if len(row)-at < frameSize {
@@ -88,7 +85,7 @@ func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 	return nil
 }
 
-// appendBegin: the number of the first pack whose entries of a partition count.
+// appendBegin encodes the value of a metaLog row.
 func appendBegin(dst []byte, number uint64) []byte {
 	from := len(dst)
 	return endSeal(binary.BigEndian.AppendUint64(beginSeal(dst), number), from)
@@ -97,7 +94,7 @@ func appendBegin(dst []byte, number uint64) []byte {
 func decodeBegin(b []byte) (uint64, error) {
 	body, err := unseal(b)
 	if err == nil && len(body) != 8 {
-		err = fmt.Errorf("%w: the beginning of a log in %d bytes", core.ErrCorrupt, len(body))
+		err = fmt.Errorf("%w: a log's start row has %d bytes", core.ErrCorrupt, len(body))
 	}
 	if err != nil {
 		return 0, err

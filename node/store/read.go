@@ -13,10 +13,10 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// keyRoom holds most keys on the stack of a read.
+// keyBufSize is large enough to build most keys on the stack.
 const keyRoom = 128
 
-// Record is what the store holds of a key, nil if nothing. Errors: core.ErrCorrupt.
+// Record returns a key's record, or nil if there is none. Errors: core.ErrCorrupt.
 func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -38,7 +38,7 @@ func (s *Store) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Obj
 type caching uint8
 
 const (
-	cacheNothing caching = iota // rows shipped to a peer must not push those of clients out
+	cacheNothing caching = iota // rows sent to a peer must not evict those that clients use
 	cacheFound
 	cacheAbsentToo // for keys that will be asked for again in a moment
 )
@@ -66,8 +66,8 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 	return o, err
 }
 
-// Hint is what the store holds of a key for another owner, nil if nothing, and its
-// generation. Errors: core.ErrCorrupt.
+// Hint returns a key's hint for target and its generation, or nil if there is none. Errors:
+// core.ErrCorrupt.
 func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
 	var room [keyRoom]byte
 	v, err := s.get(appendHintKey(room[:0], p, target, b, key))
@@ -77,7 +77,7 @@ func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.
 	return decodeHint(v)
 }
 
-// Counters of a partition. Errors: core.ErrCorrupt.
+// Counters returns a partition's counters. Errors: core.ErrCorrupt.
 func (s *Store) Counters(p uint32) (core.Counters, error) {
 	var room [keyRoom]byte
 	v, err := s.get(appendCountersKey(room[:0], p))
@@ -87,7 +87,7 @@ func (s *Store) Counters(p uint32) (core.Counters, error) {
 	return decodeCounters(v)
 }
 
-// get returns a row of its own, nil if there is none.
+// get returns a copy of a row, or nil if there is none.
 func (s *Store) get(key []byte) ([]byte, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -100,7 +100,7 @@ func (s *Store) row(key []byte) ([]byte, error) { return s.read(key, false) }
 
 func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 	if brief {
-		v, err = s.db.Brief(key, wire.IsSummary) // one without the tag would pass for a record
+		v, err = s.db.Brief(key, wire.IsSummary) // an untagged summary would be mistaken for a record
 	} else {
 		v, err = s.db.Get(key)
 	}
@@ -110,7 +110,8 @@ func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 	return v, readError(err)
 }
 
-// readError makes damage in a table or in the log core.ErrCorrupt: quarantine, never "absent" (D4).
+// readError wraps damage in a table or the log in core.ErrCorrupt, so that the row is quarantined and
+// never treated as absent (D4).
 func readError(err error) error {
 	if err != nil && (lverrors.IsCorrupted(err) || errors.Is(err, logdb.ErrDamagedValue)) {
 		return fmt.Errorf("%w: %w", core.ErrCorrupt, err)

@@ -11,21 +11,20 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// The ring state is one row, and from hashring.FeatureMoves on a row for each change since,
-// in the order of versions: a change is small, the whole may have a megabyte. Both are read
-// together, and the whole is written anew before the changes take more than it does.
+// The ring state is saved as one row. It can reach a megabyte, so from hashring.FeatureMoves on each later
+// change gets a small row, in version order. The full state is rewritten before the changes outgrow it.
 
-// maxRingChanges bounds what a start has to follow.
+// maxRingChanges bounds the changes that a start has to replay.
 const maxRingChanges = 256
 
-// ringRows is what is saved of the ring.
+// ringRows tracks the saved ring rows.
 type ringRows struct {
 	mu sync.Mutex // one save at a time
 	ringSaved
 }
 
 type ringSaved struct {
-	version        uint64 // 0: not known
+	version        uint64 // 0 if unknown
 	whole, changed int    // bytes of the state's row, and of the changes' rows
 	changes        int
 }
@@ -34,8 +33,8 @@ func appendRingChangeKey(dst []byte, version uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendMetaKey(dst, metaRing), version)
 }
 
-// RingState is the last one saved, nil if there is none. Errors: core.ErrCorrupt,
-// or those of hashring.DecodeState and Ring.Follow.
+// RingState returns the last saved ring state, or nil. Errors: core.ErrCorrupt, or those of
+// hashring.DecodeState and Ring.Follow.
 func (s *Store) RingState() (*hashring.State, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -91,11 +90,11 @@ func ringChangeRange() *util.Range {
 	return &util.Range{Start: appendRingChangeKey(nil, 0), Limit: upper(appendMetaKey(nil, metaRing))}
 }
 
-// SaveRingState is durable when it returns, so that a restart needs no Raft quorum.
+// SaveRingState saves st durably, so that a restart needs no Raft quorum.
 func (s *Store) SaveRingState(st *hashring.State) error { return s.SaveRingChange(st, 0, nil) }
 
-// SaveRingChange is SaveRingState for a state of which the change since the version from is
-// known, too (hashring.Ring.Change); nil: it is not.
+// SaveRingChange is like SaveRingState, but may save only change, the difference between version from and
+// st (hashring.Ring.Change). change may be nil.
 func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) error {
 	if !s.inUse.enter() {
 		return ErrClosed
@@ -119,8 +118,7 @@ func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) e
 	return nil
 }
 
-// ringBatch appends the change where that is enough, or puts the whole state in the place of
-// all rows there are.
+// ringBatch appends the change if possible, and otherwise replaces all ring rows with the full state.
 func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leveldb.Batch, ringSaved, error) {
 	b, saved := &leveldb.Batch{}, s.ring.ringSaved
 	follows := change != nil && from != 0 && from == saved.version
@@ -146,8 +144,8 @@ func sealed(body []byte) []byte {
 	return endSeal(append(beginSeal(make([]byte, 0, len(body)+sealOverhead)), body...), 0)
 }
 
-// formatFor makes older programs say that the directory is newer, before anything is in it
-// that they do not read.
+// formatFor raises the directory's format to match st, so that older programs refuse the directory before
+// it holds anything they cannot read.
 func (s *Store) formatFor(st *hashring.State) error {
 	format := uint16(Format)
 	switch {

@@ -6,14 +6,12 @@ import (
 	"sync"
 )
 
-// rowCache keeps rows that were read or written lately, as they are encoded, so that
-// a write that merges with an old record, and a read of a warm key, cost no walk
-// through memtables and tables: a lookup there takes 5 to 15 us, here one.
+// rowCache holds recently read or written rows in encoded form. A hit takes about 1 us, against 5 to 15 us
+// for a lookup in memtables and tables. An empty row means that the key is absent.
 //
-// Pages hold the rows one behind the other and no pointer, so the garbage collector
-// never looks inside. A page that must make room keeps the rows that were used since
-// it last had to (second chance). Split into stripes by the key's hash, each with
-// its own lock. An empty row says that the key has none.
+// Rows are stored back to back in pages without pointers, which the garbage collector does not scan.
+// Eviction is second chance: a page keeps the rows used since its last eviction. The cache is striped by
+// key hash, with a lock per stripe.
 type rowCache struct {
 	seed    maphash.Seed
 	stripes [cacheStripes]stripe
@@ -24,9 +22,9 @@ const (
 	cachePage    = 64 << 10
 	// maxCachedRow bounds a row with its key: several fit into a page.
 	maxCachedRow = 12 << 10
-	// cacheTries bounds the pages that one row may push out.
+	// cacheTries bounds the pages that one insertion may evict from.
 	cacheTries = 4
-	// cacheBytes is the room for rows: 130,000 of 100 bytes with their keys.
+	// cacheBytes is the default capacity: 130,000 rows of 100 bytes with their keys.
 	cacheBytes = 32 << 20
 )
 
@@ -36,8 +34,8 @@ type stripe struct {
 	pages []page
 	limit int // pages
 	at    int // the page that is being filled
-	// epochs count writes, by hash of the key: a row that was read from the database before
-	// such a write is not remembered. With a single count, slow reads would hardly ever be.
+	// epochs count writes by key hash, so that a row read from the database before a write is not cached
+	// after it. With a single counter, slow reads would hardly ever be cached.
 	epochs [256]uint64
 }
 
@@ -47,14 +45,14 @@ type page struct {
 	buf []byte // cap: cachePage
 }
 
-// An entry is a header, the key, the row, and room for the row to grow by a little:
-// rows are mostly overwritten by others of about their length.
+// An entry consists of a header, the key, the row and some padding, because a row is usually overwritten
+// by one of similar length.
 const (
 	entryHash = 0  // 8 bytes
 	entryKey  = 8  // 2 bytes: length
 	entryRow  = 10 // 2 bytes: length
-	entryRoom = 12 // 2 bytes: length of the row's place
-	entryUsed = 14 // 1 byte: read or rewritten since the page last made room
+	entryRoom = 12 // 2 bytes: length of the row with its padding
+	entryUsed = 14 // 1 byte: read or rewritten since the page's last eviction
 	entryHead = 16
 )
 
@@ -72,8 +70,8 @@ func (c *rowCache) find(key []byte) (*stripe, uint64) {
 	return &c.stripes[h%cacheStripes], h
 }
 
-// get returns a copy of the row, nil if the key has none; ok is false when it is not here.
-// epoch is for fill.
+// get returns a copy of the row, or nil if the key is cached as absent. ok is false on a miss. Pass epoch
+// to fill.
 func (c *rowCache) get(key []byte) (row []byte, epoch uint64, ok bool) {
 	s, h := c.find(key)
 	s.mu.Lock()
@@ -90,7 +88,7 @@ func rowOf(entry []byte) []byte {
 	return entry[entryHead+int(binary.LittleEndian.Uint16(entry[entryKey:])):][:binary.LittleEndian.Uint16(entry[entryRow:])]
 }
 
-// fill remembers a row that was read from the database after get had returned epoch.
+// fill caches a row read from the database, unless it may have been written since get returned epoch.
 func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	s, h := c.find(key)
 	s.mu.Lock()
@@ -100,7 +98,7 @@ func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	}
 }
 
-// set is told of every row once it is durable.
+// set must be called for every written row once it is durable.
 func (c *rowCache) set(key, row []byte) {
 	s, h := c.find(key)
 	s.mu.Lock()
@@ -118,7 +116,7 @@ func (c *rowCache) drop(key []byte) {
 	delete(s.index, h)
 }
 
-// entry is where the key's entry begins; nil when it has none.
+// entry returns the page's bytes from the key's entry on, or nil.
 func (s *stripe) entry(h uint64, key []byte) []byte {
 	at, ok := s.index[h]
 	if !ok {
@@ -132,7 +130,7 @@ func (s *stripe) entry(h uint64, key []byte) []byte {
 	return e
 }
 
-// put replaces the key's row, in its place if it fits there.
+// put replaces the key's row, in place if it fits.
 func (s *stripe) put(h uint64, key, row []byte) {
 	if len(key)+len(row) > maxCachedRow {
 		delete(s.index, h)
@@ -146,7 +144,7 @@ func (s *stripe) put(h uint64, key, row []byte) {
 	}
 	room := (len(row) + 15) &^ 15
 	size := entryHead + len(key) + room
-	delete(s.index, h) // what it names now is not worth keeping when its page makes room
+	delete(s.index, h) // keep the old entry from surviving the eviction below
 	p := s.room(size)
 	var head [entryHead]byte
 	binary.LittleEndian.PutUint64(head[entryHash:], h)
@@ -159,7 +157,7 @@ func (s *stripe) put(h uint64, key, row []byte) {
 	s.index[h] = uint32(s.at*cachePage + at)
 }
 
-// room is a page, now the one being filled, with space for size bytes.
+// pageFor returns a page with size free bytes and makes it the current page.
 func (s *stripe) room(size int) *page {
 	if len(s.pages) > 0 && cachePage-len(s.pages[s.at].buf) >= size {
 		return &s.pages[s.at]
@@ -179,8 +177,7 @@ func (s *stripe) room(size int) *page {
 	}
 }
 
-// squeeze drops the page's rows, but those used since it was last squeezed when
-// keep is set.
+// evict drops a page's rows. With keep, it retains those used since the last eviction.
 func (s *stripe) squeeze(p *page, keep bool) {
 	kept := 0
 	for from := 0; from < len(p.buf); {

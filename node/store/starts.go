@@ -10,14 +10,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// MaxStarts bounds the starts that an identity remembers (D6). A start that is known
-// to be registered lets all before it go, so only a store that was started this often
-// without hearing of any registration gets there; it then goes on under the newest
-// nonce it has, because forgetting one that may be registered would lock it out.
+// MaxStarts bounds the starts that an identity remembers (D6). Starts before a registered one are
+// forgotten, so a store reaches the limit only by starting this often without seeing a registration. It
+// then reuses its newest nonce, because forgetting one that may be registered would lock it out.
 const MaxStarts = 64
 
-// Start is one start of a store. The nonce is drawn at random and durable before
-// anybody hears of it: a copy of the directory draws others, however often it starts.
+// Start is one start of a store. Its random nonce is durable before any peer sees it. A copy of the
+// directory draws different nonces, however often it starts.
 type Start struct {
 	Boot  uint64 `json:"boot"`
 	Nonce uint64 `json:"nonce"` // never 0
@@ -25,11 +24,11 @@ type Start struct {
 
 // Quarantine says that the store was rolled back or cloned (D6). Only an operator ends it (D7).
 type Quarantine struct {
-	Boot       uint64 `json:"boot"`       // of this store, when it was found out
-	Registered uint64 `json:"registered"` // boot count of the start that is not its own
+	Boot       uint64 `json:"boot"`       // this store's boot count at detection
+	Registered uint64 `json:"registered"` // boot count of the other copy's registered start
 }
 
-// QuarantinedError refuses a store that has been found out; nothing was changed.
+// QuarantinedError refuses a quarantined store. Nothing was changed.
 type QuarantinedError struct {
 	Dir string
 	SID hashring.SID
@@ -42,12 +41,12 @@ func (e *QuarantinedError) Error() string {
 		at = " in " + e.Dir
 	}
 	return fmt.Sprintf("store %v%s was rolled back or cloned and is quarantined: it was at boot %d when the cluster had registered boot %d, "+
-		"which is no start of this directory. It may hold less than it has promised, so it serves nothing, and a restart changes nothing. "+
-		"Once its peers hold everything, a new store takes its place by itself. If the whole cluster was restored, so that they wait "+
+		"which did not come from this directory. It may lack writes that it acknowledged, so it serves nothing, and restarting does not help. "+
+		"Once its peers hold all the data, a new store replaces it automatically. If the whole cluster was restored and the peers are waiting "+
 		"as well, see `quorate ring recover`. If this is a copy of a store that runs elsewhere, remove it", e.SID, at, e.Boot, e.Registered)
 }
 
-// Nonce of the present start; 0 before Open.
+// Nonce returns the current start's nonce, or 0 before Open.
 func (id *Identity) Nonce() uint64 {
 	if len(id.Starts) == 0 {
 		return 0
@@ -55,15 +54,14 @@ func (id *Identity) Nonce() uint64 {
 	return id.Starts[len(id.Starts)-1].Nonce
 }
 
-// Drew tells whether the present start drew a nonce of its own.
+// Drew reports whether the current start drew its own nonce.
 func (id *Identity) Drew() bool {
 	return len(id.Starts) > 0 && id.Starts[len(id.Starts)-1].Boot == id.Boot
 }
 
-// Foreign tells whether the start that the ring has registered for this store was one
-// of another directory. The ring must be as new as the newest that this store has
-// saved: what was registered before that is forgotten. A registration without nonce
-// is of a time before there were any; then only the boot count tells.
+// Foreign reports whether the start registered in the ring came from another copy of the directory. The
+// ring must be at least as new as the saved one, because earlier starts are forgotten. For a registration
+// that predates nonces, only the boot count is compared.
 func (id *Identity) Foreign(boot, nonce uint64) bool {
 	if boot > id.Boot {
 		return true
@@ -71,8 +69,7 @@ func (id *Identity) Foreign(boot, nonce uint64) bool {
 	return nonce != 0 && !slices.ContainsFunc(id.Starts, func(s Start) bool { return s.Nonce == nonce })
 }
 
-// count makes id that of the next start. reg is what the saved ring has registered
-// for the store, if it has.
+// count advances id to the next start. reg is the store's entry in the saved ring, or nil.
 func (id *Identity) count(reg *hashring.Store) {
 	id.Boot++
 	starts := id.Starts
@@ -85,7 +82,7 @@ func (id *Identity) count(reg *hashring.Store) {
 	id.Starts = starts
 }
 
-// since are the starts that may still be found registered, given that reg is.
+// since returns the starts that may still appear as registered, given that reg has.
 func since(starts []Start, reg *hashring.Store) []Start {
 	if reg.Nonce != 0 {
 		i := slices.IndexFunc(starts, func(s Start) bool { return s.Nonce == reg.Nonce })
@@ -107,7 +104,7 @@ func drawNonce() (n uint64) {
 	return n
 }
 
-// checkStarts refuses what no Open writes.
+// checkStarts returns why Starts is invalid, or "".
 func (id *Identity) checkStarts() string {
 	if len(id.Starts) > MaxStarts {
 		return fmt.Sprintf("it remembers %d starts", len(id.Starts))
@@ -122,8 +119,8 @@ func (id *Identity) checkStarts() string {
 	return ""
 }
 
-// savedRegistration is what the saved ring state says of the store; nil: nothing. A
-// state that cannot be read is reported by those who need it.
+// savedRegistration returns the store's entry in the saved ring, or nil. It leaves reporting an unreadable
+// ring to later readers.
 func (s *Store) savedRegistration(sid hashring.SID) *hashring.Store {
 	st, err := s.RingState()
 	if err != nil || st == nil {
@@ -135,8 +132,8 @@ func (s *Store) savedRegistration(sid hashring.SID) *hashring.Store {
 	return nil
 }
 
-// nextStart counts this start in id, which is not saved yet. A store that ended
-// between learning of a foreign start and marking itself is marked now.
+// nextStart advances id without saving it. If the last process saw a foreign start but stopped before
+// recording the quarantine, nextStart records it now.
 func (s *Store) nextStart(id *Identity) error {
 	reg := s.savedRegistration(id.SID)
 	if reg == nil || !id.Foreign(reg.Boot, reg.Nonce) {
@@ -154,9 +151,8 @@ func (id *Identity) quarantined(dir string) error {
 	return &QuarantinedError{Dir: dir, SID: id.SID, Quarantine: *id.Quarantine}
 }
 
-// SetQuarantine makes the store refuse every later start, durably, because another
-// directory's start is registered for it. The result is never nil: a
-// *QuarantinedError, joined with what kept the mark from being written.
+// SetQuarantine durably blocks all later starts, because another copy's start is registered. It always
+// returns a *QuarantinedError, joined with any error from writing the identity file.
 func (s *Store) SetQuarantine(registered uint64) error {
 	id := s.Identity()
 	q := &Quarantine{Boot: id.Boot, Registered: registered}

@@ -2,7 +2,7 @@ package store
 
 import "time"
 
-// Stats are for metrics; counts and times are since the start.
+// Stats holds the store's metrics. Counts and times are totals since Open.
 type Stats struct {
 	LiveBytes, DeadBytes int64 // of tables and log, as last counted (D9)
 	ReclaimedBytes       int64
@@ -13,11 +13,11 @@ type Stats struct {
 	Levels     []int // tables per level
 
 	OpenTables int
-	Iterators  int // alive; each pins tables
+	Iterators  int // open iterators; each pins tables
 
 	Delays    int           // writes slowed down by compaction
-	DelayTime time.Duration // of them
-	Paused    bool          // writes wait for compaction now
+	DelayTime time.Duration // total time of those delays
+	Paused    bool          // writes are waiting for compaction
 
 	Flushes     int // memtables written to a table
 	Compactions int
@@ -29,7 +29,7 @@ type Stats struct {
 	ReadBytes uint64 // by reads and compaction
 }
 
-// Stats reads the counters; zero once the store is closed.
+// Stats returns the current metrics, or zero values once the store is closed.
 func (s *Store) Stats() (out Stats) {
 	if !s.inUse.enter() {
 		return out

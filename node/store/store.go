@@ -1,9 +1,9 @@
-// Package store keeps one node's data in one internal/logdb behind core.Engine: the key
-// layout, one synced write per commit, the identity of the data directory, and the
-// checks that a directory must pass before its store may serve (PROTOCOLS.md 0).
+// Package store implements core.Engine on internal/logdb. It defines the key layout, synced commits, the
+// identity of a data directory, and the checks that a directory must pass before its store may serve
+// (PROTOCOLS.md 0).
 //
-// A directory holds `identity` (store id, cluster, boot count), `lock`, and `data`,
-// with goleveldb's files and the log in `data/segments`.
+// A directory holds `identity` (store id, cluster, boot count), `lock`, and `data`, with goleveldb's files
+// and the log in `data/segments`.
 package store
 
 import (
@@ -22,14 +22,14 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Store is an open data directory. Its methods may be called from any goroutine;
-// Commit of one shard from one goroutine at a time. Objects it returns are fresh.
+// Store is an open data directory. It is safe for concurrent use, except that commits for one shard must
+// not overlap. The caller owns the objects it returns.
 type Store struct {
 	disk Disk
 	db   *logdb.DB
 
 	identity atomic.Pointer[Identity]
-	writing  chan struct{} // one token: who holds it may replace the identity file
+	writing  chan struct{} // a lock, held while replacing the identity file
 	hlcBound version.HLC   // greatest durable bound at open
 
 	inUse   gate
@@ -49,10 +49,9 @@ var (
 	_ core.StrongEngine = (*Store)(nil)
 )
 
-// Open opens the data directory dir; a missing or empty one is formatted under a
-// new random sid. The boot count is one higher, durably, when it returns. Errors:
-// ErrInUse, ErrNewerFormat, ErrNoDatabase, ErrNoIdentity, ErrMismatch, ErrForeign,
-// ErrUnwritable, ErrTooFewFiles, *DamagedError, *QuarantinedError.
+// Open opens the data directory dir and durably increments its boot count. It formats a missing or empty
+// directory with a new random store id. Errors: ErrInUse, ErrNewerFormat, ErrNoDatabase, ErrNoIdentity,
+// ErrMismatch, ErrForeign, ErrUnwritable, ErrTooFewFiles, *DamagedError, *QuarantinedError.
 func Open(dir string, o Options) (*Store, error) {
 	if _, err := o.FilesLeft(); err != nil {
 		return nil, err
@@ -68,7 +67,7 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// OpenOn is Open on a given, locked disk. It stays the caller's to close if it fails.
+// OpenOn is like Open for an already locked disk. On error the caller must close d.
 func OpenOn(d Disk, o Options) (*Store, error) {
 	id, err := loadIdentity(d)
 	if err != nil {
@@ -96,7 +95,7 @@ func newStore(d Disk, o Options) *Store {
 
 func (s *Store) openDatabase(id Identity, o Options) error {
 	if id.formatting {
-		// Nothing was ever promised from here: start again.
+		// This database has never acknowledged anything, so start over.
 		if err := s.disk.DropDatabase(); err != nil {
 			return fmt.Errorf("clear an interrupted format: %w", err)
 		}
@@ -109,14 +108,13 @@ func (s *Store) openDatabase(id Identity, o Options) error {
 		err = errors.Join(err, tree.Close(), log.Close())
 	}
 	if errors.Is(err, leveldisk.ErrMissing) {
-		return fmt.Errorf("%w: %s has the identity of store %v and no database; bring back what is missing, or move the directory away to start empty, as a new store that the peers refill",
+		return fmt.Errorf("%w: %s has the identity of store %v but no database; restore the database, or move the directory away to start as a new store that the peers refill",
 			ErrNoDatabase, s.disk.Path(), id.SID)
 	}
 	return s.explain("open the database in "+s.disk.Path(), err)
 }
 
-// boot counts this start, durably in the identity file first: a count that was used
-// is never used again.
+// boot increments the boot count, in the identity file first, so that no count is used twice.
 func (s *Store) boot(id Identity) error {
 	if !id.formatting {
 		if err := s.checkOwner(id); err != nil {
@@ -138,8 +136,8 @@ func (s *Store) boot(id Identity) error {
 		return err
 	}
 	id.formatting, id.Format = false, max(id.Format, Format)
-	// A database without owner row behind a ready identity would be refused, so the
-	// row is written first when formatting; later boots may find it one behind.
+	// A formatted identity without an owner row would be refused, so the first boot writes the row first.
+	// Later boots write it last, and a crash may leave it one behind.
 	if id.Boot == 1 {
 		err = s.putOwner(id)
 	}
@@ -150,7 +148,7 @@ func (s *Store) boot(id Identity) error {
 		err = s.putOwner(id)
 	}
 	if err != nil {
-		return s.explain("count this start", err)
+		return s.explain("record this start", err)
 	}
 	s.identity.Store(&id)
 	return s.startLog()
@@ -163,13 +161,12 @@ func (s *Store) fail(err error) {
 	s.fatally.Do(func() { s.fatal <- err })
 }
 
-// Damaged delivers the first damage that a read has met in a table, or that Doubt tells
-// of. What it hides is
-// core.ErrCorrupt to whoever asks for it, and no walk gets past it: such a store is to
-// be replaced as soon as it can be spared (D4). It may go on until then.
+// Damaged delivers the first damage that a read finds in a table or that is passed to ReportDamage. Reads
+// of the affected rows return core.ErrCorrupt, and scans cannot get past them. The store may keep serving,
+// but must be replaced as soon as that is safe (D4).
 func (s *Store) Damaged() <-chan *DamagedError { return s.ill }
 
-// met looks at an error of a read.
+// checkDamage sends a read error to Damaged if it indicates a damaged file.
 func (s *Store) met(err error) {
 	var table *lverrors.ErrCorrupted
 	var file *storage.ErrCorrupted
@@ -188,18 +185,17 @@ func (s *Store) met(err error) {
 	}
 }
 
-// Doubt takes the word of the shards that rows of the store cannot be trusted though its
-// tables are whole: the store is damaged like one with a bad table (D4).
+// ReportDamage declares rows untrustworthy even though their tables are intact. The store then counts as
+// damaged, as with a bad table (D4).
 func (s *Store) Doubt(why error) {
 	s.met(why)
 	s.illOnce.Do(func() { s.ill <- &DamagedError{Dir: s.disk.Path(), File: databaseName, Reason: why.Error()} })
 }
 
-// Spare is kept for the moment when the disk is full; the Raft group beside the store
-// shares it. Nil: there is none.
+// Spare returns the space reserved for a full disk, or nil. The Raft log shares it.
 func (s *Store) Spare() *Spare { return s.disk.Spare() }
 
-// FreeBytes is the free space of the file system for this process.
+// FreeBytes returns the file system space available to this process.
 func (s *Store) FreeBytes() (uint64, error) { return s.disk.FreeBytes() }
 
 // Close waits for the calls in progress and closes the store. Later calls get
@@ -212,8 +208,8 @@ func (s *Store) Close() error {
 	return errors.Join(s.db.Close(), s.disk.Close())
 }
 
-// gate lets calls in until it is closed, and closing waits for those inside:
-// goleveldb must not be closed under an iterator.
+// gate counts calls in progress so that Close can wait for them: goleveldb must not be closed while an
+// iterator is open.
 type gate struct {
 	inside atomic.Int64
 	closed atomic.Bool
@@ -248,10 +244,10 @@ func (g *gate) close() (first bool) {
 	return true
 }
 
-// Identity of the open store.
+// Identity returns the store's current identity.
 func (s *Store) Identity() Identity { return *s.identity.Load() }
 
-// SetCluster makes the store a member of a cluster, durably and for ever.
+// SetCluster durably and permanently makes the store a member of a cluster.
 func (s *Store) SetCluster(id hashring.ClusterID) error {
 	return s.changeIdentity(func(i *Identity) error {
 		if !i.Cluster.IsZero() && i.Cluster != id {

@@ -11,10 +11,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// A strong partition's rows: one hard row, its log (logs.go), and by generation its
-// values and completion records. What a step changes goes into one batch, but the
-// dropping of whole generations and of what has expired: that is the sweeper's, since
-// nobody reads it any more.
+// A strong partition has one hard row, a log (logs.go), and values and completion records grouped by
+// generation. A step's changes go into one batch. Dropped generations and expired records are no longer
+// read, so the sweeper deletes them later.
 
 // addStrong adds the effects of one step on strong partitions.
 func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
@@ -52,9 +51,8 @@ func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
 	return nil
 }
 
-// StrongSaved is what the store has of a strong partition, as durable; the zero value
-// when it has nothing. What a generation that does not count has left, as after a
-// crash, is swept up from now on. Errors: core.ErrCorrupt.
+// StrongSaved returns the durable state of a strong partition, or the zero value if there is none. It also
+// starts sweeping obsolete generations, such as a crash leaves behind. Errors: core.ErrCorrupt.
 func (s *Store) StrongSaved(p uint32) (strong.Saved, error) {
 	if !s.inUse.enter() {
 		return strong.Saved{}, ErrClosed
@@ -82,7 +80,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 	}
 	first := uint64(0)
 	if first, out.Log = s.logs.headers(lg); out.Log != nil && first != out.Hard.Base.Index+1 {
-		return out, fmt.Errorf("%w: the log begins at %d behind %d", core.ErrCorrupt, first, out.Hard.Base.Index)
+		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", core.ErrCorrupt, first, out.Hard.Base.Index)
 	}
 	var left []rubbish
 	for _, k := range []Kind{KindValue, KindDone} {
@@ -96,17 +94,17 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 			}
 		}
 		if hard == nil && len(all) > 0 {
-			return out, fmt.Errorf("%w: there are values and no hard row", core.ErrCorrupt)
+			return out, fmt.Errorf("%w: there are values but no hard row", core.ErrCorrupt)
 		}
 	}
 	if hard == nil && len(out.Log) > 0 {
-		return out, fmt.Errorf("%w: there is a log and no hard row", core.ErrCorrupt)
+		return out, fmt.Errorf("%w: there is a log but no hard row", core.ErrCorrupt)
 	}
 	s.sweepUp(left)
 	return out, nil
 }
 
-// hard is a partition's hard row, nil if there is none. Errors: core.ErrCorrupt.
+// hard returns a partition's hard row, or nil if there is none. Errors: core.ErrCorrupt.
 func (s *Store) hard(p uint32) (*strong.Hard, error) {
 	row, err := s.row(appendHardKey(nil, p))
 	if row == nil || err != nil {
@@ -116,7 +114,7 @@ func (s *Store) hard(p uint32) (*strong.Hard, error) {
 	return &h, err
 }
 
-// generations there are rows of kind k of. Each costs one seek, and there are few.
+// generations returns the few generations that have rows of kind k, with one seek for each.
 func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
 	head := appendHead(nil, p, k)
 	it := s.db.NewIterator(&util.Range{Start: head, Limit: upper(head)})
@@ -133,8 +131,7 @@ func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
 	return out, readError(it.Error())
 }
 
-// StrongValue is a key's value in a generation, nil if there is none. Errors:
-// core.ErrCorrupt.
+// StrongValue returns a key's value in a generation, or nil if there is none. Errors: core.ErrCorrupt.
 func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -159,8 +156,7 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 	return v, nil
 }
 
-// StrongCompletion is the record of a request, nil if there is none. Errors:
-// core.ErrCorrupt.
+// StrongCompletion returns a request's completion record, or nil. Errors: core.ErrCorrupt.
 func (s *Store) StrongCompletion(p uint32, generation uint64, id strong.RequestID) (*strong.Completion, error) {
 	var room [keyRoom]byte
 	v, err := s.get(appendDoneKey(room[:0], p, generation, id))

@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// loadStrong reads a slice of a generation's values or completion records. The cursor is
-// what stands in a row's key behind the generation.
+// loadStrong reads a slice of a generation's values or completion records. The cursor is the part of a
+// row's key after the generation.
 func (s *Store) loadStrong(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	kind := KindValue
@@ -55,7 +55,7 @@ func strongRow(key, value []byte) (strong.Row, error) {
 	if k.Kind == KindDone {
 		c, err := wire.DecodeCompletion(value)
 		if err == nil && c.ID != k.ID {
-			err = fmt.Errorf("%w: a completion record under the id of another", core.ErrCorrupt)
+			err = fmt.Errorf("%w: a completion record is stored under the wrong id", core.ErrCorrupt)
 		}
 		return strong.Row{Done: c}, err
 	}
@@ -63,8 +63,8 @@ func strongRow(key, value []byte) (strong.Row, error) {
 	return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: v}, err
 }
 
-// loadStrongLive reads a slice of the live values of one bucket. Tombstones are passed
-// over: they go with the log, so there are no more of them than it has entries.
+// loadStrongLive reads a slice of one bucket's live values. Skipping tombstones is cheap: they are removed
+// with their log entries, so the log's length bounds their number.
 func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := liveRange(l)
@@ -99,7 +99,7 @@ func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 	return out
 }
 
-// liveRange is the keys with the prefix from Start on, or behind After.
+// liveRange is recordRange for strong values.
 func liveRange(l *core.Load) util.Range {
 	at := func(key []byte) []byte { return appendValueKey(nil, l.Partition, l.Generation, l.Bucket, key) }
 	prefix := at(l.Prefix)

@@ -12,55 +12,53 @@ import (
 )
 
 const (
-	// sweepRows and sweepBytes bound one deletion of the sweeper: a commit that comes
-	// behind it waits for a millisecond.
+	// sweepRows and sweepBytes bound one write of the sweeper, so that it delays a commit by about a
+	// millisecond.
 	sweepRows  = 512
 	sweepBytes = 64 << 10
 )
 
-// rubbish is rows that nobody reads any more: a generation that was dropped, or
-// completion records that have expired. It is never written to again, so it may go at
-// any time, slice by slice. What a crash leaves of a generation is found at the next
-// start; what has expired expires again.
+// garbage is a range of rows that is never read or written again: a dropped generation, or expired
+// completion records. It can be deleted at any time, in slices. After a crash, the next start finds
+// leftover generations, and expired records expire again.
 type rubbish struct {
 	rubbishKey
-	start, limit []byte // keys: from, below
+	start, limit []byte // the key range [start, limit)
 }
 
-// rubbishKey names the range that rubbish is in. There are few: two for each generation.
+// garbageKey identifies a range of garbage. Each generation has two.
 type rubbishKey struct {
 	partition  uint32
 	kind       Kind
 	generation uint64
 }
 
-// generation is all rows of kind k of it.
+// generation returns the range of all rows of kind k in generation g.
 func generation(p uint32, k Kind, g uint64) rubbish {
 	prefix := appendGeneration(nil, p, k, g)
 	return rubbish{rubbishKey{p, k, g}, prefix, upper(prefix)}
 }
 
-// expired is the completion records stamped before stampMS.
+// expired returns the range of completion records stamped before stampMS.
 func expired(p uint32, g uint64, stampMS int64) rubbish {
 	r := generation(p, KindDone, g)
 	r.limit = appendDoneKey(nil, p, g, strong.RequestID{StampMS: max(stampMS, 0)})
 	return r
 }
 
-// sweeper deletes rubbish beside the commits. Nobody waits for its writes, but they are
-// synced: of two records that were not, a power cut may leave the second one alone, and the
-// next start would take that for damage.
+// sweeper deletes garbage in the background. Its writes are synced although nothing waits for them: of two
+// unsynced records a power cut may keep only the second, which the next start would treat as damage.
 type sweeper struct {
 	mu      sync.Mutex
 	waiting map[rubbishKey]*rubbish
-	// swept is how far the expired records of a generation are gone, so that the next
-	// time begins behind the traces of their deletion.
+	// swept records how far each generation's expired records are deleted, so that the next sweep starts
+	// after their deletion markers.
 	swept   map[rubbishKey][]byte
 	running bool
 	done    sync.WaitGroup
 }
 
-// sweepUp hands rubbish to the sweeper. The store is in use.
+// sweepUp queues garbage for the sweeper. The caller must have entered s.inUse.
 func (s *Store) sweepUp(more []rubbish) {
 	if len(more) == 0 {
 		return
@@ -89,7 +87,7 @@ func (s *Store) sweepUp(more []rubbish) {
 	}
 }
 
-// sweep deletes what waits, until there is nothing or the store is closed.
+// sweep deletes garbage until none is left or the store is closed.
 func (s *Store) sweep() {
 	var batch leveldb.Batch
 	for {
@@ -100,7 +98,7 @@ func (s *Store) sweep() {
 	}
 }
 
-// next is some of the rubbish; false ends the sweeper.
+// next returns any queued range. If there is none, it marks the sweeper stopped and returns false.
 func (w *sweeper) next() (rubbish, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +109,7 @@ func (w *sweeper) next() (rubbish, bool) {
 	return rubbish{}, false
 }
 
-// moved takes note that r is gone up to at; nil: all of it.
+// moved records that r is deleted up to at, or entirely if at is nil.
 func (w *sweeper) moved(r *rubbish, at []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -122,17 +120,17 @@ func (w *sweeper) moved(r *rubbish, at []byte) {
 	case bytes.Equal(now.limit, r.limit):
 		delete(w.waiting, r.rubbishKey)
 		at = r.limit
-	default: // there has come more meanwhile
+	default: // the range grew in the meantime
 		now.start, at = r.limit, r.limit
 	}
 	if bytes.Equal(at, upper(appendGeneration(nil, r.partition, r.kind, r.generation))) {
-		delete(w.swept, r.rubbishKey) // the generation is no more
+		delete(w.swept, r.rubbishKey) // the whole generation is gone
 	} else if r.kind == KindDone {
 		w.swept[r.rubbishKey] = at
 	}
 }
 
-// sweepSlice deletes the first rows of r; false when the store takes no more writes.
+// sweepSlice deletes the first rows of r. It returns false if the store accepts no more writes.
 func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 	if !s.inUse.enter() {
 		return false
@@ -151,7 +149,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 		batch.Delete(it.Key())
 	}
 	if err := it.Error(); err != nil {
-		s.met(err) // what cannot be read stays: a damaged store is replaced (D4)
+		s.met(err) // leave unreadable rows; a damaged store gets replaced (D4)
 		s.sweeper.moved(&r, nil)
 		return true
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// upgradeCounters rewrites counters rows of the first format, which did not count the
-// records that expire: those are counted once, by a walk over the partition. A row
-// that is damaged stays, its reader says so; so does a record, which counts for nothing.
+// upgradeCounters rewrites counters rows of the first format, which lack the number of expiring records,
+// by scanning their partitions. It leaves damaged rows for their readers to report, and does not count
+// damaged records.
 func (s *Store) upgradeCounters() error {
 	var batch leveldb.Batch
 	it := s.db.NewIterator(nil)
@@ -25,7 +25,7 @@ func (s *Store) upgradeCounters() error {
 		}
 		k, err := DecodeKey(it.Key())
 		if err != nil || k.Partition == NoPartition {
-			break // rows of no partition come last
+			break // store-wide rows come last
 		}
 		if p = uint64(k.Partition); !it.Seek(appendCountersKey(nil, k.Partition)) {
 			break
@@ -75,7 +75,7 @@ func (s *Store) countExpiring(p uint32) (n uint64, err error) {
 		}
 	}
 	if err := readError(it.Error()); err != nil && !errors.Is(err, core.ErrCorrupt) {
-		return 0, s.explain("count what expires", err)
+		return 0, s.explain("count expiring records", err)
 	}
 	return n, nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Values other than records are sealed: a format byte, the fields, a CRC-32C of
-// both. (A record's own form is node/wire's.)
+// Values other than records are sealed: a format byte, the fields, and a CRC-32C of both. node/wire
+// defines the encoding of records.
 const (
 	sealFormat   = 1
 	sealOverhead = 1 + 4
@@ -30,12 +30,12 @@ func endSeal(dst []byte, from int) []byte {
 func unseal(b []byte) ([]byte, error) {
 	body, format, err := unsealOf(b)
 	if err == nil && format != sealFormat {
-		return nil, fmt.Errorf("%w: format %d, known is %d", core.ErrCorrupt, format, sealFormat)
+		return nil, fmt.Errorf("%w: format %d, expected %d", core.ErrCorrupt, format, sealFormat)
 	}
 	return body, err
 }
 
-// unsealOf leaves it to the caller which formats it knows.
+// unsealOf is like unseal, but lets the caller check the format.
 func unsealOf(b []byte) (body []byte, format byte, err error) {
 	if len(b) < sealOverhead {
 		return nil, 0, fmt.Errorf("%w: %d bytes", core.ErrCorrupt, len(b))
@@ -47,7 +47,7 @@ func unsealOf(b []byte) (body []byte, format byte, err error) {
 	return body[1:], body[0], nil
 }
 
-// appendHint: generation, then the object.
+// appendHint encodes the generation and then the object.
 func appendHint(dst []byte, gen uint64, o *version.Object) []byte {
 	from := len(dst)
 	dst = binary.AppendUvarint(beginSeal(dst), gen)
@@ -95,7 +95,7 @@ const (
 	countersFormat  = 2
 )
 
-// minHintLine is the least bytes one line takes; it bounds what a length may claim.
+// minHintLine is the minimum encoded size of a hint line, used to validate the line count.
 const minHintLine = len(hashring.SID{}) + 2
 
 func decodeCounters(b []byte) (core.Counters, error) {
@@ -103,14 +103,14 @@ func decodeCounters(b []byte) (core.Counters, error) {
 	return c, err
 }
 
-// decodeCountersOf gives the row's format too: what an older one did not say is 0.
+// decodeCountersOf also returns the row's format. Fields that an older format lacks are 0.
 func decodeCountersOf(b []byte) (c core.Counters, format byte, err error) {
 	body, format, err := unsealOf(b)
 	if err != nil {
 		return c, 0, err
 	}
 	if format != countersFormat1 && format != countersFormat {
-		return c, 0, fmt.Errorf("%w: counters of format %d, known are %d and %d", core.ErrCorrupt, format, countersFormat1, countersFormat)
+		return c, 0, fmt.Errorf("%w: counters of format %d, expected %d or %d", core.ErrCorrupt, format, countersFormat1, countersFormat)
 	}
 	d := fields{b: body}
 	c.Keys, c.Tombstones, c.Bytes = d.uvarint(), d.uvarint(), d.uvarint()
@@ -143,7 +143,7 @@ func (d *fields) hintLine(format byte) antientropy.HintLine {
 	return l
 }
 
-// appendOwner: sid and boot count.
+// appendOwner encodes the store id and the boot count.
 func appendOwner(dst []byte, sid hashring.SID, boot uint64) []byte {
 	from := len(dst)
 	dst = append(beginSeal(dst), sid[:]...)

@@ -13,21 +13,21 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
-// Damage is the durable mark of a store that is damaged where the scan before opening
-// does not look, as in a table: no later start opens it (D4).
+// Damage records damage that the scan before opening would miss, such as a bad table. Open refuses a store
+// whose identity has it (D4).
 type Damage struct {
 	File   string `json:"file"`
 	Offset int64  `json:"offset"`
 	Reason string `json:"reason"`
 }
 
-// Replaced is what a store knows of the one whose directory it has inherited.
+// Replaced describes the store that previously used this directory.
 type Replaced struct {
 	SID   hashring.SID `json:"sid"`
-	Aside string       `json:"aside"` // folder in the data directory with what was left of it
+	Aside string       `json:"aside"` // the subdirectory that holds its files
 }
 
-// maxReason bounds the texts of a mark, so that the identity file stays small.
+// maxReason bounds the strings in a Damage, so that the identity file stays small.
 const maxReason = 512
 
 func (id *Identity) damaged(dir string) error {
@@ -37,7 +37,7 @@ func (id *Identity) damaged(dir string) error {
 	return &DamagedError{Dir: dir, File: id.Damage.File, Offset: id.Damage.Offset, Reason: id.Damage.Reason}
 }
 
-// marked is why a store must not be opened, whatever its database looks like.
+// marked returns the quarantine or damage recorded in the identity, or nil.
 func (id *Identity) marked(dir string) error {
 	if err := id.quarantined(dir); err != nil {
 		return err
@@ -49,7 +49,7 @@ func damageOf(d *DamagedError) *Damage {
 	return &Damage{File: d.File[:min(len(d.File), maxReason)], Offset: d.Offset, Reason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReason)], "?")}
 }
 
-// SetDamage makes the store refuse every later start, durably.
+// SetDamage durably blocks all later starts of the store.
 func (s *Store) SetDamage(d *DamagedError) error {
 	return s.changeIdentity(func(i *Identity) error {
 		if i.Damage == nil {
@@ -59,13 +59,13 @@ func (s *Store) SetDamage(d *DamagedError) error {
 	})
 }
 
-// asidePrefix begins the folders of stores that were set aside. They are never
-// deleted by the program, and a directory with nothing else is empty.
+// asidePrefix names the subdirectories of stores that were set aside. The program never deletes them, and
+// a directory with nothing else counts as empty.
 const asidePrefix = "set-aside-"
 
-// Wreck is the locked directory of a store that is damaged (D4), or was rolled back or
-// cloned (D6): it serves nothing, and its database is not opened. It knows who it was,
-// and no ring state but what it hears.
+// Suspect is the locked directory of a store that is damaged (D4), rolled back or cloned (D6). It serves
+// nothing and keeps its database closed. It has its identity, and holds in memory the ring state that it
+// learns from peers.
 type Wreck struct {
 	disk *dirDisk
 
@@ -74,8 +74,8 @@ type Wreck struct {
 	ring *hashring.State
 }
 
-// OpenWreck locks the directory of a store that Open has refused. Errors: those of the
-// identity file; without it nobody knows whose directory it is.
+// OpenSuspect locks the directory of a store that Open has refused. It fails if the identity file is
+// unreadable or the store never joined a cluster.
 func OpenWreck(dir string) (*Wreck, error) {
 	d, err := openDir(dir)
 	if err != nil {
@@ -87,7 +87,7 @@ func OpenWreck(dir string) (*Wreck, error) {
 	}
 	id, err := DecodeIdentity(b)
 	if err == nil && (id.formatting || id.Cluster.IsZero()) {
-		err = fmt.Errorf("store %v is in no cluster yet", id.SID)
+		err = fmt.Errorf("store %v has not joined a cluster yet", id.SID)
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
@@ -95,30 +95,29 @@ func OpenWreck(dir string) (*Wreck, error) {
 	return &Wreck{disk: d, id: id}, nil
 }
 
-// Identity of the store that this was.
+// Identity returns the store's identity.
 func (w *Wreck) Identity() Identity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.id
 }
 
-var errWreck = errors.New("this store must not serve: its identity does not change")
+var errWreck = errors.New("this store must not serve: its identity cannot be changed")
 
-// SetCluster and SetPromise belong to stores that begin.
+// SetCluster always fails.
 func (w *Wreck) SetCluster(hashring.ClusterID) error { return errWreck }
 
-// SetPromise is refused too.
+// SetPromise always fails.
 func (w *Wreck) SetPromise(Promise) error { return errWreck }
 
-// RingState is what has been heard since the start, in memory: the database that held
-// it is not opened.
+// RingState returns the ring state that this process has learned, or nil.
 func (w *Wreck) RingState() (*hashring.State, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ring, nil
 }
 
-// SaveRingState keeps it for this process.
+// SaveRingState keeps st in memory only.
 func (w *Wreck) SaveRingState(st *hashring.State) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,28 +125,26 @@ func (w *Wreck) SaveRingState(st *hashring.State) error {
 	return nil
 }
 
-// SaveRingChange is the same here.
+// SaveRingChange is the same as SaveRingState.
 func (w *Wreck) SaveRingChange(st *hashring.State, _ uint64, _ []byte) error {
 	return w.SaveRingState(st)
 }
 
-// SetQuarantine adds nothing to what is known of a wreck.
+// SetQuarantine returns a *QuarantinedError and writes nothing.
 func (w *Wreck) SetQuarantine(registered uint64) error {
 	id := w.Identity()
 	return &QuarantinedError{Dir: w.disk.Path(), SID: id.SID, Quarantine: Quarantine{Boot: id.Boot, Registered: registered}}
 }
 
-// Spare is that of the directory.
+// Spare returns the space reserved for a full disk.
 func (w *Wreck) Spare() *Spare { return w.disk.spare }
 
 // Close unlocks the directory.
 func (w *Wreck) Close() error { return w.disk.Close() }
 
-// SetAside moves everything of the store into a folder of the data directory, whose
-// path it returns, and leaves the beginning of a new store in its place, one of the
-// same cluster. Nothing is deleted. Each step is durable before the next, and a start
-// after a crash in between goes on: until the last step the identity file is the old
-// one, marked; after it the new store is begun.
+// SetAside moves the store's files to a subdirectory, returns its path, and writes the identity of a new
+// store in the same cluster. It deletes nothing. Each step is durable before the next, and the old, marked
+// identity stays until the last step, so a start after a crash resumes the work.
 func (w *Wreck) SetAside(why error) (where string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,7 +175,7 @@ func (w *Wreck) SetAside(why error) (where string, err error) {
 	return where, saveIdentity(w.disk, next)
 }
 
-// mark makes sure that no start opens what a crash may leave half moved.
+// mark records damage in the identity, so that no start opens a half-moved store after a crash.
 func (w *Wreck) mark(why error) error {
 	if w.id.marked("") != nil {
 		return nil
