@@ -5,7 +5,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// raiseCommit takes note that the log up to n is committed.
+// raiseCommit records that the log is committed up to n.
 func (r *Replica) raiseCommit(n uint64) {
 	if n > r.hard.Commit {
 		if n > r.log.lastIndex() {
@@ -15,8 +15,8 @@ func (r *Replica) raiseCommit(n uint64) {
 	}
 }
 
-// apply carries out what is committed, in order. Value, completion record and applied
-// index go into one batch (S12), when the storage sees fit: the log holds them too.
+// apply applies committed entries in order. Value, completion record and applied index go into one batch
+// (S12). The storage may delay that batch, because the log has the same data.
 func (r *Replica) apply() {
 	upto := r.hard.Commit
 	if plant.Is(plant.StrongApplyUncommitted) {
@@ -42,9 +42,9 @@ func (r *Replica) apply() {
 	r.expire()
 }
 
-// effectIn stages one entry's writes in a generation, lazily in the one that counts. A
-// snapshot's has no tombstones: they would go with their entries (dropTombstones), and the
-// log begins behind those.
+// effectIn stages an entry's writes in a generation, lazily if it is the current one. A snapshot's
+// generation gets no tombstones: they are dropped along with their entries (dropTombstones), and the log
+// will start after those entries.
 func (r *Replica) effectIn(generation uint64, e *Entry) {
 	lazy := generation == r.hard.Generation
 	if e.Kind == Effect {
@@ -59,27 +59,27 @@ func (r *Replica) effectIn(generation uint64, e *Entry) {
 	}
 }
 
-// expire lets old completion records go. A request whose stamp is that old is never
-// carried out any more, since the log's time only grows; so nothing is forgotten.
+// expire drops old completion records. That is safe because the log's time only grows, so a request with
+// such an old stamp is never executed again.
 func (r *Replica) expire() {
 	before := r.hard.LogTimeMS - r.opts.Window.Milliseconds()
 	if plant.Is(plant.StrongExpiresEarly) {
 		before = r.hard.LogTimeMS - r.opts.Window.Milliseconds()/16
 	}
-	// In sixteenths of the window: each is a range deletion.
+	// Each expiry is a range deletion, so it runs once per sixteenth of the window.
 	if r.hard.Applied > 0 && before-r.expireMS >= r.opts.Window.Milliseconds()/16 {
 		r.expireMS = before
 		r.write(Write{Kind: Expire, Generation: r.hard.Generation, StampMS: before})
 	}
 }
 
-// cutBytes is the size of a log from which fewer than CutEntries are cut, if every member
-// has applied them: entries hold their values, long after those were overwritten or deleted.
+// cutBytes is the log size from which even fewer than CutEntries entries are cut, once every member has
+// applied them. Otherwise entries would keep large values long after they were overwritten.
 const cutBytes = 256 << 10
 
-// compact cuts off the front of the log: what every store that holds it has applied,
-// and past the bounds what a store may lack, which will then need a snapshot. Tombstones
-// go with their entries: order comes from the log, so nobody can miss them (3.5).
+// compact cuts the entries that every replica has applied off the front of the log. If the log is over its
+// limits it cuts further, and a lagging replica will need a snapshot. Tombstones are dropped with their
+// entries: the log orders all writes, so no replica can miss a delete (3.5).
 func (r *Replica) compact() {
 	o, base, last := &r.opts, r.log.base.Index, r.log.lastIndex()
 	if r.log.kept > o.CacheBytes {
@@ -110,7 +110,7 @@ func (r *Replica) compact() {
 	r.hard.Base, r.hardDirty = r.log.base, true
 }
 
-// leastApplied is what every store that holds the log has applied and will have again.
+// leastApplied returns the index that every replica has applied and would recover after a restart.
 func (l *lead) leastApplied(r *Replica) uint64 {
 	least := r.kept()
 	for _, p := range l.peers {
@@ -119,7 +119,7 @@ func (l *lead) leastApplied(r *Replica) uint64 {
 	return least
 }
 
-// pinned is the highest index that a snapshot under way lets the log be cut to.
+// pinned returns how far the log can be cut without breaking a snapshot in progress.
 func (r *Replica) pinned() uint64 {
 	to := r.hard.Applied
 	if r.lead == nil {
@@ -133,7 +133,7 @@ func (r *Replica) pinned() uint64 {
 	return to
 }
 
-// dropTombstones drops the deletions that entries from..to left, if they still stand.
+// dropTombstones drops the tombstones written by entries from..to, unless they were overwritten.
 func (r *Replica) dropTombstones(from, to uint64) {
 	for i := from; i <= to; i++ {
 		if !r.log.head[i-r.log.base.Index-1].Tombstone {

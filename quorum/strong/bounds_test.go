@@ -202,8 +202,8 @@ func TestRestore(t *testing.T) {
 		disk  bool
 		says  string
 	}{
-		"applied behind base":  {Saved{Hard: Hard{Promised: 1, Base: Position{1, 5}, Commit: 5, Applied: 4}}, true, "do not fit"},
-		"commit behind log":    {Saved{Hard: Hard{Promised: 1, Commit: 2}, Log: []Header{header(e)}}, true, "do not fit"},
+		"applied behind base":  {Saved{Hard: Hard{Promised: 1, Base: Position{1, 5}, Commit: 5, Applied: 4}}, true, "are inconsistent"},
+		"commit behind log":    {Saved{Hard: Hard{Promised: 1, Commit: 2}, Log: []Header{header(e)}}, true, "are inconsistent"},
 		"an entry is missing":  {Saved{Hard: Hard{Promised: 1}, Log: []Header{header(e)}}, false, "entry 1"},
 		"of another epoch":     {Saved{Hard: Hard{Promised: 2}, Log: []Header{{Epoch: 2}}}, true, "entry 1"},
 		"everything is there":  {Saved{Hard: Hard{Promised: 1}, Log: []Header{header(e)}}, true, ""},

@@ -7,21 +7,20 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A primary whose successor is named does not know what becomes of the writes that it has
-// sequenced and not committed. It is a member as before, so it will see: what is committed
-// is one sequence, in all logs (S4). Once something is committed here at a write's place,
-// that is its entry, and it is applied, or it is another one, and it never will be (S14).
-// That an entry was cut off proves nothing: a later primary may find it elsewhere.
+// A deposed primary does not know the fate of the writes that it sequenced but did not commit. As a member
+// it will find out, because all logs commit the same sequence (S4). Once the write's index is committed,
+// the entry there is either that write, or the write will never be applied (S14). A truncated entry proves
+// nothing: a later primary may find it in another log.
 //
-// Only writes without a request id wait for that. Who has one asks the next primary.
+// Only writes without a request id wait for their fate. The others can be retried at the next primary.
 
-// orphan is such a write.
+// orphan is a deposed primary's write whose fate is not known yet.
 type orphan struct {
 	pending
 	epoch uint64
 }
 
-// depose ends the role, for another epoch.
+// depose steps down because a later epoch has begun.
 func (r *Replica) depose() {
 	l := r.lead
 	l.pend = slices.DeleteFunc(l.pend, func(p pending) bool {
@@ -35,7 +34,7 @@ func (r *Replica) depose() {
 	r.stepDown()
 }
 
-// lastWords answers those whose fate is known, and those that cannot wait any longer.
+// settleOrphans answers the orphans whose fate is known or whose deadline has passed.
 func (r *Replica) lastWords() {
 	r.orphans = slices.DeleteFunc(r.orphans, func(p orphan) bool {
 		at := r.log.epochAt(p.index)
@@ -45,7 +44,7 @@ func (r *Replica) lastWords() {
 			return false
 		case !certain:
 			r.giveUp(p.reply, Timeout, true)
-		case at == 0: // a snapshot has gone over it
+		case at == 0: // a snapshot has replaced the entry
 			r.giveUp(p.reply, PrimaryChanged, true)
 		case at == p.epoch || plant.Is(plant.StrongPlaceIsYes):
 			p.reply.Members, p.reply.Acks = len(r.members), hashring.Majority(len(r.cfg.Sets[0]))
@@ -57,7 +56,7 @@ func (r *Replica) lastWords() {
 	})
 }
 
-// forsake answers all of them: nothing will be heard of their fate here.
+// abandonOrphans answers all orphans with "unknown", because this store will never learn their fate.
 func (r *Replica) forsake() {
 	for _, p := range r.orphans {
 		r.giveUp(p.reply, PrimaryChanged, true)

@@ -7,57 +7,56 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// What keeps the values of the replicas equal (D5). Each keeps a sum over its live
-// values; the primary tells its own with every Append, and a follower that has applied
-// just as much compares and says by how much it is off: a number that stays, since the
-// effects add the same everywhere. Besides, a slow scrub adds up what a store really
-// has (scrub.go), and that is its sum from then on.
+// trust is the state for detecting replicas whose values differ (D5).
 //
-// Who is wrong? If a majority of every set is off by nothing, a follower that is off is;
-// the primary tells it so. If a majority of a set is off by the same, and the primary's
-// own scrub does not bring it there too, the primary is. Sums can be wrong and values
-// right: an effect is told what it replaces by a primary, whose value may have changed
-// by itself. Then the scrubs bring all to the same sum.
+// Each replica keeps a sum over its live values, and the primary sends its sum with every Append. A
+// follower at the same applied index replies with the difference, its offset. The offset stays constant
+// because entries add the same amount everywhere. In addition, a slow scrub recomputes the sum from the
+// stored values (scrub.go).
 //
-// A store that is wrong is *diverged*. Its log stands: every entry has its checksum, and
-// what it has acked is there; so it goes on to ack and to attest. But nothing is
-// answered from its values and it does not lead, until it has pulled them anew from the
-// primary. One that is off and not judged yet holds still in the same way.
+// If a majority of every set has offset zero, a follower with another offset is wrong, and the primary
+// tells it so. If a majority of one set shares a nonzero offset that the primary's own scrub does not
+// explain, the primary is wrong. A sum can be wrong while the values are right, because Entry.Old comes
+// from the primary, whose value may have been corrupt. Scrubs then bring all sums back into agreement.
+//
+// A wrong store is "diverged". Its log is checksummed and complete, so it still acks and attests. But it
+// neither serves reads nor leads until it has pulled the values from the primary. The same holds for a
+// store with an offset while the verdict is open.
 type trust struct {
-	// At the step's end: broken, diverge: a value could not be read, or others judge so.
-	// astray: if primary, resign: the others are to be compared with another sum.
+	// Both are handled at the end of the step. broken: a value is unreadable or was found wrong, so the
+	// store diverges. sumChanged: a primary must resign, since its followers compared with the old sum.
 	broken, astray bool
-	err            error // of the read
+	err            error // from the failed read
 
-	at, sum   uint64 // the primary's sum, to be compared when at is applied
-	epoch     uint64 // of the primary that was compared with
-	off       uint64 // this store's sum less the primary's
-	checked   uint64 // where that was seen
-	strayed   uint64 // see stray.go
-	pulled    uint64 // the epoch whose primary the values were pulled from because of it
+	at, sum   uint64 // the primary's sum, to compare once index at is applied
+	epoch     uint64 // of the last comparison
+	off       uint64 // this store's sum minus the primary's
+	checked   uint64 // index of the last comparison
+	strayed   uint64 // see correction.go
+	pulled    uint64 // epoch of the last rebuild
 	pulledAt  time.Duration
-	askedAt   time.Duration // last begin of a pull
+	askedAt   time.Duration // when the last pull began
 	conflicts uint64
 	rebuilds  uint64
 }
 
-// differing tells that the values here are known not to be the primary's.
+// differing reports whether the local values are known to differ from the primary's.
 func (r *Replica) differing() bool {
 	return r.hard.Diverged || r.trust.off != 0 && r.trust.epoch == r.cfg.Epoch
 }
 
-// trusted tells that reads may be answered from the values here.
+// trusted reports whether the local values may serve reads.
 func (r *Replica) trusted() bool {
 	return !r.suspect && (!r.trust.broken && !r.differing() || plant.Is(plant.StrongDivergedServes))
 }
 
-// fit tells that this store may lead: it has forgotten nothing, and its values add up.
-// One that is off from a primary long gone may be what is left of the truth.
+// fit reports whether this store may lead: it has lost no data and its values match their sum. A store
+// that differs from a long-silent primary also qualifies, since it may have the only correct copy.
 func (r *Replica) fit() bool {
 	return r.trusted() || !r.suspect && !r.hard.Diverged && r.now.Mono >= r.heardAt+2*r.opts.Silence
 }
 
-// takeSum takes the primary's sum from an Append, and its judgement.
+// takeSum handles the primary's sum and verdict in an Append.
 func (r *Replica) takeSum(m *Message) {
 	t := &r.trust
 	if m.Epoch != r.cfg.Epoch || r.hard.Diverged || plant.Is(plant.StrongSumIgnored) {
@@ -72,7 +71,7 @@ func (r *Replica) takeSum(m *Message) {
 	}
 }
 
-// compareSum looks at the primary's sum if just as much is applied here.
+// compareSum compares the local sum with the primary's if both are for the same index.
 func (r *Replica) compareSum() {
 	t := &r.trust
 	if t.at != r.hard.Applied || t.at == 0 || r.hard.Diverged {
@@ -86,8 +85,7 @@ func (r *Replica) compareSum() {
 	t.off, t.epoch, t.checked, t.at = off, r.cfg.Epoch, t.at, 0
 }
 
-// scrubEnds takes what a scrub has found: by how much the values differ from their sum.
-// From then on that is the sum.
+// correctSum handles a finished scrub, which found that the values differ from their sum by off.
 func (r *Replica) scrubEnds(off uint64) {
 	t := &r.trust
 	blamed := r.blamed()
@@ -110,7 +108,7 @@ func (r *Replica) scrubEnds(off uint64) {
 	r.hardDirty = true
 }
 
-// tellOff says in an ack what came of it.
+// reportOffset adds the result of the last comparison to an ack.
 func (r *Replica) tellOff(ack *Message) {
 	ack.Differs = r.differing()
 	if t := &r.trust; !r.hard.Diverged && t.epoch == ack.Epoch {
@@ -118,11 +116,11 @@ func (r *Replica) tellOff(ack *Message) {
 	}
 }
 
-// damaged: a value cannot be read.
+// damaged records that a value is unreadable.
 func (r *Replica) damaged(err error) { r.trust.broken, r.trust.err = true, err }
 
-// diverge draws the conclusion. A partition with one store has nobody to pull from;
-// what can be read of it, is.
+// diverge acts on the damage found in this step. A partition's only store has no source to pull from, so
+// it keeps serving what it can read.
 func (r *Replica) diverge() {
 	t := &r.trust
 	if t.broken && !r.hard.Diverged && len(r.members) > 1 {
@@ -146,8 +144,8 @@ func (r *Replica) diverge() {
 	}
 }
 
-// settleFor: the only store that is left of a partition, as after a forced recovery (T5),
-// has nobody to pull its values from. It goes on with what it has, once it is added up.
+// keepOnlyCopy clears Diverged on a partition's last store, as after a forced recovery (T5). With no
+// source to pull from, the store keeps its values and recomputes their sum.
 func (r *Replica) settleFor() {
 	if r.hard.Diverged && len(r.members) == 1 && r.cfg.Primary == r.self {
 		r.dropInstall()
@@ -156,7 +154,7 @@ func (r *Replica) settleFor() {
 	}
 }
 
-// pulledAnew: the values are what the primary has.
+// valuesRebuilt records that a snapshot has made the values equal to the primary's.
 func (r *Replica) pulledAnew(in *install) {
 	t := &r.trust
 	if r.hard.Diverged {
@@ -167,15 +165,14 @@ func (r *Replica) pulledAnew(in *install) {
 	t.at, t.off, t.checked, t.strayed = 0, 0, 0, 0
 }
 
-// resign gives the role up: another epoch must name another primary, or this store again.
+// resign steps down and asks for a new epoch, which may name this store again.
 func (r *Replica) resign() {
 	r.propose(AskOut, hashring.SID{})
 	r.stepDown()
 	r.forfeit = true
 }
 
-// weigh takes what a follower says of its values. If somebody differs, this primary
-// looks at its own.
+// compareFollower records a follower's offset. If the follower differs, the primary scrubs its own values.
 func (r *Replica) weigh(p *peer, m *Message) {
 	p.differs, p.compared, p.off = m.Differs, m.SumAt > 0, m.Sum
 	if l := r.lead; p.differs && !r.scrub.hurry && (l.doubtAt == 0 || r.now.Mono >= l.doubtAt+2*r.opts.Doubt || r.blamed() != 0) {
@@ -185,7 +182,7 @@ func (r *Replica) weigh(p *peer, m *Message) {
 	r.weighStray(p)
 }
 
-// blamed is by how much a majority of some set is off from this primary, 0: it is not.
+// majorityOffset returns the nonzero offset shared by a majority of some set, or 0.
 func (r *Replica) blamed() uint64 {
 	if l := r.lead; l != nil {
 		for _, p := range l.peers {
@@ -197,7 +194,7 @@ func (r *Replica) blamed() uint64 {
 	return 0
 }
 
-// offBy tells which stores are off by that much.
+// offBy returns a predicate for the stores that have the given offset.
 func (r *Replica) offBy(off uint64) func(hashring.SID) bool {
 	return func(s hashring.SID) bool {
 		if s == r.self {
@@ -208,8 +205,8 @@ func (r *Replica) offBy(off uint64) func(hashring.SID) bool {
 	}
 }
 
-// condemns tells that a follower is wrong: a majority agrees with this primary. Of two
-// stores, the primary is right once it has looked at its own values.
+// followerIsWrong reports whether p differs while a majority agrees with this primary. With only two
+// members, the primary wins once it has scrubbed its own values.
 func (r *Replica) condemns(p *peer) bool {
 	if !p.differs || !p.compared {
 		return false

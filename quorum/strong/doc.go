@@ -1,11 +1,10 @@
-// Package strong is strong mode (PROTOCOLS.md, 3) as pure machines: a Replica for each
-// store and partition, and a QuorumRead for each read that asks no primary. They are
-// told what happened and say what to store, what to send, what to answer and what to
-// propose. They know neither network, disk nor clock; time is an argument.
+// Package strong implements strong buckets (PROTOCOLS.md, 3) as pure state machines: a Replica
+// per store and partition, and a QuorumRead per read that bypasses the primary. They take events
+// and return what to store, send, answer and report. They use no network, disk or clock.
 //
-// It is Raft with the election taken out. The ring state names the one primary of an
-// epoch; the epoch is the term, a promise is a vote. The log holds effects: the primary
-// decides conditions and sums, everybody else only carries out.
+// The protocol is Raft without elections: an epoch is a term and a promise is a vote. Package
+// failover chooses each epoch's primary and records it in the ring state. The primary evaluates
+// conditions and increments and logs their effects; followers only apply them.
 //
 // The life of an epoch e, with the replicas A (primary), B and C:
 //
@@ -23,17 +22,17 @@
 //	   own sync ∥ Append; a majority of every set has synced it ─▶ commit ─▶ apply ─▶ Reply
 //	   Read ─ joins the next round ─▶ Confirm ─▶ majority of every set ─▶ Reply
 //	   │
-//	   NAK, or a newer configuration: the role is gone, what waits hears "unknown"
+//	   NAK, or a newer configuration: step down; for pending writes see deposed.go
 //
 // How a shard drives a Replica:
 //
 //	Begin(now, seq)                  seq: the batch that this step writes to
-//	Receive, Submit, Read, ...       inputs, as many as have gathered
-//	Out = Finish()                   conclusions
+//	Receive, Submit, Read, ...       any number of inputs
+//	Out = Finish()                   outputs
 //
-// Writes go through Storage.Stage into the step's batch, so that what follows in the
-// step sees them. A Send leaves when batch Gate is durable; Replies and Loads at once:
-// an answer is only given for what a majority has synced. Synced(seq) is an input.
+// Writes go through Storage.Stage into the step's batch and are visible to later reads. A Send
+// waits until batch Gate is durable, which the shard announces with Synced. Replies and Loads do
+// not wait, because a reply reveals only what a majority has synced.
 //
 //	log      base ─ cut off ┤ applied ├ committed ├ staged
 //	                        │         │           └ newest, ids: what conditions, retries
@@ -41,7 +40,6 @@
 //	                        │         └ Hard.Commit
 //	                        └ Hard.Applied: values of Hard.Generation
 //
-// A store that lacks more than the log still has pulls a snapshot into another
-// generation; see snapshot.go. A restarted primary never continues its epoch: it asks
-// for another one (AskOut). Leases: see lease.go.
+// A store that is too far behind for the log pulls a snapshot (snapshot.go). A restarted primary
+// never resumes its epoch; it asks for a new one (AskOut). For leases, see lease.go.
 package strong

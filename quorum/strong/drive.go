@@ -2,27 +2,27 @@ package strong
 
 import "github.com/quoratedb/quorate/hashring"
 
-// Leads tells whether this store evaluates writes and reads as the primary, now.
+// Leads reports whether this store currently serves writes and reads as the primary.
 func (r *Replica) Leads() bool { return r.lead != nil && r.lead.phase == leading }
 
-// Promised is the greatest epoch that this store has promised, durably or about to be.
+// Promised returns the highest epoch that this store has promised. The promise may not be durable yet.
 func (r *Replica) Promised() uint64 { return r.hard.Promised }
 
-// Rounds counts the confirmation rounds of all roles since the process started.
+// Rounds returns the number of confirmation rounds since the process started.
 func (r *Replica) Rounds() uint64 { return r.rounds }
 
-// Commit is how much of the log is committed, as far as this store knows.
+// Commit returns the highest index that this store knows to be committed.
 func (r *Replica) Commit() uint64 { return r.hard.Commit }
 
-// Generation is that of the values that count.
+// Generation returns the current generation of values.
 func (r *Replica) Generation() uint64 { return r.hard.Generation }
 
-// CutSoon has the log cut as soon as every store has applied this index, however few entries
-// that frees. It may be called from Storage.Stage.
+// CutSoon asks for the log to be cut as soon as every store has applied index, however few entries that
+// frees. It may be called from Storage.Stage.
 func (r *Replica) CutSoon(index uint64) { r.cutSoon = index }
 
-// HandOver has a primary ask out, for prefer if that is set, and lead on until another
-// one is named. It ends with the epoch. Its lease ends now.
+// HandOver makes a primary ask for a successor, preferably prefer if set, until its epoch ends. It keeps
+// leading meanwhile, but gives up its lease at once.
 func (r *Replica) HandOver(prefer hashring.SID) {
 	if r.lead != nil {
 		r.handing, r.handTo = true, prefer
@@ -31,8 +31,7 @@ func (r *Replica) HandOver(prefer hashring.SID) {
 	}
 }
 
-// Distrust: the store has turned out to have forgotten something. From now on it counts
-// for nothing, and leads nothing.
+// Distrust marks the store as having lost data. It no longer leads or counts toward any majority.
 func (r *Replica) Distrust() {
 	if r.suspect {
 		return
@@ -46,8 +45,8 @@ func (r *Replica) Distrust() {
 	r.forfeit = r.cfg.Primary == r.self
 }
 
-// Spare proposes that a member takes the role over, if it has all that is in the log here
-// and nothing waits: such a hand-over costs a seal. It tells whether it did.
+// Spare proposes handing over to a member if that member has the whole log and no write is pending, so
+// that the handover costs only a seal. It reports whether it made the proposal.
 func (r *Replica) Spare(to hashring.SID) bool {
 	l := r.lead
 	if l == nil || !l.active || !r.cfg.Activated || len(l.pend) > 0 {

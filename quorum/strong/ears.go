@@ -6,17 +6,16 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A primary that is heard and hears nobody (F02) would stay primary for ever: its
-// followers have nothing to complain of. So it asks out when it has not heard a majority
-// of every set for earFactor times Options.Silence. It keeps the role meanwhile: if all
-// were cut off from each other, those that meet again go on at once, with or without the
-// Raft group.
+// A primary that can send but not receive (F02) would stay primary forever, because its followers still
+// hear it. So it asks for a successor when it has not heard a majority of every set for isolationFactor
+// times Options.Silence. It keeps leading meanwhile, so that after a total network outage the members
+// resume at once, with or without the Raft group.
 
-// earFactor: where the network fails both ways, the followers are to speak first, because
-// they know who of them has the longest log.
+// isolationFactor lets the followers report first when the network fails in both directions. Their reports
+// show which of them has the best log.
 const earFactor = 2
 
-// hearing is when a store was last heard in answer to this role.
+// contact records when the primary last heard from a store in this epoch.
 type hearing struct {
 	from hashring.SID
 	at   time.Duration
@@ -48,7 +47,7 @@ func (r *Replica) watchEars() {
 	}
 }
 
-// hears tells whether a majority of every set has been heard in this role since then.
+// hears reports whether the primary has heard a majority of every set since the given time.
 func (r *Replica) hears(since time.Duration) bool {
 	return r.cfg.majority(func(s hashring.SID) bool { return s == r.self || r.lead.heardSince(s, since) })
 }

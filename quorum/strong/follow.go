@@ -6,8 +6,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// onSeal promises an epoch and attests what this store holds. Attesting "full" is to
-// say: whatever I ever acked, and nobody has cut off since, is in this log.
+// onSeal promises an epoch and attests the end of this store's log. "Full" means that the log has every
+// entry that the store ever acked, except those truncated since.
 func (r *Replica) onSeal(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
@@ -15,8 +15,7 @@ func (r *Replica) onSeal(from hashring.SID, m *Message) {
 	r.sendAfter(from, &Message{Kind: MsgSealAck, Epoch: m.Epoch, Full: !r.suspect || plant.Is(plant.StrongSuspectAttests), Last: r.log.last(), Commit: r.hard.Commit})
 }
 
-// onPull gives a sealed primary the entries it lacks. This log is final below the
-// primary's epoch.
+// onPull sends a new primary the entries that it lacks. No earlier epoch can change this log any more.
 func (r *Replica) onPull(from hashring.SID, m *Message) {
 	if m.Epoch != r.hard.Promised {
 		if m.Epoch < r.hard.Promised {
@@ -33,7 +32,7 @@ func (r *Replica) onPull(from hashring.SID, m *Message) {
 	r.sendAfter(from, out)
 }
 
-// onAppend is rule 4 of 3.3.
+// onAppend adds the primary's entries to the log and acks them once they are durable (3.3).
 func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
@@ -62,8 +61,8 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	r.sendAfter(from, ack)
 }
 
-// hint is where the primary should try next: behind it nothing may fit, up to it
-// something may. All that is committed fits.
+// hint returns the index at which the primary should retry a rejected Append. It is never below the commit
+// index, because committed entries always match.
 func (r *Replica) hint(prev uint64) uint64 {
 	if prev > r.log.lastIndex() {
 		return r.log.lastIndex()
@@ -71,9 +70,8 @@ func (r *Replica) hint(prev uint64) uint64 {
 	return max(r.hard.Commit, r.log.runStart(prev)-1)
 }
 
-// accept takes entries that follow prev, which is known to fit. What is there already
-// is kept: a late short Append never truncates. A conflict cuts the tail off, which
-// cannot be committed (S8).
+// accept appends the entries after prev, which is known to match. Existing entries are kept, so a late,
+// short Append never truncates. A conflict truncates the tail, which cannot be committed (S8).
 func (r *Replica) accept(prev Position, entries []*Entry) {
 	if plant.Is(plant.StrongShortTruncates) && prev.Index+uint64(len(entries)) < r.log.lastIndex() && prev.Index+uint64(len(entries)) >= r.hard.Commit {
 		r.cutTail(prev.Index + uint64(len(entries)) + 1)
@@ -96,7 +94,7 @@ func (r *Replica) accept(prev Position, entries []*Entry) {
 	}
 }
 
-// cutTail drops the entries at i and behind.
+// cutTail drops the entries from i on.
 func (r *Replica) cutTail(i uint64) {
 	assert.That(i > r.hard.Commit, "S8", "cut at %d, commit %d", i, r.hard.Commit)
 	r.log.cutTail(i, r.hard.Applied)
@@ -115,8 +113,8 @@ func (r *Replica) append(e *Entry) {
 	r.write(Write{Kind: PutEntry, Entry: e})
 }
 
-// onConfirm agrees that nothing above the primary's epoch is promised here. That needs
-// no sync: what is not promised yet has told nobody anything.
+// onConfirm confirms that this store has promised no epoch above the primary's. The reply changes no
+// state, so it needs no sync.
 func (r *Replica) onConfirm(from hashring.SID, m *Message) {
 	if m.Epoch < r.hard.Promised && !plant.Is(plant.StrongConfirmAny) {
 		r.nak(from, m)
@@ -126,10 +124,9 @@ func (r *Replica) onConfirm(from hashring.SID, m *Message) {
 	r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, Full: !r.suspect})
 }
 
-// onPeek answers a quorum read: the newest that this log has of the key, committed or
-// not, and what the coordinator needs to judge it. No sync is waited for: what the
-// answer rests on is either committed, or makes the coordinator look again. A question
-// under no epoch is no read: it is for what is applied here.
+// onPeek answers a quorum read with the key's newest value in this log, committed or not, and the log's
+// position. It waits for no sync: the value is either committed or makes the coordinator poll again. A
+// request with epoch 0 is not a quorum read and gets the applied value.
 func (r *Replica) onPeek(from hashring.SID, m *Message) {
 	out := &Message{Kind: MsgPeekReply, Epoch: m.Epoch, ID: m.ID, Promised: r.hard.Promised, Full: r.trusted(), Last: r.log.last(), Commit: r.hard.Commit}
 	v, index, err := r.current(m.Bucket, m.Key)
@@ -147,7 +144,7 @@ func (r *Replica) onPeek(from hashring.SID, m *Message) {
 	r.send(from, out)
 }
 
-// current is the newest value of a key in this log, and its index.
+// current returns the newest value of a key, applied or not, and its index.
 func (r *Replica) current(b hashring.BucketID, key []byte) (v *Value, index uint64, err error) {
 	r.log.find(r.hard.Applied)
 	if n, ok := r.log.of(b, key); ok && !plant.Is(plant.StrongNoOverlay) {

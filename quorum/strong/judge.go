@@ -9,99 +9,75 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Judge turns what stores say of strong partitions into changes of the ring state. The
-// Raft group's leader has one and commits what it finds. It remembers words for a short
-// while and nothing that matters: a new leader's Judge hears all of it again, and two of
-// them at once cannot do harm, because every change is a compare-and-swap on the epoch
-// (S1). What it decides is a matter of liveness only: whoever it names has to seal a
-// majority of every set before it leads (S6).
-//
-//	Activate from the primary of the epoch            -> activated
-//	the primary asks out, or its disk hangs           -> T1
-//	a majority of EVERY set calls the primary silent  -> T1
-//	the primary's store is suspect or retired         -> T1
-//	an epoch is not activated though majorities live  -> T1
-//	an operator moves the primary                     -> T1
-//	the sets are not the list                         -> learners, T2, T3; T4 when that hangs
-//	a primary has more than its share, all is quiet   -> T1 (judge_spread.go)
-//
-// A Judge is not safe for concurrent use.
+// Controller turns the stores' reports about strong partitions into changes of the ring state. It is not
+// safe for concurrent use.
 type Judge struct {
 	opts     JudgeOptions
 	dockets  map[uint32]*docket
-	stalled  map[hashring.SID]time.Duration // when a store last said that its disk hangs
+	stalled  map[hashring.SID]time.Duration // when each store last reported a stalled disk
 	suspects map[hashring.SID]*suspect
-	failover pace          // of T1
-	moves    pace          // of T2
-	spreadAt time.Duration // no primaries are spread before
-	unrest   time.Duration // when something last failed or was changed by others
+	failover pace          // limits T1
+	moves    pace          // limits T2
+	spreadAt time.Duration // earliest time for the next batch of spreading
+	unrest   time.Duration // last failure, or last change other than spreading
 	begun    bool
-	gather   time.Duration // since when activations wait for others; 0: none do
+	gather   time.Duration // when activations began to wait for more; 0: none is waiting
 	next     time.Duration
 }
 
-// JudgeOptions: patience and bounds. The zero value is right for production.
+// Options holds timeouts and limits. The zero value is right for production.
 type JudgeOptions struct {
-	// Window is how long a word counts. 0: 2 s. Silent stores say so every half of
-	// Options.Silence.
+	// Window is how long a report stays valid. Followers repeat a Silent report every half of
+	// strong.Options.Silence. Default 2 s.
 	Window time.Duration
-	// Spacing after a change of primary before the partition's next one; it doubles with
-	// each further change up to SpacingMost, and halves with each Calm without one. 0: 250
-	// ms, 8 s, 4 s. The first change of a quiet partition never waits, nor does one that
-	// comes every Options.Silence and Calm.
+	// Spacing is the minimum time between a change of primary and the partition's next change. It doubles
+	// with each further change, up to MaxSpacing, and halves after each Calm without one. So a failover
+	// does not wait if the partition has been active for Calm since its only recent change. Defaults 250
+	// ms, 8 s, 4 s.
 	Spacing, SpacingMost, Calm time.Duration
-	// CoolOff is how long a store whose disk hung is named only if there is nobody else.
-	// 0: 30 s.
+	// CoolOff is how long a store whose disk stalled is chosen only as a last resort. Default 30 s.
 	CoolOff time.Duration
-	// Stuck is how long an epoch may stay without activation while a majority of every set
-	// is alive. It doubles with each change of a partition that has not become active
-	// since, up to StuckMost, and grows by an eighth with every 64 partitions that are not
-	// active: those take longer together. 0: 5 s, 20 s.
+	// Stuck is how long an epoch may stay inactive while a majority of every set is alive. It doubles with
+	// each change after which the partition does not become active, up to MaxStuck. See also
+	// stuckTogether. Defaults 5 s, 20 s.
 	Stuck, StuckMost time.Duration
-	// Doubt is how long a primary whose store was deposed by a false alarm before must be
-	// called silent. It doubles with each further one, up to DoubtMost. 0: 2 s, 16 s.
+	// Grace is how long a primary must be reported silent if its store was deposed by a false alarm
+	// before. It doubles with each further false alarm, up to MaxGrace. Defaults 2 s, 16 s.
 	Doubt, DoubtMost time.Duration
-	// Quiet is how long nothing must have failed before primaries are spread. 0: 30 s.
+	// Quiet is how long the cluster must be free of failures before primaries are spread. Default 30 s.
 	Quiet time.Duration
-	// Abort is how long a joint epoch may, before its new set is given up. 0: 20 s.
+	// Abort is how long a joint configuration may stay inactive before it is rolled back. Default 20 s.
 	Abort time.Duration
-	// Rate is how many primaries are named in a second, after Burst at once: a dead store's
-	// partitions must not come back as one wave of seals, nor wait long (F41). 0: 512, 512.
+	// Rate limits new primaries per second, after an initial Burst. A dead store's partitions must neither
+	// seal all at once nor wait long (F41). Defaults 512, 512.
 	Rate, Burst int
-	// MoveRate is how many sets are changed in a second (each costs the partition a
-	// pause), Learning how many partitions may have live learners at once (each pulls a
-	// snapshot). 0: 32, 64.
+	// MoveRate limits set changes per second; each pauses its partition. Learning limits the partitions
+	// that have live learners; each learner pulls a snapshot. Defaults 32, 64.
 	MoveRate, Learning int
 }
 
 const (
-	// sayAgain is after how long a change that has not come about is given again: by then
-	// its commit has failed.
+	// repeatAfter is how long a change may take to commit before it is proposed again.
 	sayAgain = 500 * time.Millisecond
-	// again is when what one command had no room for, or what its pace held back, is tried
-	// again.
+	// retryAfter is when to retry a change that was rate-limited or did not fit in the command.
 	again = 50 * time.Millisecond
 	// moveFor is how long an operator's move is tried.
 	moveFor = 10 * time.Second
-	// maxVoices bounds the stores that a partition's words are kept of: two sets.
+	// maxReporters bounds the stores whose reports are kept per partition: enough for two sets.
 	maxVoices = 2 * hashring.MaxReplicas
 	// maxLevel bounds the doublings of Spacing.
 	maxLevel = 16
-	// stuckTogether partitions without activation at a time add an eighth of Stuck to the
-	// patience with each of them: at 4,096 a store opens, seals and syncs hundreds of times as
-	// many.
+	// Every stuckTogether inactive partitions add an eighth of Stuck to the activation timeout, because a
+	// store takes longer to open, seal and sync many partitions at once.
 	stuckTogether = 64
-	// gatherEach partition that is not active adds to how long an activation waits for those
-	// of others, up to gatherMost. Each command costs every node a new ring, and no request
-	// waits for an activation.
+	// An activation waits for others to share its command: gatherEach per inactive partition, at most
+	// gatherMax. Each command costs every node a new ring, and no request waits for an activation.
 	gatherEach = 10 * time.Millisecond
 	gatherMost = 500 * time.Millisecond
-	// othersWait is how long a partition whose primary is silent waits for the others that
-	// the same store leads.
+	// othersWait is how long a failover waits for reports about the silent store's other partitions.
 	othersWait = 100 * time.Millisecond
-	// commandRoom is what one command's changes may take of hashring.MaxCommandBytes as
-	// text; changeBytes and storeBytes are the most that one change and each store named
-	// in it take.
+	// commandCapacity is the space for encoded changes in one command. changeBytes and storeBytes are
+	// upper bounds on the size of a change and of each store that it names.
 	commandRoom = hashring.MaxCommandBytes - 1024
 	changeBytes = 90
 	storeBytes  = 37
@@ -126,14 +102,14 @@ func (o JudgeOptions) filled() JudgeOptions {
 	return o
 }
 
-// NewJudge makes the Judge of one term of leadership.
+// New returns a Controller for one term of Raft leadership.
 func NewJudge(o JudgeOptions) *Judge {
 	o = o.filled()
 	return &Judge{opts: o, dockets: map[uint32]*docket{}, stalled: map[hashring.SID]time.Duration{}, suspects: map[hashring.SID]*suspect{},
 		failover: newPace(o.Rate, o.Burst), moves: newPace(o.MoveRate, o.MoveRate)}
 }
 
-// Take hears a word. Words of stores that have no say, or of other epochs, are harmless.
+// Take records a report. Reports from non-members or about other epochs are harmless.
 func (j *Judge) Take(now time.Duration, w Word) {
 	if w.Partition >= hashring.MaxPartitions || w.From.IsZero() {
 		return
@@ -175,15 +151,15 @@ func (j *Judge) docket(p uint32) *docket {
 	return d
 }
 
-// Move asks for a hand-over: the store to shall lead partition p. See CheckMove. The
-// order stands for ten seconds; the ring state tells when it has been carried out.
+// Move asks for store to to become the primary of partition p; see CheckMove. The request expires after
+// ten seconds. The ring state shows whether it succeeded.
 func (j *Judge) Move(now time.Duration, p uint32, to hashring.SID) {
 	if p < hashring.MaxPartitions && !to.IsZero() {
 		j.docket(p).move = order{to: to, at: now}
 	}
 }
 
-// Next is when Changes is worth calling without a new word or ring state; 0: not before.
+// Next returns when to call Changes if no report or ring state arrives first, or 0 for never.
 func (j *Judge) Next() time.Duration { return j.next }
 
 func (j *Judge) wake(at time.Duration) {
@@ -192,30 +168,29 @@ func (j *Judge) wake(at time.Duration) {
 	}
 }
 
-// finding is a change and how urgent it is.
+// decision is a change and its urgency.
 type finding struct {
 	hashring.StrongChange
 	class int
 }
 
-// The classes, by urgency. A command has room for some of them.
+// Classes of decisions, most urgent first.
 const (
 	toActivate = iota
 	toLead
 	toSettle // T3, T4
 	toJoin   // T2
 	toLearn
-	toSpread // T1 that nobody is in need of
+	toSpread // T1, only to balance load
 )
 
-// Changes gives what is to be committed now as one command: ascending by partition, a
-// partition once, within the bounds of a command. alive is what gossip says; a store that
-// has just been heard counts as alive whatever it says. A change that does not come about
-// is given again after half a second, as long as its reason stands.
+// Changes returns the changes to commit now. They fit in one command, are sorted by partition, and name
+// each partition once. alive is gossip's view; a store that reported recently counts as alive regardless.
+// A change that does not take effect is returned again after half a second if it is still needed.
 func (j *Judge) Changes(now time.Duration, st *hashring.State, alive func(hashring.SID) bool) []hashring.StrongChange {
 	j.next = 0
 	j.cool(now)
-	if !j.begun { // what a former judge saw fail is not known
+	if !j.begun { // the previous controller may have seen a failure just now
 		j.begun = true
 		j.restless(now)
 	}
@@ -240,7 +215,7 @@ func (j *Judge) Changes(now time.Duration, st *hashring.State, alive func(hashri
 	return c.fit(all)
 }
 
-// cool forgets stalls that are over.
+// expireStalls forgets stalls older than CoolOff.
 func (j *Judge) cool(now time.Duration) {
 	for sid, at := range j.stalled { // order-free
 		if now-at >= j.opts.CoolOff {
@@ -249,7 +224,7 @@ func (j *Judge) cool(now time.Duration) {
 	}
 }
 
-// inactive counts the partitions whose primary has not taken its role.
+// inactive counts the partitions whose epoch is not activated.
 func inactive(st *hashring.State) (n int) {
 	for p := range st.Partitions {
 		if cfg := st.Partitions[p].Strong; cfg != nil && !cfg.Activated {
@@ -259,7 +234,7 @@ func inactive(st *hashring.State) (n int) {
 	return n
 }
 
-// spaced tells whether the partition's last change is long enough ago.
+// spaced reports whether enough time has passed since the partition's last change.
 func (j *Judge) spaced(now time.Duration, d *docket) bool {
 	level := d.levelAt(now, &j.opts)
 	if level == 0 || plant.Is(plant.JudgeUnspaced) {
@@ -273,29 +248,29 @@ func (j *Judge) spaced(now time.Duration, d *docket) bool {
 	return false
 }
 
-// fresh tells whether a word of time at still counts.
+// fresh reports whether a report received at the given time is still valid.
 func (j *Judge) fresh(now, at time.Duration) bool {
 	return now-at < j.opts.Window || plant.Is(plant.JudgeOldWords)
 }
 
-// court is one sitting.
+// evaluation is the state of one call to Changes.
 type court struct {
 	*Judge
 	now               time.Duration
 	st                *hashring.State
 	alive             func(hashring.SID) bool
-	led               map[hashring.SID]int     // partitions that each store leads, those named now included
+	led               map[hashring.SID]int     // partitions led by each store, including those assigned in this call
 	busy              int                      // partitions with live learners or joint sets; -1: not counted yet
-	silence           map[hashring.SID]silence // of the primaries; nil: not looked at yet
-	inactive, spreads int                      // partitions that are not active; that are spread in this sitting
+	silence           map[hashring.SID]silence // by primary; nil: not computed yet
+	inactive, spreads int                      // partitions that are inactive; that this call has spread
 }
 
-// decide finds the one change that a partition needs most.
+// decide returns the most urgent change that a partition needs, if any.
 func (c *court) decide(d *docket, p uint32, part *hashring.Partition) (finding, bool) {
 	cfg := part.Strong
 	said := hashring.StrongKind("")
 	if d.said.epoch == cfg.Epoch && c.now < d.said.at+sayAgain {
-		said = d.said.kind // it is on its way
+		said = d.said.kind // still being committed
 		c.wake(d.said.at + sayAgain)
 	}
 	switch {
@@ -309,7 +284,7 @@ func (c *court) decide(d *docket, p uint32, part *hashring.Partition) (finding, 
 		return f, true
 	}
 	if said != "" || !cfg.Activated && len(cfg.Sets) == 1 || !c.spaced(c.now, d) {
-		return finding{}, false // sets are changed in quiet partitions
+		return finding{}, false // sets change only while the partition is stable
 	}
 	if f, ok := c.sets(d, part); ok {
 		return f, true
@@ -320,7 +295,7 @@ func (c *court) decide(d *docket, p uint32, part *hashring.Partition) (finding, 
 	return finding{}, false
 }
 
-// fit takes the most urgent findings that one command has room for.
+// fit returns the most urgent decisions that fit in one command.
 func (c *court) fit(all []finding) []hashring.StrongChange {
 	if c.gathers(all) {
 		return nil
@@ -350,7 +325,7 @@ func (c *court) fit(all []finding) []hashring.StrongChange {
 	return out
 }
 
-// gathers tells that there are only activations, and that more are about to come.
+// gathers reports whether to wait because all decisions are activations and more are expected.
 func (c *court) gathers(all []finding) bool {
 	if len(all) == 0 || len(all) >= c.inactive || slices.ContainsFunc(all, func(f finding) bool { return f.class != toActivate }) {
 		c.gather = 0
@@ -368,7 +343,7 @@ func (c *court) gathers(all []finding) bool {
 	return true
 }
 
-// allowed takes a place in the pace of a class.
+// allowed charges one change to the rate limit of its class and reports whether it may go ahead.
 func (c *court) allowed(class int) bool {
 	switch class {
 	case toLead:

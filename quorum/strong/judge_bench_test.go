@@ -10,13 +10,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// bench is a Judge over a real ring state, with stores named by one letter.
+// fixture is a Controller over a real ring state. Store names are single letters.
 type bench struct {
 	tb   rapid.TB
 	j    *Judge
 	st   *hashring.State
 	now  time.Duration
-	dead map[string]bool // as gossip has it
+	dead map[string]bool // according to gossip
 }
 
 func sidOf(name string) (s hashring.SID) {
@@ -34,8 +34,8 @@ func namesOf(sids []hashring.SID) string {
 	return strings.Join(out, "")
 }
 
-// newBench makes a ring of so many partitions over the stores "abc", one a letter, with
-// a strong bucket, all partitions active.
+// newFixture builds a ring with one store per letter of stores, a strong bucket, and all partitions
+// active.
 func newBench(tb rapid.TB, partitions, replicas int, stores string) *bench {
 	tb.Helper()
 	b := &bench{tb: tb, j: NewJudge(JudgeOptions{}), dead: map[string]bool{}, now: time.Hour}
@@ -82,7 +82,7 @@ func (b *bench) state(name string, to hashring.StoreState) {
 	b.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf(name), State: to}})
 }
 
-// activate has every primary say so, and commits it.
+// activate has every inactive primary report Activate, and commits the result.
 func (b *bench) activate() {
 	for p := range b.st.Partitions {
 		if part := &b.st.Partitions[p]; !part.Strong.Activated {
@@ -94,12 +94,12 @@ func (b *bench) activate() {
 	}
 }
 
-// say has a store say something of the present epoch, with a log to 1.10.
+// say sends a report about the current epoch from a store whose log ends at 1.10.
 func (b *bench) say(p uint32, kind ProposalKind, from, prefer string) {
 	b.word(Word{Partition: p, Kind: kind, From: sidOf(from), Prefer: sidOf(prefer)})
 }
 
-// word fills in the present epoch, a log to 1.10, and that the store is full.
+// report sends w. By default it is about the current epoch, from a full store whose log ends at 1.10.
 func (b *bench) word(w Word) {
 	if w.Epoch == 0 {
 		w.Epoch = b.st.Partitions[w.Partition].Strong.Epoch
@@ -110,7 +110,7 @@ func (b *bench) word(w Word) {
 	b.j.Take(b.now, w)
 }
 
-// lead gives each partition its primary, one a letter, behind the Judge's back.
+// lead sets the primaries, one letter per partition, without involving the Controller.
 func (b *bench) lead(primaries string) {
 	b.tb.Helper()
 	var changes []hashring.StrongChange
@@ -129,7 +129,7 @@ func (b *bench) lead(primaries string) {
 
 func (b *bench) alive(s hashring.SID) bool { return !b.dead[nameOf(s)] }
 
-// changes asks the Judge and draws what it says: "0:primary b".
+// changes returns the Controller's changes as text: "0:primary b".
 func (b *bench) changes() string {
 	var out []string
 	for _, c := range b.j.Changes(b.now, b.st, b.alive) {
@@ -138,7 +138,7 @@ func (b *bench) changes() string {
 	return strings.Join(out, ", ")
 }
 
-// commit asks the Judge and applies what it says.
+// commit applies and returns the Controller's changes.
 func (b *bench) commit() []hashring.StrongChange {
 	b.tb.Helper()
 	changes := b.j.Changes(b.now, b.st, b.alive)
@@ -158,7 +158,7 @@ func (b *bench) want(what, want string) {
 	}
 }
 
-// picture of one partition's configuration.
+// config returns a partition's configuration as text.
 func (b *bench) config(p int) string {
 	part := &b.st.Partitions[p]
 	var sets []string

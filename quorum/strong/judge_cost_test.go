@@ -2,8 +2,8 @@ package strong
 
 import "testing"
 
-// BenchmarkJudgeIdle is a look at 4,000 partitions that want nothing: the leader's judge
-// takes one every few hundred milliseconds, and one with every word.
+// BenchmarkControllerIdle evaluates 4,000 partitions that need no change. The Raft leader does that every
+// few hundred milliseconds and after every report.
 func BenchmarkJudgeIdle(b *testing.B) {
 	at := newBench(b, 4000, 3, "abcde")
 	at.changes()

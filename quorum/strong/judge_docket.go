@@ -8,21 +8,21 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// docket is what is remembered of a partition.
+// partitionHistory is what the controller remembers about a partition.
 type docket struct {
-	epoch   uint64        // that the ring state had when it was last looked at
-	since   time.Duration // when it began, as far as is known here
-	joint   time.Duration // when the joint configuration began, over all its epochs; 0: it is none
-	level   int           // doublings of Spacing when it began
-	calm    time.Duration // since when it is active; 0: it is not
-	doubt   time.Duration // since when its primary is called silent and speaks; 0: it is not
-	doubted time.Duration // when that was last so
+	epoch   uint64        // last seen in the ring state
+	since   time.Duration // when that epoch began, as far as known
+	joint   time.Duration // when the configuration became joint, across epochs; 0: not joint
+	level   int           // doublings of Spacing at the start of the epoch
+	calm    time.Duration // when the epoch became active; 0: not active
+	doubt   time.Duration // when majorities began to report the primary silent; 0: they have not
+	doubted time.Duration // when they last did
 	heard   []voice
 	active  order // Activate: by
-	out     order // AskOut: by, for
+	out     order // AskOut: by, to
 	ready   []order
-	move    order // an operator's: for
-	spare   order // Spare: by, for
+	move    order // an operator's move: to
+	spare   order // Spare: by, to
 	said    struct {
 		epoch  uint64
 		kind   hashring.StrongKind
@@ -31,24 +31,24 @@ type docket struct {
 	}
 }
 
-// voice is what a store last said.
+// storeReport is what a store last reported about a partition.
 type voice struct {
 	from   hashring.SID
 	at     time.Duration
 	last   Position
 	full   bool
-	silent uint64 // the epoch whose primary it called silent,
+	silent uint64 // the epoch whose primary it reported silent
 	said   time.Duration
 }
 
-// order is a word with a subject.
+// request is a report or an operator's move that asks for a specific change.
 type order struct {
 	by, to hashring.SID
 	epoch  uint64
 	at     time.Duration
 }
 
-// voice finds the place of a store's words; the longest silent one makes room.
+// reportOf returns the slot for a store's reports. If all slots are taken it evicts the oldest.
 func (d *docket) voice(from hashring.SID) *voice {
 	oldest := 0
 	for i := range d.heard {
@@ -80,8 +80,8 @@ func (d *docket) learned(o order) {
 	d.ready = append(d.ready, o)
 }
 
-// observe notes the configuration that the ring state has, and tells whether that is news
-// of anything but a primary that was spread.
+// observe records the configuration in the ring state. It reports whether the epoch has changed for any
+// reason other than spreading.
 func (d *docket) observe(now time.Duration, cfg *hashring.StrongConfig, o *JudgeOptions) (news bool) {
 	switch {
 	case len(cfg.Sets) == 1:
@@ -114,8 +114,7 @@ func (d *docket) observe(now time.Duration, cfg *hashring.StrongConfig, o *Judge
 	return news
 }
 
-// levelAt is the number of doublings that are left. Only a partition that is served is
-// calm: one that never becomes active between its changes has no rest from them.
+// levelAt returns the remaining doublings of Spacing. They decay only while the partition is active.
 func (d *docket) levelAt(now time.Duration, o *JudgeOptions) int {
 	if d.calm == 0 && !plant.Is(plant.JudgeCalmAlways) {
 		return d.level
@@ -123,10 +122,10 @@ func (d *docket) levelAt(now time.Duration, o *JudgeOptions) int {
 	return max(0, d.level-max(0, int((now-max(d.calm, d.since))/o.Calm)))
 }
 
-// pace allows so many things a second, and a burst of them after a rest.
+// rateLimiter allows a fixed number of events per second, and a burst after an idle period.
 type pace struct {
 	each, ahead time.Duration
-	at          time.Duration // when all that was allowed is paid for
+	at          time.Duration // when the events allowed so far are paid off
 }
 
 func newPace(rate, burst int) pace {

@@ -7,31 +7,30 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A store that is not scheduled for a few seconds looks as if it were dead. To depose it
-// costs more work than it saves, and where all stores are that slow they would depose each
-// other for ever. So the judge learns from false alarms: a store that was called silent,
-// and turns out to have lived all the time, is called so for longer before it is deposed
-// the next time. One that has restarted meanwhile was dead, and is deposed at once again.
+// A store that is not scheduled for a few seconds looks dead. Deposing it costs more work than it saves,
+// and if all stores are that slow they depose each other forever. So the controller learns from false
+// alarms: a deposed store that turns out to have been alive gets a grace period the next time. A store
+// that has restarted really was dead and gets none.
 
 const (
-	// alarmAfter is when gossip is asked about a deposed store: the dead are known by then.
+	// alarmAfter is when to ask gossip about a deposed store. By then gossip has noticed a dead one.
 	alarmAfter = 10 * time.Second
-	// alarmCalm takes one doubling of the doubt back.
+	// alarmDecay is the time after which one false alarm is forgotten.
 	alarmCalm = 30 * time.Second
-	// maxAlarms bounds the doublings: Doubt, up to DoubtMost.
+	// maxAlarms bounds the doublings of Options.Grace.
 	maxAlarms = 8
 )
 
-// suspect is a store that was deposed as silent.
+// deposal tracks a store that was deposed as silent.
 type suspect struct {
-	deposed time.Duration // 0: nothing to be learned at present
-	boot    uint64        // its start then
-	spoke   bool          // since
-	alarms  int           // false ones, as of alarmed
+	deposed time.Duration // when; 0: the outcome is already known
+	boot    uint64        // its boot count at that time
+	spoke   bool          // it has reported since
+	alarms  int           // false alarms, as of alarmed
 	alarmed time.Duration
 }
 
-// depose takes note that a store is taken for dead.
+// depose records that a store is presumed dead.
 func (c *court) depose(sid hashring.SID) {
 	s := c.suspects[sid]
 	if s == nil {
@@ -43,7 +42,7 @@ func (c *court) depose(sid hashring.SID) {
 	}
 }
 
-// learn looks at what has become of the stores that were deposed.
+// countFalseAlarms checks which of the deposed stores were alive after all.
 func (c *court) learn() {
 	for sid, s := range c.suspects { // order-free
 		switch late := c.now >= s.deposed+alarmAfter; {
@@ -65,7 +64,7 @@ func (s *suspect) alarmsAt(now time.Duration) int {
 	return max(0, s.alarms-int((now-s.alarmed)/alarmCalm))
 }
 
-// bootOf is the number of a store's start as the ring state has it.
+// bootOf returns a store's boot count in the ring state.
 func (c *court) bootOf(sid hashring.SID) uint64 {
 	for i := range c.st.Stores {
 		if c.st.Stores[i].SID == sid {
@@ -75,7 +74,7 @@ func (c *court) bootOf(sid hashring.SID) uint64 {
 	return 0
 }
 
-// doubt is how long a store must be called silent before it is deposed.
+// grace returns how long a store must be reported silent before it is deposed.
 func (c *court) doubt(sid hashring.SID) time.Duration {
 	s := c.suspects[sid]
 	if s == nil || plant.Is(plant.JudgeNeverDoubts) {
@@ -88,15 +87,14 @@ func (c *court) doubt(sid hashring.SID) time.Duration {
 	return min(c.opts.Doubt<<(n-1), c.opts.DoubtMost)
 }
 
-// silenced tells whether a majority of every set calls the primary silent, and has done so
-// for long enough. What has not become active while many partitions are not may be slow
-// because of them.
+// silenced reports whether a majority of every set has reported the primary silent for long enough. An
+// inactive partition gets more time if many others are inactive too, since they slow it down.
 func (c *court) silenced(d *docket, part *hashring.Partition) bool {
 	if !c.calledSilent(d, part.Strong) {
 		return false
 	}
 	if d.doubt == 0 || !c.fresh(c.now, d.doubted) {
-		d.doubt = max(c.now, 1) // the complaint before has ended
+		d.doubt = max(c.now, 1) // the previous silence had ended
 	}
 	d.doubted = c.now
 	until := d.doubt + c.doubt(part.Primary)
@@ -120,10 +118,10 @@ func (c *court) calledSilent(d *docket, cfg *hashring.StrongConfig) bool {
 	return everySet(cfg, func(s hashring.SID) bool { return c.callsSilent(d, s, cfg.Epoch) })
 }
 
-// silence is what the partitions that a store leads say of it.
+// silence summarizes the reports from all partitions that a store leads.
 type silence struct {
-	heard bool          // some do not call it silent; if they are about to, one command is for all
-	since time.Duration // when the first did that do
+	heard bool          // some do not report it silent yet; if they do soon, one command covers all
+	since time.Duration // when the first partition reported it silent
 }
 
 func (c *court) silenceOf(sid hashring.SID) silence {
@@ -150,13 +148,12 @@ func (c *court) silenceOf(sid hashring.SID) silence {
 	return c.silence[sid]
 }
 
-// together is what is added to the patience with partitions that are not active for
-// their number.
+// loadAllowance returns the extra time to activate that is due to the number of inactive partitions.
 func (c *court) together() time.Duration {
 	return c.opts.Stuck / 8 * time.Duration(c.inactive/stuckTogether)
 }
 
-// stuckFor is how long an epoch may take to become active.
+// stuckFor returns how long an epoch may take to become active.
 func (c *court) stuckFor(d *docket) time.Duration {
 	return min(c.opts.Stuck<<max(0, d.levelAt(c.now, &c.opts)-1), c.opts.StuckMost) + c.together()
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Each change costs every node a new ring, so activations wait for each other: until all
-// partitions have spoken, or for a while that grows with the number of those that have not.
+// Each command costs every node a new ring, so activations are batched until all partitions have reported,
+// or for a time that grows with the number of inactive ones.
 func TestJudgeGathersActivations(t *testing.T) {
 	const partitions = 200
 	b := newBench(t, partitions, 3, "abc")
@@ -42,8 +42,7 @@ func TestJudgeGathersActivations(t *testing.T) {
 	}
 }
 
-// What a dead store led gets other primaries with one command, though it takes the others a
-// while to find it silent in all partitions.
+// All partitions of a dead store fail over in one command, even if their reports arrive a little apart.
 func TestJudgeGathersTheDead(t *testing.T) {
 	b := newBench(t, 120, 3, "abcd")
 	b.wait(time.Minute)

@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// trials are small cases, each of which goes wrong with one planted bug of the judge, and
-// with no other cause.
+// trials has one small case per planted bug, which fails only with that bug.
 var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 	plant.JudgeOneSet: func(t *testing.T) bool {
 		b := newBench(t, 1, 3, "abc")
@@ -96,21 +95,20 @@ func (b *bench) silent(by string) {
 	}
 }
 
-// late is what changes once a silent primary's other partitions have been waited for.
+// late returns the changes after othersWait has passed.
 func (b *bench) late() string {
 	b.changes()
 	b.wait(othersWait)
 	return b.changes()
 }
 
-// fails has the primary of partition 0 die, and gives how long it takes until another one
-// is named.
+// fails kills the primary of partition 0 and returns how long it takes to name a new one.
 func (b *bench) fails() time.Duration {
 	clear(b.j.suspects)
 	return b.silenced(strings.Trim("abc", nameOf(b.st.Partitions[0].Primary)))
 }
 
-// Every planted bug of the judge is found, and the judge without it is right.
+// Each trial fails with its planted bug and passes without it.
 func TestPlantedJudge(t *testing.T) {
 	defer plant.Set(plant.None)
 	for _, bug := range plant.Judge() {

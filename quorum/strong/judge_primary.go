@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// primary is T1, if the partition needs another primary and somebody can be named.
+// primary returns a T1 if the partition needs a new primary and there is a candidate.
 func (c *court) primary(d *docket, p uint32, part *hashring.Partition) (finding, bool) {
 	cfg := part.Strong
 	if to, ok := c.ordered(d, p, part); ok {
@@ -21,7 +21,7 @@ func (c *court) primary(d *docket, p uint32, part *hashring.Partition) (finding,
 		return finding{}, false
 	}
 	if !everySet(cfg, func(s hashring.SID) bool { return c.lives(d, s) }) {
-		c.wake(c.now + again) // nobody could seal; a majority that is dead must not cost a commit every few seconds
+		c.wake(c.now + again) // no primary could seal, so a commit would be wasted
 		return finding{}, false
 	}
 	var prefer hashring.SID
@@ -30,7 +30,7 @@ func (c *court) primary(d *docket, p uint32, part *hashring.Partition) (finding,
 	}
 	to, ok := c.choose(d, cfg.Members(), part.Primary, prefer)
 	if !ok || to == part.Primary && why != asked {
-		c.wake(c.now + again) // somebody may come back
+		c.wake(c.now + again) // a candidate may come back
 		return finding{}, false
 	}
 	if why == silent {
@@ -40,16 +40,16 @@ func (c *court) primary(d *docket, p uint32, part *hashring.Partition) (finding,
 	return finding{hashring.StrongChange{Kind: hashring.StrongPrimary, Primary: to}, toLead}, true
 }
 
-// why a partition needs another primary.
+// failoverReason says why a partition needs a new primary.
 type why uint8
 
 const (
 	none   why = iota
-	asked      // it gives up. It may be named again if there is nobody else: a restart
-	hung       // its disk hangs
+	asked      // the primary resigned, as after a restart; it is chosen again if no other store can lead
+	hung       // its disk is stalled
 	gone       // its store is out of service
-	silent     // a majority of every set says so
-	stuck      // it cannot take its role
+	silent     // a majority of every set reports it silent
+	stuck      // it has not activated its epoch in time
 )
 
 func (c *court) complaint(d *docket, part *hashring.Partition) why {
@@ -73,7 +73,7 @@ func (c *court) complaint(d *docket, part *hashring.Partition) why {
 	return stuck
 }
 
-// lives tells whether a store is alive by gossip, or has just been heard.
+// lives reports whether a store is alive according to gossip or has reported recently.
 func (c *court) lives(d *docket, s hashring.SID) bool {
 	heard, _ := d.speaks(c, s)
 	return heard != nil || c.alive(s)
@@ -88,7 +88,7 @@ func (c *court) callsSilent(d *docket, s hashring.SID, epoch uint64) bool {
 	return false
 }
 
-// everySet tells whether in EVERY set more than half of the stores are so.
+// everySet reports whether the predicate holds for a majority of every set.
 func everySet(cfg *hashring.StrongConfig, is func(hashring.SID) bool) bool {
 	return !slices.ContainsFunc(cfg.Sets, func(set []hashring.SID) bool {
 		n := 0
@@ -101,7 +101,7 @@ func everySet(cfg *hashring.StrongConfig, is func(hashring.SID) bool) bool {
 	})
 }
 
-// candidate for a primary, as it is compared with the others.
+// candidate holds the criteria by which possible primaries are ranked.
 type candidate struct {
 	sid                       hashring.SID
 	stalled, deposed, leaving int // 0 or 1
@@ -109,10 +109,10 @@ type candidate struct {
 	led                       int
 }
 
-// choose names the best of some stores: one whose disk did not hang lately, not the one
-// that is deposed, not one that is to leave; then the one whose log goes farthest among
-// those heard; then the one that leads least. prefer is taken for as far as the best until
-// it has said otherwise. Who has forgotten something cannot lead (S6), so it is not named.
+// choose returns the best primary among the given stores. In order of priority it prefers a store that has
+// not stalled recently, is not the deposed one, is not draining, reported the most advanced log, and leads
+// the fewest partitions. prefer is assumed to have the best log unless it reported otherwise. A store that
+// may have lost data cannot lead (S6) and is never chosen.
 func (c *court) choose(d *docket, from []hashring.SID, deposed, prefer hashring.SID) (hashring.SID, bool) {
 	var best candidate
 	found := false
@@ -161,7 +161,7 @@ func bit(is bool) int {
 	return 0
 }
 
-// speaks gives what a store said lately, and whether it may be full.
+// recentReport returns a store's valid report, if any, and whether the store may be full.
 func (d *docket) speaks(c *court, sid hashring.SID) (heard *voice, full bool) {
 	for i := range d.heard {
 		if v := &d.heard[i]; v.from == sid && c.fresh(c.now, v.at) {
@@ -202,7 +202,7 @@ func (c *court) name(sid hashring.SID) {
 	c.led[sid]++
 }
 
-// ordered gives the target of an operator's move that can be made now.
+// operatorMove returns the target of an operator's move, if the move can be made now.
 func (c *court) ordered(d *docket, p uint32, part *hashring.Partition) (hashring.SID, bool) {
 	o := &d.move
 	switch {
@@ -218,8 +218,8 @@ func (c *court) ordered(d *docket, p uint32, part *hashring.Partition) (hashring
 	return o.to, true
 }
 
-// CheckMove tells why the store to cannot be made primary of p; nil when it can, and
-// when it is already. For its error class see hashring.Refusal.
+// CheckMove returns an error unless the given store is, or can become, the primary of p. See
+// hashring.Refusal for the error's class.
 func CheckMove(st *hashring.State, p uint32, to hashring.SID) error {
 	if int(p) >= len(st.Partitions) || st.Partitions[p].Strong == nil {
 		return fmt.Errorf("%w: partition %d has no strong configuration", hashring.ErrInvalid, p)

@@ -38,7 +38,7 @@ func TestTwoJudges(t *testing.T) {
 	})
 }
 
-// tick is a step of the courtroom.
+// tick is the length of one step.
 const tick = 50 * time.Millisecond
 
 type courtroom struct {

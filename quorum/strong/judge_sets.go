@@ -7,8 +7,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// sets brings a partition's sets to its replica list, one step at a time: the stores that
-// are missing learn the log first, then both sets count, then only the new one does.
+// sets returns the next step that brings a partition's members in line with its replica list. Missing
+// stores first become learners, then both sets count, then only the new one.
 func (c *court) sets(d *docket, part *hashring.Partition) (finding, bool) {
 	cfg := part.Strong
 	if len(cfg.Sets) == 2 {
@@ -32,8 +32,8 @@ func (c *court) sets(d *docket, part *hashring.Partition) (finding, bool) {
 	return finding{hashring.StrongChange{Kind: hashring.StrongJoint, Stores: next}, toJoin}, true
 }
 
-// settle ends a joint configuration: T3 once it is active, T4 if it hangs or a store of
-// the new set has gone. Both keep the primary where they can.
+// settle ends a joint configuration: by T3 once it is active, or by T4 if it times out or a new member is
+// out of service. Both keep the primary if possible.
 func (c *court) settle(d *docket, part *hashring.Partition) (finding, bool) {
 	cfg := part.Strong
 	kind, set := hashring.StrongSettle, cfg.Sets[1]
@@ -58,9 +58,9 @@ func (c *court) settle(d *docket, part *hashring.Partition) (finding, bool) {
 	return finding{change, toSettle}, true
 }
 
-// missing are the stores of the list that should learn, sorted: in no set, not lost, and
-// up. A list
-// of an even number that is about to grow is waited for: a set of two stands no loss.
+// missing returns, sorted, the owners that should be learners: those that are up, not members and not
+// lost. It returns none while a list of even length is about to grow, because a set of two tolerates no
+// failure.
 func (c *court) missing(part *hashring.Partition) (out []hashring.SID) {
 	set := part.Strong.Sets[0]
 	if n := len(part.Replicas); n > len(set) && n%2 == 0 && n < c.st.Replicas && c.grows(part) {
@@ -78,16 +78,16 @@ func (c *court) missing(part *hashring.Partition) (out []hashring.SID) {
 	return out
 }
 
-// grows tells whether there is a live store that the list can take.
+// grows reports whether there is a live store that could be added to the replica list.
 func (c *court) grows(part *hashring.Partition) bool {
 	return slices.ContainsFunc(c.st.Stores, func(s hashring.Store) bool {
 		return s.State == hashring.StoreUp && !slices.Contains(part.Replicas, s.SID) && c.alive(s.SID)
 	})
 }
 
-// nextSet is V' of T2 if it may come now: what the set and the list have in common, and
-// the learners that are ready; every live learner must be. Stores that leave the set stay
-// as long as their places are not taken, so that it never gets shorter than the list.
+// nextSet returns V' for T2, and whether to propose it now. V' has the owners that are members or ready
+// learners; every live learner must be ready. Departing members stay until they are replaced, so that the
+// set does not shrink below the length of the list.
 func (c *court) nextSet(d *docket, part *hashring.Partition, missing []hashring.SID) ([]hashring.SID, bool) {
 	set := part.Strong.Sets[0]
 	var next []hashring.SID
@@ -107,14 +107,14 @@ func (c *court) nextSet(d *docket, part *hashring.Partition, missing []hashring.
 	return next, !sameStores(next, set)
 }
 
-// ready tells whether the primary of this epoch says that a learner keeps up.
+// ready reports whether the current primary has reported that a learner is keeping up.
 func (c *court) ready(d *docket, part *hashring.Partition, sid hashring.SID) bool {
 	return slices.ContainsFunc(d.ready, func(o order) bool {
 		return o.to == sid && o.by == part.Primary && o.epoch == part.Strong.Epoch && c.fresh(c.now, o.at)
 	})
 }
 
-// mayLearn tells whether another partition may have learners.
+// mayLearn reports whether one more partition may have learners, and counts it if so.
 func (c *court) mayLearn() bool {
 	if c.busy < 0 {
 		c.busy = 0

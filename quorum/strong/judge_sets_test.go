@@ -155,8 +155,8 @@ func (b *bench) filled(name string) {
 	b.apply(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}}})
 }
 
-// After a forced recovery the others learn anew, but for those that may hold what is not
-// committed any more.
+// After a forced recovery the other owners become learners, except those that may hold entries that are no
+// longer committed.
 func TestJudgeLeavesLostStoresOut(t *testing.T) {
 	b := newBench(t, 1, 3, "abc")
 	b.lead("a")

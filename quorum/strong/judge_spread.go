@@ -7,24 +7,23 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Who restarts loses its primaries, and after a rolling restart the node that was last
-// leads nothing. So they are handed back, gently: a primary whose store leads at least two
-// partitions more than a member that has its whole log says Spare, and once nothing has
-// failed for JudgeOptions.Quiet the judge moves a batch of them a second. Each move
-// brings the two stores nearer to each other, so it ends.
+// A store that restarts loses its primaries, so after a rolling restart the last node leads nothing. To
+// restore the balance, a primary reports Spare if an up-to-date member leads at least two partitions
+// fewer. Once nothing has failed for Options.Quiet, the controller moves one batch per second. Each move
+// narrows the gap between two stores, so spreading terminates.
 
-// spreadGap is how many partitions more a store must lead than the one that one of them
-// goes to. One would let them go to and fro.
+// spreadGap is the smallest difference in partitions led that justifies a move. With a gap of one,
+// primaries would move back and forth.
 const spreadGap = 2
 
-// spreadEvery is the least time between two batches. Each is one ring change.
+// spreadEvery is the minimum time between two batches. Each is one ring change.
 const spreadEvery = time.Second
 
-// SpreadBatch is how many primaries are handed back at once. A hand-over pauses its
-// partition, so a batch affects a sixteenth of the keys however many partitions there are.
+// SpreadBatch returns how many Spare reports are acted on at once. A handover pauses its partition, so a
+// batch is limited to about a sixteenth of the keys.
 func SpreadBatch(partitions int) int { return max(4, partitions/16) }
 
-// spread gives the store that a partition is handed to so that primaries are even.
+// spread returns the store that should take over a partition to balance the primaries, if any.
 func (c *court) spread(d *docket, p uint32, part *hashring.Partition) (hashring.SID, bool) {
 	o, cfg := &d.spare, part.Strong
 	earliest := max(c.unrest+c.opts.Quiet, c.spreadAt)
@@ -48,5 +47,5 @@ func (c *court) spread(d *docket, p uint32, part *hashring.Partition) (hashring.
 	return o.to, true
 }
 
-// restless takes note that something fails or moves by other hands than spread's.
+// noteDisruption records a failure, or a change that spreading did not make.
 func (j *Judge) restless(now time.Duration) { j.unrest = max(j.unrest, now) }

@@ -31,9 +31,8 @@ func (b *bench) led() map[hashring.SID]int {
 	return led
 }
 
-// However primaries lie, they are spread: not before all has been quiet, a few in a
-// second, each move of use, none to a store that is not well, and at the end nobody leads
-// two more than another member of its sets.
+// Any distribution of primaries is spread, after a quiet period, at a bounded rate and without useless
+// moves. In the end no store leads two partitions more than another member of its sets.
 func TestJudgeSpreads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := "abcde"[:rapid.IntRange(2, 5).Draw(t, "stores")]

@@ -34,7 +34,7 @@ func TestJudgeActivates(t *testing.T) {
 	b.want("active already", "")
 }
 
-// T1 needs a majority of EVERY set, of the present epoch, of now.
+// T1 needs recent reports about the current epoch from a majority of every set.
 func TestJudgeCountsSilence(t *testing.T) {
 	for name, c := range map[string]struct {
 		said  string // who calls the primary, a, silent
@@ -79,8 +79,8 @@ func TestJudgeCountsSilence(t *testing.T) {
 	}
 }
 
-// Who is named. Partition 0 is led by a; words say "b7": b's log goes to 1.7, "b7!": and
-// it has forgotten something, "b2.7": to 2.7.
+// Store a leads partition 0. In heard, "b7" means that b's log ends at 1.7, "b2.7" that it ends at 2.7,
+// and "b7!" that b has also lost data.
 func TestJudgeChooses(t *testing.T) {
 	for name, c := range map[string]struct {
 		heard, dead string
@@ -180,7 +180,7 @@ func TestJudgeLeavesHangingDisksOut(t *testing.T) {
 	clear(b.j.suspects) // b has lived all the time, and was called silent
 	fail()
 	b.want("after it", fmt.Sprintf("%d:primary a", p))
-	// Nobody else can be named: c's word is of a store that has forgotten.
+	// There is no other candidate: c reports that it has lost data.
 	b.say(0, Stalled, "a", "")
 	b.wait(sayAgain)
 	b.word(Word{Partition: uint32(p), Kind: Silent, From: sidOf("a"), Last: Position{1, 10}, Full: true})
@@ -190,8 +190,8 @@ func TestJudgeLeavesHangingDisksOut(t *testing.T) {
 	b.want("nobody else", fmt.Sprintf("%d:primary a", p))
 }
 
-// F41: a node with 1,000 primaries dies. All are named anew within a second, in commands
-// that fit, never faster than the rate allows.
+// F41: a node with 1,000 primaries dies. All are replaced within a second, within the limits on command
+// size and rate.
 func TestJudgeBoundsFailovers(t *testing.T) {
 	b := newBench(t, 4000, 3, "abcd")
 	var lost []uint32
@@ -352,7 +352,7 @@ func TestJudgeMoves(t *testing.T) {
 	}
 }
 
-// What garbage may come costs a bounded memory, and whatever is found fits a command.
+// Garbage reports use bounded memory, and the changes always fit in a command.
 func TestJudgeIsBounded(t *testing.T) {
 	b := newBench(t, 4, 3, "abc")
 	for i := range 5000 {

@@ -9,25 +9,25 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// phase of a primary's way into its epoch (3.2).
+// phase is how far a primary has come in entering its epoch (3.2).
 type phase uint8
 
 const (
 	sealing phase = iota // collecting promises and attestations
-	pulling              // another store's log goes further
+	pulling              // fetching entries from a more advanced log
 	leading              // the barrier is in the log; active once it is committed
 )
 
 func (p phase) String() string { return [...]string{"sealing", "pulling", "leading", "?"}[p&3] }
 
-// lead is the role of the primary in one epoch. It dies with the process.
+// lead is the state of the primary in one epoch. It does not survive a restart.
 type lead struct {
 	epoch  uint64
 	phase  phase
 	seals  []attested
-	sentAt time.Duration // seals, or the last pull
+	sentAt time.Duration // when the seals or the last pull were sent
 
-	best    attested // pulling
+	best    attested // the log to pull from
 	after   uint64
 	tries   int
 	pullNow bool
@@ -35,21 +35,20 @@ type lead struct {
 	barrier  uint64
 	active   bool // the barrier is committed
 	toldAt   time.Duration
-	beatAt   time.Duration // learners are judged at it
-	commitAt time.Duration // of the oldest commit that was not told yet
-	// The last scrub because somebody differs: when, and the number of those before.
+	beatAt   time.Duration // when the learners were last checked
+	commitAt time.Duration // time of the oldest commit not yet announced
+	// The last scrub caused by a differing follower: when it began, and how many scrubs preceded it.
 	doubtAt    time.Duration
 	doubtScrub uint64
-	strayAt    time.Duration // when a follower was first off by what the scrubs here had found
+	strayAt    time.Duration // when a follower's offset first contradicted trust.correction
 	peers      []*peer
-	// When the role began, who was heard in it and when, when that was last looked at.
+	// For the isolation check: when leading began, when the check last ran, and which stores were heard.
 	began, listenAt time.Duration
 	heard           []hearing
 
 	pend  []pending // sequenced operations, by index
-	waits []waiter  // what needs a confirmation round
-	// Rounds: all up to done are confirmed, up to round sent. wanted: somebody waits
-	// for the next one.
+	waits []waiter  // requests that need a confirmation round
+	// Rounds are sent up to round and confirmed up to done. wanted: a request is waiting for the next one.
 	round, done uint64
 	roundAt     time.Duration
 	wanted      bool
@@ -62,8 +61,7 @@ type attested struct {
 	last Position
 }
 
-// Configure takes the partition's configuration from a newer ring state. Older ones
-// are ignored: copies never regress.
+// Configure sets the partition's configuration from the ring state. It ignores older epochs.
 func (r *Replica) Configure(cfg Config) {
 	if cfg.Epoch == r.cfg.Epoch && cfg.Epoch > 0 {
 		assert.That(cfg.same(&r.cfg), "S1", "two configurations of epoch %d", cfg.Epoch)
@@ -81,7 +79,7 @@ func (r *Replica) Configure(cfg Config) {
 	if r.lead != nil {
 		r.depose()
 	}
-	if cfg.Incarnation != r.cfg.Incarnation { // T5: what was committed may be so no more
+	if cfg.Incarnation != r.cfg.Incarnation { // T5: committed entries may be lost
 		r.forsake()
 	}
 	r.cfg, r.members = cfg, cfg.Members()
@@ -92,25 +90,24 @@ func (r *Replica) Configure(cfg Config) {
 	switch {
 	case cfg.Primary != r.self || r.hard.Promised > cfg.Epoch:
 	case r.suspect, r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads), r.hard.Promised == cfg.Epoch && !plant.Is(plant.StrongRestartLeads):
-		r.forfeit = true // S3: this store may have led the epoch in a former life
+		r.forfeit = true // S3: this store may have led the epoch before a restart
 	default:
 		r.beginEpoch()
 	}
 }
 
-// leave: a store that is no longer to hold the partition keeps its promise for ever,
-// or a late Append could complete an old majority; its data may go once the new
-// configuration stands. Only then if it has promised nothing above it: a store that
-// came back in a later epoch, acked there, and knows an old ring state (it restarted,
-// say) would drop what it acked.
+// leave handles this store's removal from the partition. The store keeps its promise forever, or a late
+// Append could complete an old majority. It drops its data once the new configuration is active, unless it
+// has promised a later epoch: it may have rejoined and acked entries there, and be seeing an old ring
+// state after a restart.
 func (r *Replica) leave() {
 	if r.cfg.Holds(r.self) {
 		return
 	}
 	r.forsake()
 	if r.hard.Promised < r.cfg.Epoch {
-		// What it has lent counts in no set of this epoch, nor was this epoch's way here
-		// open while a lease stood (S11): that is with the others.
+		// Its lease counts in no set of this epoch. The members make sure that the epoch cannot begin
+		// while a lease is held (S11).
 		r.lentUntil = 0
 		r.promise(r.cfg.Epoch)
 	}
@@ -128,15 +125,15 @@ func (r *Replica) leave() {
 	}
 }
 
-// beginEpoch seals (3.2). This store promises first of all, unless what it promised is
-// lent still: no entry of the epoch can exist before that promise is durable, so a crash
-// before it may begin again.
+// beginEpoch starts sealing (3.2). This store promises first, unless it must wait for a lease to expire.
+// No entry of the epoch can exist before that promise is durable, so after an earlier crash the store may
+// start over.
 func (r *Replica) beginEpoch() {
 	r.promiseOwn()
 	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.opts.Retry, began: r.now.Mono, listenAt: r.now.Mono}
 }
 
-// promiseOwn promises the epoch that this store is to lead; false: it has to wait.
+// promiseOwn promises the epoch that this store is to lead. It returns false if it must wait for a lease.
 func (r *Replica) promiseOwn() bool {
 	if r.hard.Promised >= r.cfg.Epoch {
 		return true
@@ -171,7 +168,7 @@ func (l *lead) sealed(s hashring.SID) bool {
 	return slices.ContainsFunc(l.seals, func(a attested) bool { return a.from == s && a.full })
 }
 
-// onNak: somebody has promised more than this store's epoch.
+// onNak handles a refusal by a store that has promised a later epoch.
 func (r *Replica) onNak(m *Message) {
 	if m.Promised > r.cfg.Epoch {
 		r.wantRing(m.Promised)
@@ -181,7 +178,7 @@ func (r *Replica) onNak(m *Message) {
 	}
 }
 
-// progress moves a primary that does not lead yet.
+// progress drives the sealing phase.
 func (r *Replica) progress() {
 	l := r.lead
 	if l == nil || l.phase != sealing {
@@ -204,8 +201,8 @@ func (r *Replica) progress() {
 	}
 }
 
-// judge finds the log that goes furthest among those of the majorities: it holds all
-// that was ever committed. A stale store never leads.
+// chooseLog picks the most advanced of the attested logs, which holds every committed entry. If that is
+// another store's, this one pulls from it before leading.
 func (r *Replica) judge() {
 	l := r.lead
 	l.best = attested{r.self, true, r.log.last()}
@@ -226,10 +223,10 @@ func (r *Replica) judge() {
 	l.after = min(r.log.lastIndex(), l.best.last.Index)
 }
 
-// pullTries without an answer, and another majority is looked for: the best store may be gone.
+// pullTries is the number of unanswered pulls after which the primary seals again: the source may be dead.
 const pullTries = 4
 
-// pull asks the best store for what is missing here.
+// pull asks the store with the best log for the missing entries.
 func (r *Replica) pull() {
 	l := r.lead
 	if l == nil || l.phase != pulling {
@@ -249,34 +246,33 @@ func (r *Replica) pull() {
 	r.send(l.best.from, &Message{Kind: MsgPull, Epoch: l.epoch, Prev: Position{0, l.after}})
 }
 
-// onPullReply takes a slice of the best store's log.
+// onPullReply appends a slice of the best log.
 func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 	l := r.lead
 	if l == nil || m.Epoch != l.epoch || l.phase != pulling || from != l.best.from || m.Prev.Index != l.after {
 		return
 	}
 	if m.Gone {
-		// This store lacks more than the other's log still has. It is no primary; the
-		// other one is.
+		// The other store has already cut the entries that this one lacks, so it should lead instead.
 		r.propose(AskOut, from)
 		r.stepDown()
 		r.forfeit = true
 		return
 	}
 	if at := r.log.epochAt(l.after); at != m.Prev.Epoch && l.after > r.hard.Commit {
-		l.after, l.tries, l.pullNow = r.hard.Commit, 0, true // all that is committed fits
+		l.after, l.tries, l.pullNow = r.hard.Commit, 0, true // committed entries always match
 		return
 	}
 	assert.That(r.log.epochAt(l.after) == m.Prev.Epoch, "S4", "commit %d is of epoch %d here, %d at %s", l.after, r.log.epochAt(l.after), m.Prev.Epoch, from.Short())
 	if len(m.Entries) == 0 {
-		return // it cannot read them: it is asked again, and not for long
+		return // it cannot read them; retry up to pullTries times
 	}
 	r.accept(m.Prev, m.Entries)
 	l.after += uint64(len(m.Entries))
 	l.tries, l.pullNow = 0, true
 	if l.after >= l.best.last.Index {
 		assert.That(r.log.last() == l.best.last, "S6", "pulled to %v, not %v", r.log.last(), l.best.last)
-		l.phase, l.sentAt = sealing, r.now.Mono // once it is synced, this store attests it itself
+		l.phase, l.sentAt = sealing, r.now.Mono // attest the local log once it is synced
 	}
 }
 
@@ -295,11 +291,11 @@ func (r *Replica) takeLead() {
 	r.sequence(&Entry{Kind: Barrier})
 }
 
-// assertSealed is S6.
+// assertSealed checks S6.
 func (r *Replica) assertSealed() {
 	l := r.lead
 	if plant.Is(plant.StrongOneSetSeals) || plant.Is(plant.StrongNoPull) || plant.Is(plant.StrongLongestLog) {
-		return // the consequences are what is looked for
+		return // the tests must catch these bugs by their consequences
 	}
 	assert.That(r.cfg.majority(l.sealed), "S6", "leading epoch %d without majorities", l.epoch)
 	for _, a := range l.seals {
@@ -307,7 +303,7 @@ func (r *Replica) assertSealed() {
 	}
 }
 
-// sequence gives an entry its place and time.
+// sequence gives an entry its position and time, and appends it.
 func (r *Replica) sequence(e *Entry) {
 	l := r.lead
 	assert.That(l != nil && l.phase == leading && l.epoch == r.hard.Promised, "S3", "an entry without the role")
@@ -321,8 +317,8 @@ func (r *Replica) sequence(e *Entry) {
 	r.append(e)
 }
 
-// advance raises the commit index: to where in every set a majority has synced, and
-// only up to an entry of this epoch (S5).
+// advance raises the commit index to the last entry that a majority of every set has synced, provided that
+// entry is from this epoch (S5).
 func (r *Replica) advance() {
 	l := r.lead
 	if l == nil || l.phase != leading {
@@ -348,7 +344,7 @@ func (r *Replica) advance() {
 	}
 }
 
-// match is how far each store of a set has the log durably, as far as it counts.
+// match returns a function that gives each store's durable index, or 0 if the store does not count.
 func (l *lead) match(r *Replica) func(hashring.SID) uint64 {
 	return func(s hashring.SID) uint64 {
 		if s == r.self {
@@ -364,14 +360,14 @@ func (l *lead) match(r *Replica) func(hashring.SID) uint64 {
 	}
 }
 
-// propose says something to the Raft group.
+// propose queues a report for the failover controller.
 func (r *Replica) propose(kind ProposalKind, prefer hashring.SID) {
 	r.out.Proposals = append(r.out.Proposals, Proposal{Kind: kind, Epoch: r.cfg.Epoch, Prefer: prefer,
 		Last: Position{r.log.epochAt(r.durable), r.durable}, Full: r.fit()})
 }
 
-// watch looks at what should not last: a silent primary, an epoch that is not activated,
-// a role that cannot be taken, a disk that hangs.
+// watch reports what the failover controller must act on: a silent primary, an epoch to activate, a
+// primary that cannot lead, a stalled disk, a ready learner.
 func (r *Replica) watch() {
 	l := r.lead
 	switch {
@@ -394,8 +390,8 @@ func (r *Replica) watch() {
 	r.watchLearners()
 }
 
-// watchDisk looks at the age of the oldest batch. A member says that its disk hangs
-// whatever its role is, so that it is not named; a primary gives up.
+// watchDisk checks the age of the oldest unsynced batch. Any replica reports a stalled disk, so that it is
+// not chosen as primary. A primary also resigns.
 func (r *Replica) watchDisk() {
 	if len(r.marks) == 0 || !r.due(r.marks[0].at, r.opts.Disk) {
 		return
@@ -408,7 +404,7 @@ func (r *Replica) watchDisk() {
 	}
 }
 
-// watchLearners tells when a learner has kept up.
+// watchLearners reports the learners that are keeping up.
 func (r *Replica) watchLearners() {
 	l := r.lead
 	if l == nil || !l.active || len(r.cfg.Learners) == 0 || !r.due(beat(l.beatAt, r.opts.Heartbeat), 0) {
@@ -425,7 +421,8 @@ func (r *Replica) watchLearners() {
 			p.streak = 0
 		}
 		p.beatCommit = r.hard.Commit
-		// The first run compared with nothing. And what it has learned must be right.
+		// The first check had no baseline. A majority must also agree with the values that the learner
+		// copied.
 		if p.streak > caughtUpRuns && r.cfg.majority(r.offBy(0)) {
 			r.propose(LearnerReady, p.sid)
 		}

@@ -8,35 +8,32 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A lease (3.4, S11) lets the primary answer reads without asking anybody. Each Append
-// asks for one; a store that acks it lends its promise: for Options.Lease from then on it
-// promises no later epoch. As long as in every set a majority has lent theirs, no later
-// epoch can be sealed, so nothing is committed that this primary does not know of. Where
-// there is no such majority a lease read is a leader read.
+// A lease (3.4, S11) lets the primary answer reads without a round trip. Each Append asks for one. A store
+// that acks it "lends" its promise: it promises no later epoch for Options.Lease. While a majority of
+// every set lends, no later epoch can be sealed, so nothing is committed without this primary. Without
+// such a majority, a lease read is a leader read.
 //
-// The lender measures by Now.Mono: if that stands still while the machine is suspended, it
-// only lends for longer. The primary measures by Now.Boot, which must not stand still, and
-// from when it asked, not from when it was answered.
+// The lender measures with Now.Mono: if that stops during a suspend, it only lends for longer. The primary
+// measures with Now.Boot, which must not stop, and from the request rather than the reply.
 
-// Two clocks of a partition's stores may drift apart by one part in leaseDrift: the primary
-// counts that much less than it was lent. Crystals are off by a ten-thousandth, and a
-// clock that is being corrected by a two-thousandth.
+// Clocks may drift apart by one part in leaseDrift, so the primary shortens each lease by that much.
+// Crystals drift by 1/10,000, and a clock that is being slewed by 1/2,000.
 const leaseDrift = 10
 
-// LeaseLeast and LeaseMost bound Options.Lease. Heartbeats of an idle partition, at most
-// 375 ms apart, must renew it in time; and a failover that waits for what a dead primary was
-// lent must not be taken for one that hangs (JudgeOptions.Stuck).
+// LeaseLeast and LeaseMost bound Options.Lease. An idle partition's heartbeats, at most 375 ms apart, must
+// renew the lease in time. A failover that waits out a dead primary's lease must not look stuck
+// (failover.Options.Stuck).
 const (
 	LeaseLeast = 500 * time.Millisecond
 	LeaseMost  = 2 * time.Second
 )
 
-// lends tells that the promise is lent: it must not rise.
+// lends reports whether a lease currently forbids promising a later epoch.
 func (r *Replica) lends() bool { return r.now.Mono < r.lentUntil }
 
-// lend answers an Append's wish. Nothing is lent before it is durable for how long at most:
-// a store that starts anew keeps to what its former life may have lent. Nor to a primary
-// that is known to be deposed: it would never end.
+// lend grants the lease that an Append asks for. The maximum duration must be durable first, so that the
+// store honors the lease after a restart. A primary known to be deposed gets none, or it could block its
+// successor forever.
 func (r *Replica) lend(m, ack *Message) {
 	if m.Asked == 0 || r.opts.Lease == 0 || r.suspect || m.Epoch < max(r.cfg.Epoch, r.newest) {
 		return
@@ -51,14 +48,14 @@ func (r *Replica) lend(m, ack *Message) {
 	ack.Asked, ack.Lease = m.Asked, r.opts.Lease
 }
 
-// heldSeal is the seal that waits until the promise may rise.
+// deferredSeal is a seal that waits for a lease to expire.
 type heldSeal struct {
 	from hashring.SID
 	m    *Message
 }
 
-// hold: a later epoch's message while the promise is lent. The primary of that epoch
-// sends all of it again, but it shall not have to wait for that with its seal.
+// deferSeal handles a later epoch's message while a lease is in force. The new primary resends all
+// messages, but keeping its seal saves it a retry interval.
 func (r *Replica) hold(from hashring.SID, m *Message) {
 	r.heardAt = r.now.Mono
 	if m.Kind == MsgSeal && (r.held.m == nil || m.Epoch >= r.held.m.Epoch) {
@@ -66,7 +63,7 @@ func (r *Replica) hold(from hashring.SID, m *Message) {
 	}
 }
 
-// unhold answers the seal that waited.
+// resumeSeal answers the deferred seal once the lease has expired.
 func (r *Replica) unhold() {
 	if r.held.m == nil {
 		return
@@ -80,21 +77,21 @@ func (r *Replica) unhold() {
 	r.Receive(h.from, h.m)
 }
 
-// onRelease: the primary of the promised epoch has no use for its lease any more.
+// onRelease ends the lease early at the primary's request.
 func (r *Replica) onRelease(m *Message) {
 	if m.Epoch == r.hard.Promised {
 		r.lentUntil = 0
 	}
 }
 
-// assertLent is S11.
+// assertLent checks S11.
 func (r *Replica) assertLent(epoch uint64) {
 	if r.lends() {
 		assert.Fail("S11", "promise %d, %d is lent for %v", epoch, r.hard.Promised, r.lentUntil-r.now.Mono)
 	}
 }
 
-// leaseAsked is what an Append of now asks by; 0: it does not.
+// leaseAsked returns Message.Asked for an Append sent now, or 0 if no lease is wanted.
 func (r *Replica) leaseAsked() time.Duration {
 	if r.opts.Lease == 0 || r.handing {
 		return 0
@@ -112,7 +109,7 @@ func (r *Replica) leaseClock() time.Duration {
 	return r.now.Boot
 }
 
-// lent counts what a store has lent to this primary.
+// lent records a lease that a store has granted to this primary.
 func (r *Replica) lent(p *peer, m *Message) {
 	from := m.Asked
 	if plant.Is(plant.StrongLeaseFromReceipt) {
@@ -128,9 +125,8 @@ func (r *Replica) lent(p *peer, m *Message) {
 	p.leased = max(p.leased, from+d)
 }
 
-// leased tells that this primary holds a lease now. All that comes with a step was sent
-// before the step's clock was read, and a step's state is that of one moment: so a lease
-// that is held by that clock was held after the read came in.
+// leased reports whether this primary holds a lease. A step's clock is read after all its inputs have
+// arrived, so a lease that is valid by that clock was valid after the read arrived.
 func (r *Replica) leased() bool {
 	l := r.lead
 	if r.opts.Lease == 0 || !l.active || r.handing && !plant.Is(plant.StrongLeaseKept) {
@@ -146,8 +142,8 @@ func (r *Replica) leased() bool {
 	})
 }
 
-// release gives back what was lent: the role ends, or is about to. First it is not used
-// any more, then the lenders are told, so that the next epoch need not wait for them.
+// release gives up the lease when the primary steps down or is about to. It stops using the lease before
+// the lenders hear of it. The next epoch then need not wait for the expiry.
 func (r *Replica) release() {
 	for _, p := range r.lead.peers {
 		if p.leased == 0 {

@@ -2,43 +2,43 @@ package strong
 
 import "time"
 
-// Options of a replica: patience and bounds. The zero value is right for production.
+// Options holds a replica's timeouts and limits. The zero value is right for production.
 type Options struct {
-	Heartbeat time.Duration // 0: 250 ms. A primary without traffic says that it is there, at multiples of it
-	Retry     time.Duration // 0: 300 ms. After it an unanswered message is sent again
-	Silence   time.Duration // 0: 2 s (Tfail). After it a follower calls its primary silent
-	Disk      time.Duration // 0: 3 s (Tdisk). A primary whose oldest batch is older gives its role up
-	// CommitDelay is how long a new commit index waits for an Append to ride on, 0: 25 ms.
+	Heartbeat time.Duration // 0: 250 ms. An idle primary sends heartbeats at multiples of it
+	Retry     time.Duration // 0: 300 ms. When to resend an unanswered message
+	Silence   time.Duration // 0: 2 s (Tfail). When a follower reports its primary silent
+	Disk      time.Duration // 0: 3 s (Tdisk). A primary resigns if a sync takes longer
+	// CommitDelay is how long a new commit index waits to be piggybacked on an Append. 0: 25 ms.
 	CommitDelay time.Duration
-	Doubt       time.Duration // 0: 30 s. How long a store that differs from the primary waits for it to find that it is the primary
-	Window      time.Duration // 0: 10 min. How long a request id is known
-	// Lease is for how long this store lends its promise to a primary, and asks for the
-	// same as one; LeaseLeast to LeaseMost. 0: never.
+	Doubt       time.Duration // 0: 30 s. Time allowed for a scrub to show which of two differing stores is wrong
+	Window      time.Duration // 0: 10 min. How long a request id is remembered
+	// Lease is the duration of the leases that this store grants and asks for, from LeaseLeast to
+	// LeaseMost. 0: no leases.
 	Lease time.Duration
 
-	LogEntries   int // 0: 8,192. The log is cut behind it though a follower may lack it
+	LogEntries   int // 0: 8,192. A longer log is cut even if a follower still needs it
 	LogBytes     int // 0: 32 MiB. The same in bytes
-	CutEntries   int // 0: 256. Least number of entries to cut at once from a log below cutBytes
+	CutEntries   int // 0: 256. Minimum entries to cut at once from a log below cutBytes
 	CacheBytes   int // 0: 4 MiB. Entries kept in memory although they are applied and synced
 	AppendBytes  int // 0: 256 KiB of entries in a message; always at least one entry
-	InFlight     int // 0: 1,024 entries on their way to a follower
-	FlightBytes  int // 0: 4 MiB of entries on their way to a follower
-	Pending      int // 0: 4,096 operations and reads that wait; more are refused
-	PendingBytes int // 0: 32 MiB of entries that are not applied; more are refused
-	// AloneBytes is the same while no majority has been heard for Silence, 0: 1 MiB. What is
-	// sequenced then only gathers, deadlines or not, and in all partitions at once.
+	InFlight     int // 0: 1,024 unacked entries per follower
+	FlightBytes  int // 0: 4 MiB of unacked entries per follower
+	Pending      int // 0: 4,096 waiting writes and reads; more are refused
+	PendingBytes int // 0: 32 MiB of unapplied entries; more are refused
+	// AloneBytes replaces PendingBytes when no majority has been heard for Silence. 0: 1 MiB. Entries then
+	// pile up regardless of deadlines, in all partitions at once.
 	AloneBytes  int
-	KeyInFlight int // 0: 256 writes of one key that wait; more are refused (429)
+	KeyInFlight int // 0: 256 waiting writes per key; more are refused (429)
 	Apply       int // 0: 1,024 entries applied in one step
-	SliceRows   int // 0: 256 rows of a snapshot's slice
-	SliceBytes  int // 0: 256 KiB of a snapshot's slice
+	SliceRows   int // 0: 256 rows per snapshot slice
+	SliceBytes  int // 0: 256 KiB per snapshot slice
 }
 
-// calmBeat is the time between heartbeats to a store that lacks nothing: a follower misses
-// four before it calls its primary silent.
+// calmBeat returns the heartbeat interval for an up-to-date follower, which misses four heartbeats before
+// it reports the primary silent.
 func (o *Options) calmBeat() time.Duration { return max(o.Heartbeat, o.Silence/4) }
 
-// CalmBeat is at which multiples of time calm messages leave.
+// CalmBeat returns the interval at whose multiples messages with Message.Calm are sent.
 func (o Options) CalmBeat() time.Duration {
 	o = o.filled()
 	return o.calmBeat()
@@ -76,22 +76,20 @@ func (o Options) filled() Options {
 }
 
 const (
-	// stampAhead is how far a request id's stamp may be ahead of the clocks that are known:
-	// ids from the future would be kept for ever.
+	// stampAhead is how far a request id's stamp may be ahead of the known clocks. Ids from the far future
+	// would never expire.
 	stampAhead = time.Hour
-	// pinFor is how long a snapshot's receiver holds the log back after its last ask:
-	// a receiver that is gone must not.
+	// pinFor is how long a snapshot's receiver holds back compaction after its last request.
 	pinFor = 10 * time.Second
-	// pinFactor times the bounds of the log: past it even a snapshot under way starts over.
+	// A log over pinFactor times its limits is cut even if a snapshot must then start over.
 	pinFactor = 4
-	// servingMax is how many slices are read at once: one for each receiver of a
-	// partition, and replicas are few.
+	// servingMax bounds the snapshot slices being read at once. Each receiver needs one.
 	servingMax = 8
-	// caughtUpRuns heartbeats at which a learner had all that was committed at the
-	// heartbeat before: it can keep up (3.5, "twice running").
+	// A learner is ready after caughtUpRuns consecutive heartbeats at which it had everything that was
+	// committed at the previous one (3.5).
 	caughtUpRuns = 2
-	// pollFirst and pollMost bound the wait between two looks of a quorum read at an
-	// entry that is not known to be committed; after polls looks the primary is asked.
+	// pollFirst and pollMax bound the delay between a quorum read's polls of an entry that is not known to
+	// be committed. After polls attempts the read goes to the primary.
 	pollFirst = 2 * time.Millisecond
 	pollMost  = 50 * time.Millisecond
 	polls     = 8

@@ -7,24 +7,23 @@ import (
 	"github.com/quoratedb/quorate/internal/assert"
 )
 
-// log is a partition's log as this replica has staged it: a header of every entry
-// behind base, the entries themselves as long as they are not applied and synced (and
-// some more).
+// log is a partition's log as staged by this replica. It has a header for every entry after base, and
+// keeps the entries themselves at least until they are applied and synced.
 type log struct {
 	base  Position
 	head  []Header // of the entries base.Index+1, +2, ...
 	tail  []*Entry // the newest of them
 	bytes int      // of all entries
 	kept  int      // bytes of tail
-	open  int      // bytes of what is not applied
+	open  int      // bytes of unapplied entries
 
-	// What is not applied, by bucket and key and by request id; nil until somebody looks
-	// for it (find): a follower that is only a follower has no use for it.
+	// Indexes of the unapplied entries by key and by request id. They are nil until buildIndex is called,
+	// since most followers never need them.
 	newest map[string]keyInLog
 	ids    map[RequestID]uint64
 }
 
-// keyInLog is what of a key is in the log and not applied: the newest effect, and how many.
+// keyInLog describes a key's unapplied effects: the index of the newest, and their number.
 type keyInLog struct {
 	index uint64
 	count int
@@ -34,28 +33,28 @@ func newLog(base Position) log {
 	return log{base: base}
 }
 
-// keyRoom holds nearly every key: looking one up allocates nothing.
+// keyBufSize fits nearly every key, so that lookups do not allocate.
 const keyRoom = 128
 
 func appendKey(room []byte, b hashring.BucketID, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(room, uint64(b)), key...)
 }
 
-// find makes what is behind applied findable, from now on.
+// buildIndex indexes the entries after applied, and those appended from now on.
 func (l *log) find(applied uint64) {
 	if l.newest != nil {
 		return
 	}
 	l.newest, l.ids = make(map[string]keyInLog), make(map[RequestID]uint64)
 	for n := applied + 1; n <= l.lastIndex(); n++ {
-		l.note(l.cached(n)) // what is not applied is cached
+		l.note(l.cached(n)) // unapplied entries are always cached
 	}
 }
 
-// forget is for who no longer looks.
+// dropIndex undoes buildIndex.
 func (l *log) forget() { l.newest, l.ids = nil, nil }
 
-// of is what is in the log of a key, after find.
+// of looks up a key's unapplied effects. Call buildIndex first.
 func (l *log) of(b hashring.BucketID, key []byte) (keyInLog, bool) {
 	var room [keyRoom]byte
 	k, ok := l.newest[string(appendKey(room[:0], b, key))]
@@ -69,7 +68,7 @@ func (l *log) last() Position {
 	return Position{l.epochAt(i), i}
 }
 
-// epochAt is the epoch of entry i, 0 if it is not known here: cut off, or not there yet.
+// epochAt returns the epoch of entry i, or 0 if the entry was cut or does not exist yet.
 func (l *log) epochAt(i uint64) uint64 {
 	switch {
 	case i == l.base.Index:
@@ -80,7 +79,7 @@ func (l *log) epochAt(i uint64) uint64 {
 	return l.head[i-l.base.Index-1].Epoch
 }
 
-// runStart is the first index of the run of one epoch that i is in.
+// runStart returns the first index in the log that has the same epoch as i.
 func (l *log) runStart(i uint64) uint64 {
 	for i > l.base.Index+1 && l.epochAt(i-1) == l.epochAt(i) {
 		i--
@@ -88,7 +87,7 @@ func (l *log) runStart(i uint64) uint64 {
 	return i
 }
 
-// cached is entry i if it is in memory.
+// cached returns entry i, or nil if it is not in memory.
 func (l *log) cached(i uint64) *Entry {
 	first := l.lastIndex() + 1 - uint64(len(l.tail))
 	if i < first || i > l.lastIndex() {
@@ -101,7 +100,7 @@ func header(e *Entry) Header {
 	return Header{Epoch: e.Epoch, Size: uint32(e.Size()), Tombstone: e.Kind == Effect && e.Value.Tombstone}
 }
 
-// append adds the next entry, not applied.
+// append adds an unapplied entry.
 func (l *log) append(e *Entry) {
 	if last := l.last(); e.Index != last.Index+1 || e.Epoch < last.Epoch {
 		assert.Fail("S4", "entry %v behind %v", e.At(), last)
@@ -120,7 +119,7 @@ func (l *log) hold(e *Entry) {
 	l.kept += e.Size()
 }
 
-// note makes an entry that is not applied findable.
+// note adds an unapplied entry to the indexes.
 func (l *log) note(e *Entry) {
 	if e.Kind == Effect {
 		k := string(appendKey(nil, e.Bucket, e.Key))
@@ -131,7 +130,7 @@ func (l *log) note(e *Entry) {
 	}
 }
 
-// applied forgets that an entry is not applied.
+// applied removes e from the unapplied entries.
 func (l *log) applied(e *Entry) {
 	l.open -= e.Size()
 	if l.newest == nil {
@@ -150,7 +149,7 @@ func (l *log) applied(e *Entry) {
 	}
 }
 
-// cutTail drops the entries at i and behind; those up to appliedTo are applied.
+// cutTail drops the entries from i on. appliedTo is the applied index.
 func (l *log) cutTail(i, appliedTo uint64) {
 	for n := l.lastIndex(); n >= i; n-- {
 		l.bytes -= int(l.head[n-l.base.Index-1].Size)
@@ -162,7 +161,7 @@ func (l *log) cutTail(i, appliedTo uint64) {
 	}
 	l.open = 0
 	for n := appliedTo + 1; n <= l.lastIndex(); n++ {
-		l.open += l.cached(n).Size() // what is not applied is cached
+		l.open += l.cached(n).Size() // unapplied entries are always cached
 	}
 	l.forget()
 }
@@ -179,7 +178,7 @@ func (l *log) cutHead(i uint64) {
 	l.base = Position{epoch, i}
 }
 
-// shed lets go of cached entries from the front as long as it may.
+// shed evicts cached entries from the front while may returns true.
 func (l *log) shed(may func(index uint64) bool) {
 	first, n := l.lastIndex()+1-uint64(len(l.tail)), 0
 	for n < len(l.tail) && may(first+uint64(n)) {

@@ -8,18 +8,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The log's time decides which request ids are still known, and nothing else (3.5). It
-// stands in the log, so that it is the same for every store, and never goes back: what
-// was forgotten by it stays forgotten (S12), however wrong a clock was.
+// The log's time decides which request ids are still remembered, and nothing else (3.5). It is stored in
+// the entries, so all stores agree on it. It never goes back, so an expired id stays expired however wrong
+// a clock was (S12).
 //
-// It must not follow one wrong clock either: a log that is a day ahead takes every request
-// id of a day for expired. So it is the lower median of the members' clocks: the primary's,
-// and those that came with the others' last acks, run on by the primary's monotonic clock.
-// Of a majority with one wrong clock the lower median is at most a right one. Until a
-// majority of every set has shown its clock, the log's time stands still: nothing expires
-// meanwhile, and all that is younger is still known.
+// It must not follow one wrong clock: a log that is a day ahead would reject every id for a day. So it is
+// the lower median of the members' clocks: the primary's, and those from the followers' last acks,
+// advanced by the primary's monotonic clock. In a majority with one wrong clock, the lower median is never
+// ahead of all correct ones. Until the clocks of a majority of every set are known, the log's time stands
+// still and nothing expires.
 
-// logTime is the time that the next entry would be stamped with.
+// logTime returns the timestamp for the next entry.
 func (r *Replica) logTime() int64 {
 	t := r.hard.LogTimeMS
 	if e := r.log.cached(r.log.lastIndex()); e != nil {
@@ -38,14 +37,13 @@ func (r *Replica) logTime() int64 {
 	return max(t, version.Median(clocks.all()))
 }
 
-// latest is the greatest clock of a member that is known here, or the log's time. A request
-// id from beyond it has a stamp that nobody's clock has shown.
+// latest returns the maximum of the members' known clocks and the log's time.
 func (r *Replica) latest() int64 {
 	clocks, _ := r.clocks()
 	return max(r.logTime(), slices.Max(clocks.all()))
 }
 
-// clocks of the members, as far as they are known.
+// clocks holds the members' known wall clocks.
 type clocks struct {
 	n  int
 	at [2 * hashring.MaxReplicas]int64
@@ -53,8 +51,8 @@ type clocks struct {
 
 func (c *clocks) all() []int64 { return c.at[:c.n] }
 
-// clocks gives what the members' clocks show now, the own one always among them, and
-// whether they are those of a majority of every set.
+// clocks returns the members' current clocks, always including this store's, and whether they cover a
+// majority of every set.
 func (r *Replica) clocks() (out clocks, enough bool) {
 	out.at[0], out.n = r.now.WallMS, 1
 	l := r.lead
@@ -73,7 +71,7 @@ func (r *Replica) clocks() (out clocks, enough bool) {
 	})
 }
 
-// showClock takes the clock that an ack came with; 0: its store does not say.
+// recordClock records the wall clock in an ack. 0 means that the ack has none.
 func (r *Replica) showClock(p *peer, wallMS int64) {
 	if wallMS > 0 {
 		p.clock, p.clocked = wallMS-r.now.Mono.Milliseconds(), true

@@ -8,28 +8,28 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// MessageKind of a message between two replicas of one partition.
+// MessageKind is the type of a message between two replicas of a partition.
 type MessageKind uint8
 
-// Beside each what it carries. Every message has Epoch: that of the sender's role or
-// plan in a request, echoed in the reply.
+// The comments list the fields that each kind uses. Every request also carries the sender's Epoch, which
+// the reply echoes.
 const (
 	MsgSeal           MessageKind = 1  // primary: promise my epoch
 	MsgSealAck        MessageKind = 2  // Full, Last, Commit
-	MsgNak            MessageKind = 3  // Promised: above Epoch; the asker's role or plan is over
-	MsgPull           MessageKind = 4  // new primary: Prev.Index: entries behind it
-	MsgPullReply      MessageKind = 5  // Prev: as it stands here; Entries; Last; Gone: cut off already
-	MsgAppend         MessageKind = 6  // Prev, Entries, Commit, Safe, Round; SumAt, Sum: of the sender's values at an index; Differs: yours are wrong; Asked: for a lease
-	MsgAppendAck      MessageKind = 7  // Match, Applied, Full, Round, WallMS, Differs, SumAt, Sum: less the primary's; Asked, Lease: lent for; Reject: Prev.Index of the request, Match: try behind it, no WallMS
+	MsgNak            MessageKind = 3  // Promised: above Epoch, so the requester's epoch is over
+	MsgPull           MessageKind = 4  // new primary: send the entries after Prev.Index
+	MsgPullReply      MessageKind = 5  // Prev: as in my log; Entries; Last; Gone: already cut
+	MsgAppend         MessageKind = 6  // Prev, Entries, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
+	MsgAppendAck      MessageKind = 7  // Match, Applied, Full, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's Prev, Match: retry after it, no WallMS
 	MsgConfirm        MessageKind = 8  // Round
 	MsgConfirmAck     MessageKind = 9  // Round, Full
 	MsgReadIndex      MessageKind = 10 // replica: ID
-	MsgReadIndexReply MessageKind = 11 // ID, Match: the confirmed index; Reject: I am no primary
+	MsgReadIndexReply MessageKind = 11 // ID, Match: the confirmed index; Reject: I am not the primary
 	MsgPeek           MessageKind = 12 // quorum read: ID, Bucket, Key
-	MsgPeekReply      MessageKind = 13 // ID, Full, Promised, Last, Commit, Value: newest of the key, Open: not known to be committed
-	MsgSnapOffer      MessageKind = 14 // Prev: the base of my log, Round, Commit: you are behind it
-	MsgSnapAsk        MessageKind = 15 // Part, Prev: the snapshot began here (zero: begin), After, Match: log: entries behind it
-	MsgSnapReply      MessageKind = 16 // Part, Prev, After, Match echoed; Rows or Entries; Next, More; Commit: applied here; LogTimeMS; Gone: begin again
+	MsgPeekReply      MessageKind = 13 // ID, Full, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
+	MsgSnapOffer      MessageKind = 14 // Prev: the base of my log, which yours does not reach; Round, Commit
+	MsgSnapAsk        MessageKind = 15 // Part, Prev: start of the snapshot (zero: start one), After, Match: for PartLog, send the entries after it
+	MsgSnapReply      MessageKind = 16 // Part, Prev, After, Match echoed; Rows or Entries; Next, More; Commit: my applied index; LogTimeMS; Gone: start over
 	MsgRelease        MessageKind = 17 // primary: the lease of my epoch is over
 	MessageKindCount  MessageKind = 18
 )
@@ -44,7 +44,7 @@ func (k MessageKind) String() string {
 	return "unknown"
 }
 
-// Part of a snapshot.
+// Part identifies a section of a snapshot.
 type Part uint8
 
 // The parts, in the order in which they are pulled.
@@ -54,7 +54,7 @@ const (
 	PartLog                     // entries applied while the first two were read
 )
 
-// Row of a snapshot: a value with its key, or a completion record.
+// Row is one item of a snapshot: a key with its value, or a completion record.
 type Row struct {
 	Bucket hashring.BucketID
 	Key    []byte
@@ -62,7 +62,7 @@ type Row struct {
 	Done   *Completion
 }
 
-// Message is one flat struct for all kinds; which fields a kind carries stands with it.
+// Message is one flat struct for all kinds. The MessageKind constants list the fields of each.
 type Message struct {
 	Kind      MessageKind
 	Epoch     uint64
@@ -80,28 +80,28 @@ type Message struct {
 	Key       []byte
 	Value     *Value
 	Part      Part
-	After     []byte // cursor, opaque but to the storage
+	After     []byte // the storage's opaque cursor
 	Next      []byte
 	Rows      []Row
 	LogTimeMS int64
-	WallMS    int64 // the sender's clock; 0: it does not say
+	WallMS    int64 // the sender's clock; 0: not given
 	SumAt     uint64
 	Sum       uint64
-	Asked     time.Duration // the sender's Now.Boot, if it asks for a lease; echoed by who grants it
-	Lease     time.Duration // for so long from receipt the sender promises no later epoch
-	Differs   bool          // the follower's values are not the primary's
-	Full      bool          // the sender counts: it has forgotten nothing
+	Asked     time.Duration // the primary's Now.Boot if it asks for a lease; echoed in the grant
+	Lease     time.Duration // the sender promises no later epoch for this long after receiving the Append
+	Differs   bool          // the follower's values differ from the primary's
+	Full      bool          // the sender has lost no data, so it counts
 	Reject    bool
 	Open      bool
 	More      bool
 	Gone      bool
-	// Calm: nobody waits for it, nor for its answer, so it may travel with those of other
-	// partitions. Then the driver says here which partition it is of.
+	// Calm marks an idle heartbeat or its ack. No request waits for it, so the driver may batch it with
+	// those of other partitions, and then sets Partition.
 	Calm      bool
 	Partition uint32
 }
 
-// Size is about the bytes of the message as encoded.
+// Size returns the approximate encoded size in bytes.
 func (m *Message) Size() int {
 	n := 64 + len(m.Key) + len(m.After) + len(m.Next) + m.Value.Size()
 	for _, e := range m.Entries {

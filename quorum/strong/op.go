@@ -7,30 +7,28 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// OpKind is what a client wants done to a key.
+// OpKind is the type of a write.
 type OpKind uint8
 
-// The kinds.
 const (
 	OpPut OpKind = iota + 1
 	OpDelete
 	OpIncrement
 )
 
-// MaxMatches bounds the versions of one Condition: a client compares with what it has
-// seen, which is one version, or few.
+// MaxMatches bounds the versions in one Condition. Clients usually give one.
 const MaxMatches = 16
 
-// Condition of a write; zero: none. The versions are alternatives, all else must hold.
+// Condition is the precondition of a write; the zero value always holds. One of the versions must match,
+// and all other fields must hold.
 type Condition struct {
-	IfMatch     Version   // the key holds just this
-	Or          []Version // or one of these; only beside IfMatch, together at most MaxMatches
-	IfPresent   bool      // the key holds something: If-Match: *
-	IfNoneMatch bool      // the key holds nothing: If-None-Match: *
+	IfMatch     Version   // the key has this version
+	Or          []Version // or one of these; requires IfMatch; at most MaxMatches in all
+	IfPresent   bool      // the key exists: If-Match: *
+	IfNoneMatch bool      // the key does not exist: If-None-Match: *
 }
 
-// Holds tells whether a key that holds old may be written; nil is absent, and a
-// tombstone is nothing.
+// Holds reports whether a key with value old may be written. nil and tombstones count as absent.
 func (c *Condition) Holds(old *Value) bool {
 	if !old.Live() {
 		return c.IfMatch.IsZero() && !c.IfPresent
@@ -48,14 +46,14 @@ type Op struct {
 	Sum         uint32
 	Delta       int64 // OpIncrement
 	If          Condition
-	// ID makes repeats of the request act once. Only a request with an id may be sent
-	// again once it may have been sequenced.
+	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
+	// retried.
 	ID       RequestID
 	Deadline time.Duration // in Now.Mono
-	Waiter   any           // comes back with the Reply
+	Waiter   any           // returned in the Reply
 }
 
-// digest tells requests apart that use the same id.
+// digest returns a hash that distinguishes different requests with the same id.
 func (o *Op) digest() uint64 {
 	const prime = 1099511628211 // FNV-1a, 64 bits
 	h := uint64(14695981039346656037)
@@ -94,21 +92,21 @@ func (o *Op) digest() uint64 {
 	return h
 }
 
-// Level of a read.
+// Level is the consistency level of a read.
 type Level uint8
 
 const (
-	// Leader: by the primary, confirmed by a round begun after the read came in.
+	// Leader reads are served by the primary, after a confirmation round that began after they arrived.
 	Leader Level = iota
-	// Validated: by any replica, at an index that the primary has confirmed.
+	// Validated reads are served by any replica, at an index that the primary has confirmed.
 	Validated
-	// Stale: what this replica has applied.
+	// Stale reads return what this replica has applied.
 	Stale
-	// Lease: by the primary, at once if it holds a lease, else as Leader.
+	// Lease reads are served by the primary: at once if it holds a lease, otherwise like Leader reads.
 	Lease
 )
 
-// Read of one key at this replica. (Quorum reads are a QuorumRead.)
+// Read is a read of one key at this replica. See also QuorumRead.
 type Read struct {
 	Level    Level
 	Bucket   hashring.BucketID
@@ -117,7 +115,7 @@ type Read struct {
 	Waiter   any
 }
 
-// Outcome class of a request; closed (3.5).
+// Outcome says whether a request took effect (3.5). The set of values is closed.
 type Outcome uint8
 
 const (
@@ -131,7 +129,7 @@ const (
 
 func (o Outcome) String() string { return [...]string{"none", "ok", "no", "unknown"}[o&3] }
 
-// Code says why.
+// Code is the reason for an Outcome.
 type Code uint8
 
 const (
@@ -139,16 +137,16 @@ const (
 	NotPrimary              // no: this store is not leading; Reply.Primary may be
 	PreconditionFailed      // no: the condition did not hold; Reply.Value is what the key held
 	NotCounter              // no: an increment of something that is not a counter
-	CounterRange            // no: the counter would leave 64 bits
-	IDMismatch              // no: the request id was used for something else
+	CounterRange            // no: the counter would overflow 64 bits
+	IDMismatch              // no: the request id was used for a different request
 	IDStamp                 // no: the request id's stamp is in the future
 	IDExpired               // unknown: the request id's stamp is older than the window
-	Contention              // no: too many writes of this key wait
-	Overloaded              // no: too much waits here
+	Contention              // no: too many writes to this key are waiting
+	Overloaded              // no: too many requests are waiting
 	Timeout                 // the deadline passed: unknown once sequenced, no before
-	PrimaryChanged          // the role was lost meanwhile: unknown once sequenced, no before
-	Corrupt                 // no: a record here cannot be trusted
-	Redirect                // no: a replica that cannot prove itself; ask the primary
+	PrimaryChanged          // the primary stepped down: unknown once sequenced, no before
+	Corrupt                 // no: a local record is damaged
+	Redirect                // no: this replica cannot show that it is current; ask the primary
 	CodeCount
 )
 
@@ -162,19 +160,19 @@ func (c Code) String() string {
 	return "unknown"
 }
 
-// Reply to an Op or a Read.
+// Reply is the answer to an Op or a Read.
 type Reply struct {
 	Waiter  any
 	Outcome Outcome
 	Code    Code
 	Epoch   uint64       // of this store's configuration
-	Primary hashring.SID // with NotPrimary and Redirect: by that configuration
-	Version Version      // of the write; of a refusal: what the key held
-	Count   int64        // OpIncrement: the counter after it
+	Primary hashring.SID // with NotPrimary and Redirect: the primary of that configuration
+	Version Version      // of the write or, in a refusal, of the key's value
+	Count   int64        // OpIncrement: the new value
 	Value   *Value       // reads and refusals; nil: absent. May be a tombstone
 	Applied uint64       // reads: the log index at which Value was read
 	Members int          // writes: stores in the sets
-	Acks    int          // writes: of them, had synced the entry by then
-	Again   bool         // a write done before, by another copy of the request
-	Lease   bool         // a read that was answered by a lease
+	Acks    int          // writes: members that had synced the entry
+	Again   bool         // an earlier copy of the request had already been executed
+	Lease   bool         // the read was served under a lease
 }

@@ -6,13 +6,12 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Storage is the shard's batch and overlay as one partition sees it. Reads are of point
-// records and see every Write staged before, durable or not; an absent row is nil
-// without error. What cannot be trusted is an error, never absent (D4).
+// Storage is one partition's view of the shard's batch and overlay. Reads see every staged Write, durable
+// or not. A missing row is nil without an error; a damaged row is always an error (D4).
 type Storage interface {
-	// Stage adds to the batch of the present step.
+	// Stage adds w to the current step's batch.
 	Stage(w Write)
-	// Entry of the log that is behind Hard.Base.
+	// Entry returns a log entry after Hard.Base.
 	Entry(index uint64) (*Entry, error)
 	Value(generation uint64, b hashring.BucketID, key []byte) (*Value, error)
 	Completion(generation uint64, id RequestID) (*Completion, error)
@@ -24,12 +23,12 @@ type WriteKind uint8
 const (
 	PutHard        WriteKind = iota + 1 // Hard
 	PutEntry                            // Entry
-	CutTail                             // drop log entries at Index and behind
+	CutTail                             // drop log entries from Index on
 	CutHead                             // drop log entries up to Index
 	PutValue                            // Generation, Row: bucket, key, value
 	DropValue                           // Generation, Row: bucket, key
 	PutCompletion                       // Generation, Row: Done
-	Expire                              // Generation: completion records stamped before StampMS may go, at any time
+	Expire                              // Generation: completion records stamped before StampMS may be dropped at any time
 	DropGeneration                      // all values and completion records of Generation
 )
 
@@ -43,24 +42,23 @@ type Write struct {
 	Generation uint64
 	Row        Row
 	StampMS    int64
-	// Lazy: what applying changes. The log holds it, so it may become durable later
-	// than the step's batch: in order with what is lazy, at the latest with the next
-	// write that is not, entries of the log apart. Reads see it at once.
+	// Lazy marks the result of applying an entry. The log can reproduce it, so it may become durable after
+	// the step's batch: in order with other lazy writes, and no later than the next non-lazy write other
+	// than PutEntry. Reads see it at once.
 	Lazy bool
 }
 
-// Send is a message to another replica of the partition. It may leave once batch Gate
-// is durable; 0: at once.
+// Send is a message to another replica. It may be sent once batch Gate is durable, or at once if Gate is
+// 0.
 type Send struct {
 	To   hashring.SID
 	Gate uint64
 	Msg  *Message
 }
 
-// Load asks for a slice of the durable values or completion records of a generation,
-// behind After in the storage's order, at most Rows of them and about Bytes, at least
-// one. It comes back by Loaded. All that is staged when it is asked for, lazy or not, is
-// durable when it is read.
+// Load asks for a slice of a generation's values or completion records, starting after the cursor After:
+// at least one row, at most Rows, and about Bytes. The caller passes the result to Loaded. Everything
+// staged before the Load, lazy or not, must be durable when the slice is read.
 type Load struct {
 	Token      uint64
 	Part       Part
@@ -70,7 +68,7 @@ type Load struct {
 	Bytes      int
 }
 
-// ProposalKind says what is asked of the Raft group.
+// ProposalKind says what a replica reports to the failover controller.
 type ProposalKind uint8
 
 const (
@@ -78,14 +76,14 @@ const (
 	Activate ProposalKind = iota + 1
 	// Silent: the primary of Epoch has not been heard for Options.Silence.
 	Silent
-	// AskOut: the primary of Epoch gives up, for Prefer if that is set.
+	// AskOut: the primary of Epoch asks for a successor, preferably Prefer if set.
 	AskOut
-	// LearnerReady: Prefer has caught up twice running and may enter by T2.
+	// LearnerReady: Prefer has caught up twice in a row and may join by T2.
 	LearnerReady
-	// Stalled: this store's disk hangs; it should lead nothing for a while.
+	// Stalled: this store's disk is stalled, so it should not lead for a while.
 	Stalled
-	// Spare: the primary of Epoch leads more than its share, and Prefer, which leads less,
-	// has its whole log.
+	// Spare: the primary of Epoch leads more than its share of partitions. Prefer leads fewer and has the
+	// whole log.
 	Spare
 )
 
@@ -93,23 +91,23 @@ func (k ProposalKind) String() string {
 	return [...]string{"none", "activate", "silent", "ask_out", "learner_ready", "stalled", "spare", "unknown"}[min(k, 7)]
 }
 
-// Proposal to the Raft group. It is repeated until the configuration changes.
+// Proposal is the replica's part of a Report. It is repeated until the configuration changes.
 type Proposal struct {
 	Kind   ProposalKind
 	Epoch  uint64
 	Prefer hashring.SID
-	Last   Position // where this store's log ends, durably
-	Full   bool     // it may lead: it has forgotten nothing, and its values add up
+	Last   Position // end of this store's durable log
+	Full   bool     // the store may lead: it has lost no data and its values match their sum
 }
 
-// Out is what a step wants done. Its slices are the caller's until Recycle.
+// Out is the output of a step. The caller owns its slices until Recycle.
 type Out struct {
-	Staged    bool // something that is not lazy went into the step's batch
+	Staged    bool // the step staged a non-lazy write
 	Sends     []Send
 	Replies   []Reply // they reveal nothing that could be lost
 	Loads     []Load
 	Proposals []Proposal
-	WantRing  uint64        // fetch the ring state: somebody goes by this epoch of the partition, or by learners unknown here
+	WantRing  uint64        // fetch the ring state: a peer uses this epoch, or knows of newer learners
 	Wake      time.Duration // step again by then if nothing happens; 0: never
 	Err       error         // the storage failed a read: the store is suspect
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// QuorumRead reads one key without the primary (3.4). Any store may run one: it asks
-// all members, and of a majority of every set follows the one whose LOG goes furthest.
-// It never goes by the key's version: the store with the newest log may have dropped a
-// tombstone that others still hold a value under.
+// QuorumRead reads one key without the primary (3.4). Any store may run one. It asks all members, waits
+// for a majority of every set, and uses the reply with the most advanced log. It must not compare the
+// key's versions: the most advanced store may have dropped a tombstone while others still hold the deleted
+// value.
 type QuorumRead struct {
 	cfg      Config
 	members  []hashring.SID
 	read     Read
-	id       uint64 // of the present look
+	id       uint64 // of the current poll
 	replies  []peeked
 	retry    time.Duration
 	askedAt  time.Duration
 	ask      bool
 	look     int
-	again    time.Duration // when to look again, 0: not
+	again    time.Duration // when to poll again; 0: not scheduled
 	newIDs   func() uint64
 	finished bool
 }
@@ -32,23 +32,23 @@ type peeked struct {
 	m    *Message
 }
 
-// ReadStep is what a QuorumRead wants done.
+// ReadStep is the output of QuorumRead.Step.
 type ReadStep struct {
 	Sends []Send
 	Wake  time.Duration
-	Reply *Reply // the end. Redirect: ask the primary
+	Reply *Reply // the result; Redirect means ask the primary
 	// WantRing: a member has promised a newer epoch. Fetch the ring state and begin a
 	// new QuorumRead; this one is over.
 	WantRing uint64
 }
 
-// NewQuorumRead begins a read under the configuration that the coordinator knows.
-// newID gives numbers that this store has never used for a question before.
+// NewQuorumRead starts a read under the coordinator's configuration. newID must return message ids that
+// this store has never used.
 func NewQuorumRead(cfg Config, q Read, opts Options, newID func() uint64) *QuorumRead {
 	return &QuorumRead{cfg: cfg, members: cfg.Members(), read: q, retry: opts.filled().Retry, newIDs: newID, ask: true}
 }
 
-// Receive takes an answer of a member.
+// Receive records a member's reply.
 func (q *QuorumRead) Receive(from hashring.SID, m *Message) {
 	if m.Kind != MsgPeekReply || m.ID != q.id || slices.ContainsFunc(q.replies, func(p peeked) bool { return p.from == from }) {
 		return
@@ -56,7 +56,7 @@ func (q *QuorumRead) Receive(from hashring.SID, m *Message) {
 	q.replies = append(q.replies, peeked{from, m})
 }
 
-// Step draws the conclusions. Call it after NewQuorumRead, Receive, and at Wake.
+// Step advances the read. Call it after NewQuorumRead, after Receive, and at Wake.
 func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 	if q.finished {
 		return out
@@ -70,7 +70,7 @@ func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 		q.again, q.ask = 0, true
 	}
 	switch {
-	case q.ask: // a new look: nothing of an older one counts
+	case q.ask: // a new poll discards earlier replies
 		q.id, q.replies, q.ask, q.askedAt = q.newIDs(), nil, false, now
 		q.askMissing(&out)
 	case q.again == 0 && now >= q.askedAt+q.retry:
@@ -84,7 +84,7 @@ func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 	return out
 }
 
-// askMissing asks the members that have not answered this look.
+// askMissing asks the members that have not answered this poll.
 func (q *QuorumRead) askMissing(out *ReadStep) {
 	for _, s := range q.members {
 		if q.reply(s) == nil {
@@ -102,7 +102,7 @@ func (q *QuorumRead) reply(s hashring.SID) *Message {
 	return nil
 }
 
-// conclude looks at the answers of this look.
+// conclude evaluates the replies to this poll.
 func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 	end := func(code Code, outcome Outcome) {
 		out.Reply = &Reply{Waiter: q.read.Waiter, Outcome: outcome, Code: code, Epoch: q.cfg.Epoch, Primary: q.cfg.Primary}
@@ -128,7 +128,7 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 			}
 			return
 		}
-		// The newest entry of the key may or may not be committed: look again.
+		// The key's newest entry may not be committed, so poll again.
 		if q.look++; q.look > polls {
 			end(Redirect, No)
 			return
@@ -139,7 +139,7 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 	}
 }
 
-// further tells whose answer to follow.
+// further reports whether a comes from a more advanced log than b.
 func (q *QuorumRead) further(a, b *Message) bool {
 	if plant.Is(plant.StrongPeekByVersion) {
 		v := func(m *Message) Position {

@@ -9,20 +9,20 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// waiter is what needs a confirmation round begun after it came in (S10): a read, a
-// refusal, or a replica's question for an index.
+// waiter is a read, a refusal or a read-index request. It needs a confirmation round that began after it
+// arrived (S10).
 type waiter struct {
 	round    uint64
 	index    uint64 // must be applied
 	reply    Reply
-	read     *Read // value to be read at the answer
+	read     *Read // executed when the waiter is answered
 	to       hashring.SID
-	id       uint64 // of a replica's question
+	id       uint64 // of a read-index request
 	deadline time.Duration
-	lease    bool // a lease does, as long as there is one
+	lease    bool // no round is needed while the lease holds
 }
 
-// Read takes a read of one key. Its Reply comes from this or a later Finish.
+// Read submits a read of one key. This or a later Finish returns its Reply.
 func (r *Replica) Read(q *Read) {
 	reply := Reply{Waiter: q.Waiter, Outcome: No}
 	leading := r.lead != nil && r.lead.phase == leading
@@ -45,7 +45,7 @@ func (r *Replica) Read(q *Read) {
 	}
 }
 
-// readHere answers from what is applied here.
+// readHere answers a read from the applied values.
 func (r *Replica) readHere(q *Read, reply Reply) {
 	v, err := r.store.Value(r.hard.Generation, q.Bucket, q.Key)
 	if plant.Is(plant.StrongReadsOverlay) {
@@ -64,8 +64,8 @@ func (r *Replica) readHere(q *Read, reply Reply) {
 	r.reply(reply)
 }
 
-// wait joins the next round. The index is at least the barrier's: before it is
-// committed, this primary does not know what is.
+// wait queues w for the next round. It also waits for the barrier, because until then this primary does
+// not know which entries are committed.
 func (r *Replica) wait(w waiter) {
 	l := r.lead
 	if len(l.pend)+len(l.waits) >= r.opts.Pending {
@@ -91,8 +91,8 @@ func (w *waiter) joinRound(l *lead) {
 	l.wanted = true
 }
 
-// refuse keeps a refusal until it is sure: what it saw is committed, and no newer
-// primary had begun when it came in.
+// refuse delays a refusal until the value that it saw is committed and a round has confirmed that there
+// was no newer primary when it arrived.
 func (r *Replica) refuse(op *Op, reply Reply, saw uint64) {
 	if plant.Is(plant.StrongRefusesAtOnce) {
 		r.reply(reply)
@@ -145,15 +145,14 @@ func (r *Replica) answerWait(w waiter) {
 	}
 }
 
-// hasten tells a store that waits for what is committed now, instead of with the next
-// Append.
+// pushCommit sends the commit index to a waiting store now rather than with the next Append.
 func (r *Replica) hasten(s hashring.SID) {
 	if p := r.lead.peer(s); p != nil && !p.behind && !p.probing && p.sentCommit < min(r.hard.Commit, p.next-1) {
 		r.heartbeat(p)
 	}
 }
 
-// giveUpWait answers a waiter that nothing was sequenced for.
+// giveUpWait fails a waiter. It has no log entry, so the outcome is No.
 func (r *Replica) giveUpWait(w waiter, code Code) {
 	if !w.to.IsZero() {
 		r.send(w.to, &Message{Kind: MsgReadIndexReply, Epoch: r.cfg.Epoch, ID: w.id, Reject: true})
@@ -162,9 +161,9 @@ func (r *Replica) giveUpWait(w waiter, code Code) {
 	r.giveUp(w.reply, code, false)
 }
 
-// onReadIndex is a replica's question: the answer is an index that covers all that was
-// committed when the question came in. Who asks under another epoch looks at the ring first:
-// after a forced recovery without it, what stands at that index in its log may be lost.
+// onReadIndex answers a replica with an index that covers everything committed when the request arrived. A
+// request from another epoch is rejected: after a forced recovery without that replica, its log may have a
+// lost entry at that index.
 func (r *Replica) onReadIndex(from hashring.SID, m *Message) {
 	w := waiter{to: from, id: m.ID, index: r.hard.Commit, deadline: r.now.Mono + r.opts.Silence}
 	if r.lead == nil || r.lead.phase != leading || m.Epoch != r.lead.epoch {
@@ -178,19 +177,19 @@ func (r *Replica) onReadIndex(from hashring.SID, m *Message) {
 	r.wait(w)
 }
 
-// validated are the reads that this store answers itself at an index that the primary
-// has confirmed. One question is on its way for all reads that came in before it.
+// validated holds the reads that this store serves at an index confirmed by the primary. One read-index
+// request is in flight at a time and covers all reads that arrived before it.
 type validated struct {
 	waits []validatedRead
-	asked uint64 // id of the newest question
-	open  bool   // it is not answered
-	next  bool   // somebody waits for the next one
+	asked uint64 // id of the newest request
+	open  bool   // that request is unanswered
+	next  bool   // a read is waiting for the next request
 	at    time.Duration
 }
 
 type validatedRead struct {
 	q     *Read
-	id    uint64 // of the question asked for it, 0: not yet
+	id    uint64 // of the request that covers it; 0: none yet
 	index uint64
 	known bool
 }
@@ -209,11 +208,11 @@ func (r *Replica) readValidated(q *Read) {
 	v.next = true
 }
 
-// askReadIndex asks the primary, for all reads that nobody has asked for yet.
+// askReadIndex sends one request for all reads that have none yet.
 func (r *Replica) askReadIndex() {
 	v := &r.reads
 	if v.open && r.due(v.at, r.opts.Retry) {
-		v.open, v.next = false, true // lost: those that waited for it ask anew
+		v.open, v.next = false, true // presumed lost, so its reads need a new one
 		for i := range v.waits {
 			if v.waits[i].id == v.asked && !v.waits[i].known {
 				v.waits[i].id = 0

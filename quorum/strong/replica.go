@@ -23,7 +23,7 @@ type Replica struct {
 	log     log
 
 	now        Now
-	before     Now    // of the step before
+	before     Now    // time of the previous step
 	seq        uint64 // of the batch that this step writes to
 	synced     uint64
 	promiseSeq uint64 // batch of the newest promise
@@ -31,24 +31,24 @@ type Replica struct {
 	marks      []mark
 	durable    uint64 // log entries up to it are synced
 
-	lead      *lead    // nil: not primary
-	orphans   []orphan // writes of ended roles whose fate is not known yet
-	rounds    uint64   // confirmed, in all roles of this life
-	forfeit   bool     // primary by the configuration, and not in this life (S3)
-	handing   bool     // it leads on until another primary is named, and asks for one: handTo, if set
+	lead      *lead    // nil unless primary
+	orphans   []orphan // see deposed.go
+	rounds    uint64   // confirmation rounds since the process started
+	forfeit   bool     // named primary, but must not lead this epoch (S3)
+	handing   bool     // asking for a successor (handTo, if set) while still leading
 	handTo    hashring.SID
 	heardAt   time.Duration
 	saidAt    time.Duration // last Silent or AskOut
 	stalledAt time.Duration // last Stalled
-	wakeAt    time.Duration // when this store wanted its next step; 0: at no time
-	expireMS  int64         // completion records stamped before may go already
+	wakeAt    time.Duration // when the next step was due; 0: never
+	expireMS  int64         // completion records stamped before this have been expired
 	safe      uint64        // every store that holds the log has applied this much
 	cutSoon   uint64        // see CutSoon
 
-	lentUntil time.Duration // in Now.Mono; until then the promise does not rise (S11)
-	lendSeq   uint64        // batch of the bound on what is lent
+	lentUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
+	lendSeq   uint64        // batch that makes Hard.Lease durable
 	held      heldSeal
-	newest    uint64 // epoch that anybody spoke of
+	newest    uint64 // highest epoch seen in any message
 
 	reads   validated
 	install *install
@@ -58,21 +58,20 @@ type Replica struct {
 	id      uint64
 
 	out       Out
-	spare     Out  // slices to be used again
-	hardDirty bool // to be staged in this step
-	hardMoved bool // by applying only: lazy
+	spare     Out  // slices for reuse
+	hardDirty bool // hard must be staged in this step
+	hardMoved bool // hard changed by applying, which can be staged lazily
 }
 
-// mark remembers what a batch makes durable.
+// unsyncedBatch records how much of the log a batch will make durable.
 type mark struct {
 	seq  uint64
 	last uint64
 	at   time.Duration
 }
 
-// New makes the replica of a store that has just started. firstID is above all that
-// former lives of the store have used: its boot count in the high bits (D6). Answers to
-// questions of a former life are told apart by it.
+// New returns the replica of a store that has just started. firstID must exceed every id used before the
+// restart, so that late replies are not mistaken for new ones: put the boot count in the high bits (D6).
 func New(self hashring.SID, opts Options, store Storage, saved Saved, firstID uint64, now Now) (*Replica, error) {
 	if plant.Is(plant.StrongIDsRepeat) {
 		firstID = 0
@@ -84,12 +83,12 @@ func New(self hashring.SID, opts Options, store Storage, saved Saved, firstID ui
 	return r, nil
 }
 
-// restore rebuilds what is kept in memory of the log.
+// restore rebuilds the in-memory log.
 func (r *Replica) restore(saved Saved) error {
 	h := &r.hard
 	last := h.Base.Index + uint64(len(saved.Log))
 	if h.Applied < h.Base.Index || h.Commit < h.Applied || last < h.Commit {
-		return fmt.Errorf("strong partition: base %v, applied %d, commit %d, log to %d do not fit", h.Base, h.Applied, h.Commit, last)
+		return fmt.Errorf("strong partition: base %v, applied %d, commit %d, last index %d are inconsistent", h.Base, h.Applied, h.Commit, last)
 	}
 	if plant.Is(plant.StrongRestartTruncates) {
 		last = h.Commit
@@ -105,7 +104,7 @@ func (r *Replica) restore(saved Saved) error {
 			return fmt.Errorf("strong partition: entry %d: %w", i, err)
 		}
 		if e == nil || e.Index != i || e.Epoch != saved.Log[i-h.Base.Index-1].Epoch {
-			return fmt.Errorf("strong partition: entry %d is not what the log lists", i)
+			return fmt.Errorf("strong partition: entry %d does not match its log header", i)
 		}
 		r.log.append(e)
 	}
@@ -129,8 +128,8 @@ func (r *Replica) Begin(now Now, seq uint64) {
 	}
 }
 
-// overslept: this store was not scheduled for a good while, so it is not the one to say
-// that others were silent, or that nobody hears it. Its patience begins again.
+// resetSilence restarts the failure detectors. A store that was itself paused cannot tell whether the
+// others were silent.
 func (r *Replica) overslept() {
 	r.heardAt = r.now.Mono
 	if r.lead != nil {
@@ -138,7 +137,7 @@ func (r *Replica) overslept() {
 	}
 }
 
-// Synced tells that the batches up to seq are durable.
+// Synced records that the batches up to seq are durable.
 func (r *Replica) Synced(seq uint64) {
 	r.synced = max(r.synced, seq)
 	n := 0
@@ -148,7 +147,7 @@ func (r *Replica) Synced(seq uint64) {
 	r.marks = append(r.marks[:0], r.marks[n:]...)
 }
 
-// Receive takes a message from another replica of the partition, or from a quorum read.
+// Receive handles a message from another replica of the partition or from a quorum read.
 func (r *Replica) Receive(from hashring.SID, m *Message) {
 	if m.Epoch > r.cfg.Epoch {
 		r.wantRing(m.Epoch)
@@ -193,8 +192,7 @@ func (r *Replica) Receive(from hashring.SID, m *Message) {
 	}
 }
 
-// Finish ends the step: it draws the conclusions from all inputs and gives what is to
-// be done.
+// Finish ends the step. It acts on all inputs and returns the output.
 func (r *Replica) Finish() Out {
 	r.unhold()
 	r.progress()
@@ -204,7 +202,7 @@ func (r *Replica) Finish() Out {
 	r.confirm()
 	r.settle()
 	r.watch()
-	r.diverge() // by what the answers have read
+	r.diverge() // answering may have found a damaged value
 	if r.scrub.hurry {
 		r.Scrub()
 	}
@@ -218,10 +216,10 @@ func (r *Replica) Finish() Out {
 	return r.out
 }
 
-// spareMost is the largest slice of an Out that is kept: there are many partitions.
+// spareMax bounds the capacity of recycled slices, because there are many partitions.
 const spareMost = 32
 
-// Recycle takes back what Finish gave, if the caller has kept nothing of its slices.
+// Recycle takes back the result of Finish for reuse. The caller must not keep its slices.
 func (r *Replica) Recycle(out Out) {
 	r.spare = Out{}
 	if cap(out.Sends) <= spareMost {
@@ -234,7 +232,7 @@ func (r *Replica) Recycle(out Out) {
 	}
 }
 
-// stage closes the step's writes.
+// stage completes the step's writes.
 func (r *Replica) stage() {
 	if r.hardDirty || r.hardMoved {
 		r.write(Write{Kind: PutHard, Hard: r.hard, Lazy: !r.hardDirty})
@@ -255,26 +253,26 @@ func (r *Replica) stage() {
 	}
 }
 
-// kept is how much will be applied here after whatever start: what is applied now and
-// in the durable log, from which a start carries out again what was lazy.
+// kept returns the applied index that survives a crash. A restart replays lazy writes from the durable
+// log.
 func (r *Replica) kept() uint64 { return min(r.hard.Applied, r.durable) }
 
 func (r *Replica) write(w Write) {
 	if !w.Lazy {
 		r.out.Staged = true
 		if w.Kind != PutEntry && !plant.Is(plant.StrongCarriesHalf) {
-			r.hardDirty = true // it takes along what is lazy: with how much is applied (S12)
+			r.hardDirty = true // this flushes the lazy writes, so the applied index must go with them (S12)
 		}
 	}
 	r.store.Stage(w)
 }
 
-// send lets a message go at once: it depends on nothing that is not durable.
+// send sends a message at once. It must not depend on unsynced state.
 func (r *Replica) send(to hashring.SID, m *Message) {
 	r.out.Sends = append(r.out.Sends, Send{To: to, Msg: m})
 }
 
-// sendAfter lets a message go when all that it tells of is durable (D1).
+// sendAfter sends a message once the promise and the log are durable (D1).
 func (r *Replica) sendAfter(to hashring.SID, m *Message) {
 	gate := max(r.promiseSeq, r.logSeq)
 	if gate <= r.synced || plant.Is(plant.StrongAckUnsynced) && m.Kind == MsgAppendAck || plant.Is(plant.StrongSealUnsynced) && m.Kind == MsgSealAck {
@@ -283,7 +281,7 @@ func (r *Replica) sendAfter(to hashring.SID, m *Message) {
 	r.out.Sends = append(r.out.Sends, Send{To: to, Gate: gate, Msg: m})
 }
 
-// newID is a number that no life of this store has used before.
+// newID returns a number that this store has never used, even before a restart.
 func (r *Replica) newID() uint64 {
 	r.id++
 	return r.id
@@ -298,7 +296,7 @@ func (r *Replica) wake(t time.Duration) {
 	}
 }
 
-// due tells whether every has passed since at, and asks to be woken when it will.
+// due reports whether every has elapsed since at. If not, it asks for a step at that time.
 func (r *Replica) due(at, every time.Duration) bool {
 	if r.now.Mono >= at+every {
 		return true
@@ -307,12 +305,12 @@ func (r *Replica) due(at, every time.Duration) bool {
 	return false
 }
 
-// beat is the heartbeat after at: a multiple of h, one half to one and a half of it later.
-// All idle partitions of a store fall into the same step that way, and busy ones need none.
+// beat returns the time of the heartbeat after at: a multiple of h, between 0.5h and 1.5h later. All idle
+// partitions of a store thus share one step, and busy ones need no heartbeat.
 func beat(at, h time.Duration) time.Duration { return ((at+h/2)/h + 1) * h }
 
-// again tells whether every has passed since the last time, makes this one the last, and
-// asks to be woken for the next: nothing else may happen until then.
+// everyInterval reports whether every has elapsed since *last, and if so resets *last. Either way it asks
+// for a step at the end of the interval.
 func (r *Replica) again(last *time.Duration, every time.Duration) bool {
 	if !r.due(*last, every) {
 		return false
@@ -322,11 +320,11 @@ func (r *Replica) again(last *time.Duration, every time.Duration) bool {
 	return true
 }
 
-// promise raises the promised epoch (S2). Whoever calls it answers by sendAfter.
+// promise raises the promised epoch (S2). The caller must reply with sendAfter.
 func (r *Replica) promise(epoch uint64) {
 	assert.That(epoch > r.hard.Promised, "S2", "promise %d after %d", epoch, r.hard.Promised)
 	r.assertLent(epoch)
-	r.hard.Lease = min(r.hard.Lease, r.opts.Lease) // what a former life lent is over
+	r.hard.Lease = min(r.hard.Lease, r.opts.Lease) // any lease from before a restart has expired
 	r.hard.Promised, r.hardDirty, r.promiseSeq = epoch, true, r.seq
 	if r.lead != nil && r.lead.epoch < epoch {
 		r.depose()
@@ -336,21 +334,21 @@ func (r *Replica) promise(epoch uint64) {
 	}
 }
 
-// nak refuses what comes from an epoch below the promised one.
+// nak refuses a message from an epoch below the promised one.
 func (r *Replica) nak(to hashring.SID, m *Message) {
 	r.send(to, &Message{Kind: MsgNak, Epoch: m.Epoch, Promised: r.hard.Promised})
 }
 
-// admits is the rule of every message of a primary: refuse what is below the promise
-// (S2), raise the promise for what is above it.
+// admits reports whether to process a primary's message. It refuses epochs below the promise (S2) and
+// raises the promise for epochs above it.
 func (r *Replica) admits(from hashring.SID, m *Message) bool {
 	switch {
 	case m.Epoch < r.hard.Promised && !(plant.Is(plant.StrongOldEpoch) && m.Kind == MsgAppend):
 		r.nak(from, m)
 		return false
 	case m.Epoch == r.cfg.Epoch && !r.cfg.Holds(r.self):
-		// A learner that does not know yet that it is one. What it took now it might
-		// drop by the configuration that it knows.
+		// This store does not know yet that it is a learner. Under the configuration that it knows, it
+		// might drop the entries after acking them.
 		r.wantRing(m.Epoch)
 		return false
 	case m.Epoch > r.hard.Promised && r.lends() && !plant.Is(plant.StrongLeaseUnheld):
@@ -366,14 +364,14 @@ func (r *Replica) admits(from hashring.SID, m *Message) bool {
 	return true
 }
 
-// entry reads an entry of the log.
+// entry returns entry i. If the read fails, it sets Out.Err and returns nil.
 func (r *Replica) entry(i uint64) *Entry {
 	if e := r.log.cached(i); e != nil {
 		return e
 	}
 	e, err := r.store.Entry(i)
 	if err == nil && (e == nil || e.Index != i || e.Epoch != r.log.epochAt(i)) {
-		err = fmt.Errorf("strong partition: entry %d is not what the log lists", i)
+		err = fmt.Errorf("strong partition: entry %d does not match its log header", i)
 	}
 	if err != nil {
 		r.out.Err = err

@@ -8,37 +8,37 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// peer is what the primary knows of a store that holds the log.
+// peer is the primary's view of a follower or learner.
 type peer struct {
 	sid    hashring.SID
-	member bool // else a learner: it counts for nothing
-	full   bool // by its last ack
-	// By its last ack: its values differ from those here, by off if compared.
+	member bool // false for a learner, which does not count
+	full   bool // as of its last ack
+	// As of its last ack: its values differ from the primary's, by off if compared is set.
 	differs, compared bool
 	off               uint64
 	match             uint64
 	next              uint64 // first entry that was not sent
 	applied           uint64
 	flying            int // bytes of the entries sent and not acked
-	// probing: where its log fits is not known, one message at a time. behind: the log
-	// here begins later than that, it must take a snapshot.
+	// probing: the point where the logs match is unknown, so one message is sent at a time. behind: that
+	// point has been cut from the primary's log, so the peer needs a snapshot.
 	probing, probeNow, behind bool
 	sentAt, ackAt             time.Duration
 	askedAt                   time.Duration // of the last probe or offer
-	asked                     int           // bytes of it
+	asked                     int           // size of that probe
 	sentCommit                uint64
-	round, roundSent          uint64        // confirmed, told
+	round, roundSent          uint64        // last round confirmed, last round sent
 	leased                    time.Duration // in Now.Boot: until then it promises no later epoch
-	pin                       uint64        // its snapshot needs the log behind it
+	pin                       uint64        // its snapshot needs the log after this index
 	pinAt                     time.Duration
-	proof                     uint64 // walks of the scrub that must have ended before its snapshot may
+	proof                     uint64 // its snapshot cannot finish until scrub.rounds reaches this
 	streak                    int
 	beatCommit                uint64
-	clock                     int64 // its wall clock at 0 of the monotonic clock here, by its last ack, if clocked
+	clock                     int64 // its wall clock minus the local monotonic clock, if clocked
 	clocked                   bool
 }
 
-// findPeers makes the list of stores to replicate to.
+// findPeers builds the list of stores to replicate to.
 func (r *Replica) findPeers() {
 	l := r.lead
 	var peers []*peer
@@ -65,7 +65,7 @@ func (l *lead) peer(s hashring.SID) *peer {
 	return nil
 }
 
-// onAppendAck counts what a store has synced.
+// onAppendAck records how far a store has synced.
 func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 	l := r.lead
 	if l == nil || m.Epoch != l.epoch || l.phase != leading {
@@ -82,7 +82,7 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 	r.showClock(p, m.WallMS)
 	if m.Reject {
 		if !p.probing && p.flying > overtaken && r.now.Mono < p.ackAt+r.patience(p) {
-			return // what it lacks is on its way still
+			return // the missing entries are still in flight
 		}
 		if m.Prev.Index > p.match && m.Prev.Index == p.next-1 || !p.probing && m.Prev.Index > p.match {
 			p.next = max(p.match, min(m.Match, r.log.lastIndex())) + 1
@@ -111,7 +111,7 @@ func (r *Replica) onConfirmAck(from hashring.SID, m *Message) {
 	}
 }
 
-// flush sends each store what it should have.
+// flush sends each peer the messages that are due.
 func (r *Replica) flush() {
 	l := r.lead
 	if l == nil || l.phase != leading {
@@ -128,7 +128,7 @@ func (r *Replica) flush() {
 func (r *Replica) flushPeer(p *peer) {
 	sent := false
 	if !p.probing && p.match+1 < p.next && r.due(p.ackAt, r.patience(p)) {
-		// Lost: feel the way again, from where a snapshot is not needed yet.
+		// Presumed lost. Probe again from the earliest point that needs no snapshot.
 		p.next, p.probing, p.probeNow = max(p.match, r.log.base.Index)+1, true, true
 	}
 	if p.behind = p.next <= r.log.base.Index; p.behind && p.match >= r.log.base.Index {
@@ -152,7 +152,7 @@ func (r *Replica) flushPeer(p *peer) {
 	if !sent {
 		r.remind(p)
 	}
-	if p.behind || p.probing { // a sign of life is no use to it as long as it is asked
+	if p.behind || p.probing { // probes and offers double as heartbeats
 		r.wake(p.askedAt + r.patience(p))
 		if !r.patient(p) {
 			return
@@ -161,8 +161,8 @@ func (r *Replica) flushPeer(p *peer) {
 	r.wake(r.nextBeat(p))
 }
 
-// calm tells that a store has all that there is, and has said so: heartbeats are only a sign
-// of life then.
+// calm reports whether the partition is idle and p has acked everything, so that heartbeats only show that
+// the primary is alive.
 func (r *Replica) calm(p *peer) bool {
 	l := r.lead
 	return l.active && r.opts.Lease == 0 && len(l.pend)+len(l.waits)+len(r.cfg.Learners) == 0 &&
@@ -177,10 +177,10 @@ func (r *Replica) nextBeat(p *peer) time.Duration {
 	return beat(p.sentAt, r.opts.Heartbeat)
 }
 
-// stream sends what is new, without waiting for acks, within bounds.
+// stream pipelines new entries to p, up to the in-flight limits.
 func (r *Replica) stream(p *peer) (sent bool) {
 	if p.match+1 >= p.next {
-		p.flying = 0 // whatever was cut off, or came by a snapshot, while it was on its way
+		p.flying = 0 // entries may have been cut, or covered by a snapshot, while in flight
 	}
 	for p.next <= r.log.lastIndex() && p.next-1-p.match < uint64(r.opts.InFlight) && p.flying < r.opts.FlightBytes {
 		if p.match+1 == p.next {
@@ -199,16 +199,15 @@ func (r *Replica) stream(p *peer) (sent bool) {
 }
 
 const (
-	// overtaken is the bytes on their way above which a small message may have come
-	// before a large one: they travel on roads of their own.
+	// With more than overtaken bytes in flight, a small message may arrive before a large one, because
+	// they use separate connections.
 	overtaken = 32 << 10
-	// patienceMost times Retry is what the largest messages are waited for.
+	// maxTimeoutFactor bounds the ack timeout, as a multiple of Options.Retry.
 	patienceMost = 8
 )
 
-// patience is how long an ack is waited for: the more bytes are on their way, the
-// longer. Whoever sends a large value again because the disk or the road is busy keeps
-// it busy.
+// ackTimeout returns how long to wait for an ack. It grows with the bytes in flight, because resending a
+// large value to a busy disk or network only adds to the load.
 func (r *Replica) patience(p *peer) time.Duration {
 	bytes := p.flying
 	switch {
@@ -220,10 +219,10 @@ func (r *Replica) patience(p *peer) time.Duration {
 	return r.opts.Retry * time.Duration(min(1+bytes/r.opts.AppendBytes, patienceMost))
 }
 
-// patient tells that a store is asked so rarely that it needs a sign of life besides.
+// needsKeepalive reports whether probes to p are too rare to double as heartbeats.
 func (r *Replica) patient(p *peer) bool { return r.patience(p) > r.opts.Retry }
 
-// bytesOf is the size of the entries from..to, as far as they are in the log.
+// bytesOf returns the size of the entries from..to that are still in the log.
 func (r *Replica) bytesOf(from, to uint64) (n int) {
 	base := r.log.base.Index
 	for i := max(from, base+1); i <= to; i++ {
@@ -232,8 +231,7 @@ func (r *Replica) bytesOf(from, to uint64) (n int) {
 	return n
 }
 
-// remind sends what has no Append to ride on: a confirmation round, a new commit index,
-// a sign of life.
+// remind sends a confirmation round, commit index or heartbeat when there are no entries to carry it.
 func (r *Replica) remind(p *peer) {
 	l := r.lead
 	commit := p.sentCommit < min(r.hard.Commit, p.next-1) && l.commitAt != 0 && r.due(l.commitAt, r.opts.CommitDelay)
@@ -245,7 +243,7 @@ func (r *Replica) remind(p *peer) {
 	}
 }
 
-// heartbeat is an Append without entries.
+// heartbeat sends an Append without entries.
 func (r *Replica) heartbeat(p *peer) {
 	prev := Position{r.log.epochAt(p.next - 1), p.next - 1}
 	r.tell(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Calm: r.calm(p)})
@@ -259,7 +257,7 @@ func (r *Replica) appendTo(p *peer) int {
 	return len(entries)
 }
 
-// tell sends a message of this role. The round that is being confirmed rides on it.
+// sendToPeer sends a message as the primary and piggybacks the current confirmation round on it.
 func (r *Replica) tell(p *peer, m *Message) {
 	l := r.lead
 	m.Epoch, m.Round = l.epoch, l.round
@@ -273,7 +271,8 @@ func (r *Replica) tell(p *peer, m *Message) {
 	r.send(p.sid, m)
 }
 
-// confirm runs the rounds (3.4): one at a time, each for all that came in before it.
+// confirm runs the confirmation rounds (3.4), one at a time. Each covers all requests that arrived before
+// it.
 func (r *Replica) confirm() {
 	l := r.lead
 	for l != nil && l.active {
@@ -293,13 +292,13 @@ func (r *Replica) confirm() {
 		r.wake(r.now.Mono + r.opts.Retry)
 		for _, p := range l.peers {
 			if p.round < l.round {
-				p.roundSent = l.round - 1 // again
+				p.roundSent = l.round - 1 // resend
 			}
 		}
 	}
 }
 
-// confirmed tells who agrees to the present round.
+// confirmed returns a predicate for the stores that have confirmed the current round.
 func (l *lead) confirmed(r *Replica) func(hashring.SID) bool {
 	return func(s hashring.SID) bool {
 		p := l.peer(s)

@@ -2,8 +2,8 @@ package strong
 
 import "github.com/quoratedb/quorate/hashring"
 
-// ConfigOf gives a partition's configuration as the ring state has it; false while the
-// partition has none. Its slices are the state's: they are not written to.
+// ConfigOf returns a partition's configuration from the ring state, or false if it has none. The slices
+// are shared with the state and must not be modified.
 func ConfigOf(p *hashring.Partition) (Config, bool) {
 	c := p.Strong
 	if c == nil {

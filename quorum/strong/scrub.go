@@ -6,23 +6,21 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// scrub is a walk over the values that adds them up, slice by slice, and compares with
-// Hard.Sum at its end (D5). sum is over the keys up to cursor as this store has staged
-// them now: what is applied behind the cursor's back is added as it comes.
+// scrub is a pass that sums the values slice by slice and compares the result with Hard.Sum (D5). sum
+// covers the keys up to cursor as currently staged, so it is updated when an entry changes one of them.
 type scrub struct {
 	token      uint64 // of the slice that is being read, 0: none
-	from       uint64 // all that was applied up to here is in the slice
+	from       uint64 // the slice reflects at least this applied index
 	generation uint64
 	after      []byte // the storage's cursor
 	cursor     []byte // bucket and key of the last value in sum
 	sum        uint64
-	hurry      bool   // to the end without a pause
-	rounds     uint64 // complete ones
+	hurry      bool   // run to the end without pacing
+	rounds     uint64 // completed passes
 }
 
-// Scrub goes on checking the values: one slice, unless one is on its way already. The
-// caller sets the pace; a walk in a hurry keeps its own. False: there is nothing to check
-// now.
+// Scrub loads the next slice of values to check, unless one is already loading. The caller sets the pace,
+// except for an urgent pass, which drives itself. It returns false if there is nothing to check now.
 func (r *Replica) Scrub() bool {
 	s := &r.scrub
 	if r.hard.Diverged || r.install != nil || !r.cfg.Holds(r.self) {
@@ -43,13 +41,13 @@ func (r *Replica) restartScrub() {
 	r.scrub = scrub{generation: r.hard.Generation, hurry: r.scrub.hurry, rounds: r.scrub.rounds}
 }
 
-// hurryScrub begins a walk that goes to its end without a pause.
+// hurryScrub starts an urgent, unpaced pass.
 func (r *Replica) hurryScrub() {
 	r.restartScrub()
 	r.scrub.hurry = true
 }
 
-// scrubApplied keeps the sum when an effect is applied to a key behind the cursor.
+// scrubApplied updates the sum when an entry changes a key that the scrub has passed.
 func (r *Replica) scrubApplied(e *Entry) {
 	var room [keyRoom]byte
 	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(room[:0], e.Bucket, e.Key), s.cursor) <= 0 {
@@ -57,8 +55,8 @@ func (r *Replica) scrubApplied(e *Entry) {
 	}
 }
 
-// scrubbed takes a slice. It is of some moment since it was asked for; keys that have
-// changed meanwhile are looked up.
+// scrubbed adds a loaded slice to the sum. The slice was read at some point after it was requested, so
+// keys that have changed since the request are read again.
 func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	s := &r.scrub
 	s.token = 0
@@ -70,7 +68,7 @@ func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 		r.restartScrub()
 		return
 	case s.from < r.log.base.Index || r.hard.Applied-s.from > uint64(r.opts.Apply):
-		return // the same slice once more
+		return // load the same slice again
 	}
 	upto := s.cursor
 	if more {
@@ -92,8 +90,8 @@ func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	}
 }
 
-// changed adds to the sum what has been applied since the slice was asked for to keys
-// in its range: behind the cursor, up to upto or, in the last slice, whatever.
+// changed returns the keys in the slice's range that were written since it was requested, and adds their
+// current values to the sum. The range is (cursor, upto], or open-ended for the last slice.
 func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 	s := &r.scrub
 	var out map[string]bool
@@ -123,7 +121,7 @@ func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 	return out, true
 }
 
-// judgeScrub ends a walk.
+// finishScrub ends a pass.
 func (r *Replica) judgeScrub() {
 	s := &r.scrub
 	if off := s.sum - r.hard.Sum; !plant.Is(plant.StrongScrubBlind) {

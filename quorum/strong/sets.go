@@ -6,7 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Members are the stores of all sets, once each, in order.
+// Members returns the stores of all sets, in order and without duplicates.
 func (c *Config) Members() []hashring.SID {
 	var out []hashring.SID
 	for _, set := range c.Sets {
@@ -19,15 +19,15 @@ func (c *Config) Members() []hashring.SID {
 	return out
 }
 
-// IsMember tells whether s is in a set.
+// IsMember reports whether s is in a set.
 func (c *Config) IsMember(s hashring.SID) bool {
 	return slices.ContainsFunc(c.Sets, func(set []hashring.SID) bool { return slices.Contains(set, s) })
 }
 
-// Holds tells whether s gets the log: a member or a learner.
+// Holds reports whether s receives the log, as a member or a learner.
 func (c *Config) Holds(s hashring.SID) bool { return c.IsMember(s) || slices.Contains(c.Learners, s) }
 
-// majority tells whether in EVERY set more than half of the stores have it.
+// majority reports whether has is true for a majority of every set.
 func (c *Config) majority(has func(hashring.SID) bool) bool {
 	for _, set := range c.Sets {
 		n := 0
@@ -43,12 +43,12 @@ func (c *Config) majority(has func(hashring.SID) bool) bool {
 	return len(c.Sets) > 0
 }
 
-// majorityOfOne tells whether in one set at least more than half of the stores have it.
+// majorityOfOne reports whether has is true for a majority of at least one set.
 func (c *Config) majorityOfOne(has func(hashring.SID) bool) bool {
 	return slices.ContainsFunc(c.Sets, func(set []hashring.SID) bool { return (&Config{Sets: [][]hashring.SID{set}}).majority(has) })
 }
 
-// agreed is the highest index that in EVERY set a majority has reached.
+// agreed returns the highest index that a majority of every set has reached.
 func (c *Config) agreed(reached func(hashring.SID) uint64) uint64 {
 	least := ^uint64(0)
 	var room [16]uint64
@@ -69,7 +69,7 @@ func (c *Config) agreed(reached func(hashring.SID) uint64) uint64 {
 	return least
 }
 
-// same tells that two configurations of one epoch agree on what the epoch fixes (S1).
+// same reports whether two configurations agree on the fields that are fixed within an epoch (S1).
 func (c *Config) same(o *Config) bool {
 	return c.Primary == o.Primary && c.Incarnation == o.Incarnation && slices.EqualFunc(c.Sets, o.Sets, slices.Equal[[]hashring.SID])
 }

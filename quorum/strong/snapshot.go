@@ -9,14 +9,14 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A snapshot is pulled slice by slice by a store that lacks more than the primary's log
-// still has. Values and completion records are read while new entries are applied, so
-// the slices are not of one moment; the entries applied meanwhile come last, and since
-// each carries its key's whole value, carrying them out again gives the state at the
-// last of them. All of it is written beside the old state, as another generation, and
-// takes its place by one number in one batch: until then this store holds, and attests,
-// what it held before. Meanwhile the primary adds up its own values, and sends
-// what comes behind them only when they are what they should be.
+// A store that needs entries which the primary has already cut pulls a snapshot, slice by slice. The
+// primary keeps applying entries while it reads values and completion records, so the slices are not
+// consistent with each other. Those entries are sent last. Each carries its key's whole value, so
+// replaying them yields a consistent state.
+//
+// The receiver writes the snapshot as a new generation and switches to it in one batch. Until then it
+// keeps, and attests, its old state. Meanwhile the primary scrubs its own values, and sends the parts
+// after PartValues only if they are intact.
 
 // serving is a slice that is being read for a receiver.
 type serving struct {
@@ -45,7 +45,7 @@ func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
 	}
 	switch {
 	case p == nil, r.kept() < r.log.base.Index, len(r.serving) >= servingMax:
-		return // it asks again
+		return // the receiver will retry
 	case behind < r.log.base.Index && !plant.Is(plant.StrongSnapshotGap):
 		r.send(from, &Message{Kind: MsgSnapReply, Epoch: l.epoch, Part: m.Part, Prev: start, After: m.After, Match: m.Match, Gone: true})
 		return
@@ -55,7 +55,7 @@ func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
 		r.prove(p)
 	}
 	if m.Part != PartValues && (r.scrub.rounds < p.proof || r.strays()) {
-		return // it asks again
+		return // the receiver will retry
 	}
 	if m.Part == PartLog {
 		out := r.snapReply(serving{to: from, ask: m, start: start})
@@ -68,9 +68,8 @@ func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
 	r.out.Loads = append(r.out.Loads, Load{Token: s.token, Part: m.Part, Generation: r.hard.Generation, After: m.After, Rows: r.opts.SliceRows, Bytes: r.opts.SliceBytes})
 }
 
-// prove has the values here added up beside a snapshot of them. If they are not what they
-// should be, this store gives its role up before the snapshot ends: else two stores would
-// have them, and the third one would be taken for the one that is wrong (D5).
+// prove scrubs the local values while they are sent as a snapshot. If they are corrupt, this store resigns
+// before the snapshot ends. Otherwise two stores would share the corruption and outvote the third (D5).
 func (r *Replica) prove(p *peer) {
 	if p.proof = r.scrub.rounds + 1; !r.scrub.hurry {
 		r.hurryScrub()
@@ -82,8 +81,8 @@ func (r *Replica) snapReply(s serving) *Message {
 		Commit: r.hard.Applied, LogTimeMS: r.hard.LogTimeMS}
 }
 
-// Loaded brings what a Load asked for: rows in the storage's order, where to go on, and
-// whether there is more.
+// Loaded delivers the result of a Load: the rows in storage order, the next cursor, and whether more
+// follow.
 func (r *Replica) Loaded(token uint64, rows []Row, next []byte, more bool, err error) {
 	if token == r.scrub.token {
 		r.scrubbed(rows, next, more, err)
@@ -115,17 +114,18 @@ type install struct {
 	cursor     []byte
 	at         Position // applied to the new generation
 	sum        uint64   // of the values written
-	until      uint64   // the slices may hold what entries up to it have done
+	until      uint64   // the slices may reflect entries up to this index
 	logTimeMS  int64
 	askNow     bool
 	askedAt    time.Duration
 	tries      int
 }
 
-// installTries without an answer, and the snapshot is given up: an offer begins another.
+// installTries is the number of unanswered requests that abort a snapshot. The next offer starts a new
+// one.
 const installTries = 8
 
-// onSnapOffer: the primary's log begins behind what this store has.
+// onSnapOffer starts pulling a snapshot if this store's log does not reach the primary's.
 func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
@@ -134,7 +134,7 @@ func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
 		r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, Full: !r.suspect})
 	}
 	if base := m.Prev; base.Index <= r.hard.Commit || r.log.epochAt(base.Index) == base.Epoch {
-		// What this store has does reach the primary's log: all that is committed fits.
+		// The logs do connect, since committed entries always match.
 		r.dropInstall()
 		r.sendAfter(from, &Message{Kind: MsgAppendAck, Epoch: m.Epoch, Match: max(base.Index, r.hard.Commit), Full: !r.suspect, Applied: r.kept()})
 		return
@@ -144,7 +144,7 @@ func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
 	}
 }
 
-// dropInstall gives up a snapshot; its rows are rubbish.
+// dropInstall aborts a snapshot and deletes its rows.
 func (r *Replica) dropInstall() {
 	if r.install != nil {
 		r.write(Write{Kind: DropGeneration, Generation: r.install.generation})
@@ -152,7 +152,7 @@ func (r *Replica) dropInstall() {
 	}
 }
 
-// pullSnapshot asks for the next slice, again if need be.
+// pullSnapshot requests the next slice, or retries the last request.
 func (r *Replica) pullSnapshot() {
 	in := r.install
 	if in == nil || !in.askNow && !r.due(in.askedAt, r.opts.Retry) {
@@ -167,7 +167,7 @@ func (r *Replica) pullSnapshot() {
 	r.send(in.source, &Message{Kind: MsgSnapAsk, Epoch: in.epoch, Part: in.part, Prev: in.start, After: in.cursor, Match: in.at.Index})
 }
 
-// onSnapReply takes the slice that was asked for; any other is late.
+// onSnapReply stores the requested slice and ignores late replies.
 func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 	in := r.install
 	if in == nil || m.Epoch != in.epoch || from != in.source || m.Part != in.part || !bytes.Equal(m.After, in.cursor) || m.Match != in.at.Index ||
@@ -205,8 +205,8 @@ func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 	}
 }
 
-// installLog carries entries out in the new generation, and switches over when they
-// have come to where the last slice was read.
+// installLog applies entries to the new generation, and switches over once they reach the index at which
+// the last slice was read.
 func (r *Replica) installLog(m *Message) {
 	in := r.install
 	for _, e := range m.Entries {
@@ -227,17 +227,17 @@ func (r *Replica) installLog(m *Message) {
 	}
 	switch {
 	case !r.hard.Diverged && in.at.Index <= r.hard.Applied:
-		r.dropInstall() // the log has come here by another way
+		r.dropInstall() // the log has caught up without the snapshot
 		return
-	case in.at.Index < r.hard.Applied: // applied meanwhile: so has the source
+	case in.at.Index < r.hard.Applied: // more was applied meanwhile, so fetch that too
 		in.askNow = len(m.Entries) > 0 || m.Kind == 0
 		return
 	}
 	r.switchOver()
 }
 
-// switchOver makes the new generation the state of this store. A log that fits goes on
-// behind it; one that does not holds nothing that could be committed.
+// switchOver makes the new generation current. A log that matches the snapshot is kept. Any other log has
+// nothing left that could commit, and is dropped.
 func (r *Replica) switchOver() {
 	in := r.install
 	r.install = nil
@@ -246,7 +246,7 @@ func (r *Replica) switchOver() {
 		for i := r.hard.Applied + 1; i <= in.at.Index; i++ {
 			r.log.applied(r.log.cached(i))
 		}
-		if !r.hard.Diverged { // else the log is as good as before, for others too
+		if !r.hard.Diverged { // a diverged store's log is intact, and others may need it
 			r.log.cutHead(in.at.Index)
 			r.write(Write{Kind: CutHead, Index: in.at.Index})
 		}

@@ -8,21 +8,21 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Status is what a replica tells of itself: for metrics and for pictures of the cluster.
+// Status describes a replica for metrics and cluster views.
 type Status struct {
 	Epoch, Promised uint64
 	Role            string // "", sealing, pulling, leading, active
 	Base, Last      Position
 	Commit, Applied uint64
 	LogBytes        int
-	Waiting         int    // operations and reads without an answer
-	Rounds          uint64 // confirmation rounds of this role
+	Waiting         int    // unanswered writes and reads
+	Rounds          uint64 // confirmation rounds as primary of this epoch
 	Installing      bool
-	Suspect         bool   // the store has forgotten something: it counts for nothing
-	Diverged        bool   // the values are not what they should be, and pulled anew
-	Scrubs          uint64 // complete walks over the values since the start
-	Conflicts       uint64 // sums that were not the primary's
-	Rebuilds        uint64 // values pulled anew because of it
+	Suspect         bool   // the store has lost data and does not count
+	Diverged        bool   // the values are wrong and are being pulled again
+	Scrubs          uint64 // completed scrubs since the start
+	Conflicts       uint64 // sum mismatches found
+	Rebuilds        uint64 // times that the values were pulled again as a result
 	Lags            []Lag  // at the primary
 }
 
@@ -30,13 +30,13 @@ type Status struct {
 type Lag struct {
 	Store   hashring.SID
 	Member  bool
-	Entries uint64        // that it has not acked
+	Entries uint64        // not acked yet
 	Behind  bool          // it needs a snapshot
-	Differs bool          // its values are not the primary's
+	Differs bool          // its values differ from the primary's
 	Quiet   time.Duration // since its last progress
 }
 
-// Status of now.
+// Status returns the replica's current status.
 func (r *Replica) Status() Status {
 	s := Status{Epoch: r.cfg.Epoch, Promised: r.hard.Promised, Base: r.log.base, Last: r.log.last(), Commit: r.hard.Commit, Applied: r.hard.Applied,
 		LogBytes: r.log.bytes, Waiting: len(r.reads.waits), Installing: r.install != nil, Suspect: r.suspect,
@@ -56,11 +56,11 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Config is the configuration that the replica goes by.
+// Config returns the replica's current configuration.
 func (r *Replica) Config() Config { return r.cfg }
 
-// String draws the replica on one line: role, promise, and its log from base to last,
-// C and A where it is committed and applied.
+// String shows the role, the promise and the log on one line. C marks committed entries and A applied
+// ones.
 func (r *Replica) String() string {
 	var b strings.Builder
 	s := r.Status()

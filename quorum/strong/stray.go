@@ -2,37 +2,35 @@ package strong
 
 import "github.com/quoratedb/quorate/internal/plant"
 
-// A scrub that finds values that do not add up to the sum of what was applied makes what
-// it has added up the sum (diverge.go). Then the values may be wrong, or the sum was. If
-// such a store leads again its sum fits its values, and it must not be the one that
-// decides who is right: it remembers what it has found (trust.strayed) until a majority
-// shares its sum, or its values are pulled anew. A follower whose sum is what this
-// store's was before, and stays so while it adds up its own values too, is right.
+// When a scrub finds that the values do not match their sum, it corrects the sum (diverge.go), although
+// the values may be what is wrong. The store then looks consistent, but if it leads again it must not
+// decide which replica is right. So it remembers the correction until a majority shares its sum or its
+// values are rebuilt. A follower that still has the uncorrected sum after its own scrub is right.
 
-// stray takes note of what a scrub has found.
+// noteCorrection records that a scrub changed the sum by off.
 func (t *trust) stray(off uint64) {
 	if !plant.Is(plant.StrongStrayForgotten) {
 		t.strayed += off
 	}
 }
 
-// strays tells that a snapshot of the values here must wait for what the others say; not
-// for ever, they may be gone.
+// correctionPending reports whether snapshots must wait for the followers to confirm a correction. The
+// wait is bounded because they may be dead.
 func (r *Replica) strays() bool {
 	return r.trust.strayed != 0 && r.now.Mono < r.lead.began+2*r.opts.Doubt
 }
 
-// weighStray looks at what a follower says when the values here have been off.
+// checkCorrection checks an unconfirmed correction against a follower's offset.
 func (r *Replica) weighStray(p *peer) {
 	t, l := &r.trust, r.lead
 	switch {
 	case t.strayed == 0 || !p.compared:
 	case r.cfg.majority(r.offBy(0)):
-		t.strayed = 0 // it was the sum
+		t.strayed = 0 // the sum was wrong, not the values
 	case p.off != -t.strayed:
 	case l.strayAt == 0:
 		l.strayAt = max(r.now.Mono, 1)
-	case r.now.Mono >= l.strayAt+r.opts.Doubt: // it has had the time to add up its own
+	case r.now.Mono >= l.strayAt+r.opts.Doubt: // the follower has had time to scrub
 		t.broken = true
 	}
 }

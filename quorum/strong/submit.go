@@ -16,7 +16,7 @@ type pending struct {
 	deadline time.Duration
 }
 
-// Submit takes a write. Its Reply comes from this or a later Finish.
+// Submit submits a write. This or a later Finish returns its Reply.
 func (r *Replica) Submit(op *Op) {
 	reply := Reply{Waiter: op.Waiter, Outcome: No}
 	l := r.lead
@@ -31,7 +31,7 @@ func (r *Replica) Submit(op *Op) {
 		return
 	}
 	r.log.find(r.hard.Applied)
-	// Repeats come first: whoever asks again must not hear "no" of what was done.
+	// Check for retries first: a write that was applied must never be answered with "no".
 	if !op.ID.IsZero() && r.repeat(op, reply) {
 		return
 	}
@@ -42,9 +42,9 @@ func (r *Replica) Submit(op *Op) {
 	r.evaluate(op, reply)
 }
 
-// repeat answers an operation whose id is known, or too old to be known (3.5), or too far
-// ahead of all clocks that are known here. A former primary may have known others: what it
-// carried out is looked for first.
+// repeat answers an operation whose id is already known, expired (3.5), or too far ahead of all known
+// clocks. It checks the last case only after the lookup, because an earlier primary with other clocks may
+// have executed the operation.
 func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 	stamp := op.ID.StampMS
 	if stamp < r.logTime()-r.opts.Window.Milliseconds() && !plant.Is(plant.StrongExpiredRuns) {
@@ -78,15 +78,14 @@ func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 		reply.Again = true
 	}
 	if !waits {
-		// Its entry is applied: whoever has all that is applied has synced it, which is
-		// known of a majority once the barrier is committed.
+		// The entry is applied. Once the barrier is committed, a majority is known to have synced it.
 		index = max(r.hard.Applied, r.lead.barrier)
 	}
 	r.await(index, reply, op.Deadline)
 	return true
 }
 
-// completed fills in an outcome.
+// completed fills in the reply from a completion record.
 func (reply *Reply) completed(c *Completion) {
 	reply.Code, reply.Version, reply.Count, reply.Outcome = c.Code, c.Version, c.Count, No
 	if c.Code == Done {
@@ -94,7 +93,7 @@ func (reply *Reply) completed(c *Completion) {
 	}
 }
 
-// admit holds the bounds.
+// admit returns Done if op is within the limits, or else the reason to refuse it.
 func (r *Replica) admit(op *Op) Code {
 	l, open := r.lead, r.log.open+len(op.Data)
 	if len(l.pend)+len(l.waits) >= r.opts.Pending || open > r.opts.PendingBytes || open > r.opts.AloneBytes && !r.hears(r.now.Mono-r.opts.Silence) {
@@ -106,11 +105,9 @@ func (r *Replica) admit(op *Op) Code {
 	return Done
 }
 
-// evaluate decides an operation against the newest value there is, in flight or not,
-// and puts the effect into the log. A refusal shows something: without an id it waits
-// until what it saw is committed, and for a confirmation, as a read does; with an id it
-// goes into the log, so that a copy of the request that is still on its way cannot be
-// carried out later.
+// evaluate runs an operation against the key's newest value, committed or not, and appends the effect to
+// the log. A refusal reveals state too. Without an id it waits for commit and confirmation, like a read.
+// With an id it is logged, so that a delayed copy of the request cannot succeed later.
 func (r *Replica) evaluate(op *Op, reply Reply) {
 	old, index, err := r.current(op.Bucket, op.Key)
 	if err != nil {
@@ -123,7 +120,7 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 	e := &Entry{Kind: Effect, Bucket: op.Bucket, Key: op.Key, Value: value, Old: SumOf(op.Bucket, op.Key, old)}
 	if code != Done {
 		reply.Code, reply.Value = code, old
-		if old.Live() { // a tombstone's version is nothing to compare with
+		if old.Live() { // a condition cannot match a tombstone's version
 			reply.Version = old.Version
 		}
 		if op.ID.IsZero() || plant.Is(plant.StrongRefusalUnlogged) {
@@ -142,7 +139,7 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 	r.await(e.Index, reply, op.Deadline)
 }
 
-// effect is what the operation makes of a value, or why not.
+// effect returns the new value, or the reason to refuse the operation.
 func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
 	if !o.If.Holds(old) && !plant.Is(plant.StrongNoCondition) {
 		return nil, 0, PreconditionFailed
@@ -156,8 +153,8 @@ func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
 	return &Value{Data: o.Data, ContentType: o.ContentType, Sum: o.Sum}, 0, Done
 }
 
-// increment adds to a counter; an absent one is 0. The primary adds, followers only
-// take the sum, so nothing is added twice.
+// increment adds to a counter; an absent counter is 0. Followers receive only the result, so nothing is
+// added twice.
 func (o *Op) increment(old *Value) (*Value, int64, Code) {
 	var n int64
 	if old.Live() {
@@ -192,7 +189,7 @@ func (r *Replica) reply(reply Reply) {
 	r.out.Replies = append(r.out.Replies, reply)
 }
 
-// settle answers what can be answered, and what cannot wait any longer.
+// settle answers the requests that are complete or have timed out.
 func (r *Replica) settle() {
 	if l := r.lead; l != nil {
 		n := 0
@@ -227,7 +224,7 @@ func (r *Replica) acks(i uint64) (n int) {
 	return n
 }
 
-// giveUp answers without knowing: a sequenced operation may still be carried out.
+// giveUp fails a request. If it was sequenced it may still be applied, so the outcome is Unknown.
 func (r *Replica) giveUp(reply Reply, code Code, sequenced bool) {
 	out := Reply{Waiter: reply.Waiter, Outcome: No, Code: code, Primary: r.cfg.Primary}
 	if sequenced && !plant.Is(plant.StrongUnknownIsNo) {
@@ -236,8 +233,7 @@ func (r *Replica) giveUp(reply Reply, code Code, sequenced bool) {
 	r.reply(out)
 }
 
-// stepDown gives the role up. What was sequenced may be carried out by others, or not, and
-// nothing is known of what is still in pend.
+// stepDown ends the primary role. Pending writes get Unknown, since a successor may still commit them.
 func (r *Replica) stepDown() {
 	l := r.lead
 	r.release()

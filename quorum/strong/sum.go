@@ -6,9 +6,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// SumOf is what a key adds to the sum over a partition's values (D5): nothing unless
-// there is something to read. The data is in it by its checksum. It goes over the wire
-// and stays on disks: another form of it needs another feature level.
+// SumOf returns a key's contribution to the partition's sum (D5), which is 0 unless the value is live. The
+// data is represented by its checksum. Sums are sent and stored, so changing this function requires a new
+// feature level.
 func SumOf(b hashring.BucketID, key []byte, v *Value) uint64 {
 	if !v.Live() {
 		return 0
@@ -26,7 +26,7 @@ func SumOf(b hashring.BucketID, key []byte, v *Value) uint64 {
 	return mix(h, uint64(v.Sum)<<32|uint64(len(v.Data)))
 }
 
-// mix takes one more word into a hash; every bit of both reaches every bit of it.
+// mix folds one word into a hash. Every input bit affects every output bit.
 func mix(h, word uint64) uint64 {
 	h = (h ^ word) * 0x9e3779b97f4a7c15
 	h ^= h >> 32

@@ -8,18 +8,16 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Now is the time as an argument. Mono never goes back while the process lives and is
-// for deadlines and retries; WallMS is unix milliseconds and only stamps log entries. Boot
-// runs while the machine is suspended, and is read after everything that comes with a step
-// has come in; 0 where there is no such clock, or no leases.
+// Now is the time of a step. Mono is monotonic within a process and drives deadlines and retries. WallMS
+// is Unix milliseconds and only stamps log entries. Boot keeps running during a suspend and is read after
+// all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off.
 type Now struct {
 	Mono   time.Duration
 	WallMS int64
 	Boot   time.Duration
 }
 
-// Position of an entry in a partition's log. Logs are compared by it, epoch first:
-// never by length alone (3.2).
+// Position identifies a log entry. Logs are compared by their last position, never by length alone (3.2).
 type Position struct {
 	Epoch, Index uint64
 }
@@ -34,25 +32,24 @@ func (p Position) Compare(o Position) int {
 
 func (p Position) String() string { return fmt.Sprintf("%d.%d", p.Epoch, p.Index) }
 
-// Version of a value: its ETag. Never reused (S16), and it grows with every write of
-// the partition, so it serves as a fencing token.
+// Version is a value's ETag. It is never reused (S16) and grows with every write to the partition, so it
+// also serves as a fencing token.
 type Version struct {
 	Incarnation, Epoch, Index uint64
 }
 
-// IsZero tells that there is no version: the key was never written.
+// IsZero reports whether there is no version, as for a key that was never written.
 func (v Version) IsZero() bool { return v == Version{} }
 
 func (v Version) String() string { return fmt.Sprintf("%d.%d.%d", v.Incarnation, v.Epoch, v.Index) }
 
-// RequestID is an Idempotency-Key: the client's stamp, and its random part as the
-// front end has hashed it. Zero: none.
+// RequestID is a parsed Idempotency-Key: the client's timestamp and a hash of the random part.
 type RequestID struct {
 	StampMS int64
 	Nonce   [16]byte
 }
 
-// IsZero tells that the request has no id.
+// IsZero reports whether the request has no id.
 func (r RequestID) IsZero() bool { return r == RequestID{} }
 
 // Value is what a key holds after an entry has been applied. Immutable.
@@ -62,13 +59,13 @@ type Value struct {
 	Counter     bool // Data is a decimal number that increments may change
 	Data        []byte
 	ContentType string
-	Sum         uint32 // CRC-32C of Data, made by the client's front end, checked by every reader
+	Sum         uint32 // CRC-32C of Data, computed by the front end and checked by every reader
 }
 
-// Live tells whether there is something to read.
+// Live reports whether v is neither nil nor a tombstone.
 func (v *Value) Live() bool { return v != nil && !v.Tombstone }
 
-// Size is about the bytes of the value as encoded; 0 of nil.
+// Size returns the approximate encoded size in bytes, or 0 for nil.
 func (v *Value) Size() int {
 	if v == nil {
 		return 0
@@ -76,38 +73,38 @@ func (v *Value) Size() int {
 	return 48 + len(v.Data) + len(v.ContentType)
 }
 
-// Kind of an entry.
+// Kind is the type of a log entry.
 type Kind uint8
 
 const (
-	// Barrier opens an epoch: older entries commit only beneath it (S5).
+	// Barrier opens an epoch. Entries from earlier epochs commit only along with it (S5).
 	Barrier Kind = iota + 1
 	// Effect sets one key to one value.
 	Effect
-	// Refusal changes nothing: it keeps the answer to a refused request that has an
-	// id, so that every copy of the request is refused.
+	// Refusal changes no value. It records that a request with an id was refused, so that every copy of
+	// the request is refused.
 	Refusal
 )
 
 func (k Kind) String() string { return [...]string{"none", "barrier", "effect", "refusal"}[k&3] }
 
-// Entry of the log: what the primary decided, so that followers only apply. The codec
-// puts a checksum around it. Immutable.
+// Entry is an immutable log entry. It holds the primary's result, so followers only have to apply it. The
+// codec adds a checksum.
 type Entry struct {
 	Epoch, Index uint64
 	Kind         Kind
-	TimeMS       int64 // the log's time: never below that of the entry before
+	TimeMS       int64 // the log's time, which never decreases
 	Bucket       hashring.BucketID
 	Key          []byte
-	Value        *Value      // Effect: its Version is of this entry
-	Old          uint64      // Effect: SumOf the value that it replaces, so that nobody has to read it again
-	Done         *Completion // of the request that asked for it, if it has an id
+	Value        *Value      // Effect: its Version is this entry's position
+	Old          uint64      // Effect: SumOf the replaced value, so that applying needs no read
+	Done         *Completion // set if the request has an id
 }
 
-// At is the entry's place.
+// At returns the entry's position.
 func (e *Entry) At() Position { return Position{e.Epoch, e.Index} }
 
-// Size is about the bytes of the entry as encoded.
+// Size returns the approximate encoded size in bytes.
 func (e *Entry) Size() int {
 	n := 48 + len(e.Key)
 	if e.Value != nil {
@@ -131,61 +128,61 @@ func (e *Entry) String() string {
 	return fmt.Sprintf("%v %s=%s", e.At(), e.Key, e.Value.Data)
 }
 
-// Completion is the outcome of a request with an id, kept for the window of such ids
-// (3.5) beside the data, in the same batch (S12).
+// Completion records the outcome of a request with an id. It is written in the same batch as the value
+// (S12) and kept for Options.Window (3.5).
 type Completion struct {
 	ID      RequestID
-	Digest  uint64  // of what was asked, so that an id cannot be used for two things
+	Digest  uint64  // of the request, to detect a reused id
 	Code    Code    // Done, or why it was refused
-	Version Version // of the effect; of a refusal: what the key held
+	Version Version // of the write or, in a refusal, of the key's value
 	Count   int64   // the counter after an increment
 }
 
-// Config is a partition's part of the ring state (section 1): who orders, who counts.
+// Config is a partition's primary and members according to the ring state (section 1).
 type Config struct {
 	Epoch       uint64
 	Incarnation uint64 // grows by a forced recovery (T5) only
 	Primary     hashring.SID
 	Sets        [][]hashring.SID // [V], or joint [V, V']
 	Activated   bool
-	Learners    []hashring.SID // get the log and count for nothing
+	Learners    []hashring.SID // receive the log but do not count
 }
 
-// Hard is the durable row of a partition, written whole. Everything in it may be lost
-// only together with what it speaks of: it goes into the same batches.
+// Hard is a replica's durable state. It is written as one row, in the same batch as the data that it
+// describes.
 type Hard struct {
 	Promised  uint64   // epochs below it are refused for ever (S2)
-	Base      Position // the log begins behind it
+	Base      Position // the log starts after it
 	Commit    uint64   // a hint: at least this much is committed
-	Applied   uint64   // the values of Generation stand here
+	Applied   uint64   // the values of Generation reflect this index
 	LogTimeMS int64    // of the newest applied entry
-	// Generation of the values and completions that count. A snapshot is written
-	// beside them as the next one, and this number switches over.
+	// Generation identifies the current values and completion records. A snapshot is written as a new
+	// generation and takes effect when this number changes.
 	Generation uint64
-	// Sum over the live values of Generation at Applied, kept by the effects (D5).
+	// Sum is the sum over the live values at Applied, updated by each effect (D5).
 	Sum uint64
-	// Diverged: the values do not add up to it. The log stands, the values are pulled
-	// anew; until then nothing is read from them and this store does not lead.
+	// Diverged means that the values are wrong, though the log is intact. The store neither serves reads
+	// nor leads until it has pulled them again.
 	Diverged bool
-	// Lease is the longest for which this store may have lent its promise (S11).
+	// Lease is the longest lease that this store may have granted (S11).
 	Lease time.Duration
 }
 
-// Header is what the replica remembers of an entry without holding it.
+// Header is the part of an entry that always stays in memory.
 type Header struct {
 	Epoch     uint64
 	Size      uint32
 	Tombstone bool
 }
 
-// HeaderOf an entry.
+// HeaderOf returns an entry's header.
 func HeaderOf(e *Entry) Header { return header(e) }
 
-// Saved is what a store read of a partition when it started.
+// Saved is a partition's state as read from disk at startup.
 type Saved struct {
 	Hard Hard
 	Log  []Header // of the entries Base.Index+1, +2, ...
-	// Suspect: the store may have forgotten something it once promised or acked (D2,
-	// D4). It attests nothing and counts for nothing.
+	// Suspect means that the store may have lost a promise or an acked entry (D2, D4). It attests nothing
+	// and does not count.
 	Suspect bool
 }

@@ -2,14 +2,13 @@ package strong
 
 import "github.com/quoratedb/quorate/hashring"
 
-// Word is what one store says of one partition to the Raft group's leader, whose Judge
-// makes changes of the ring state of it.
+// Report is what a store tells the failover controller about one partition.
 type Word struct {
 	Partition uint32       `json:"partition"`
 	From      hashring.SID `json:"from"`
 	Kind      ProposalKind `json:"kind"`
-	Epoch     uint64       `json:"epoch"` // of the configuration it speaks of
+	Epoch     uint64       `json:"epoch"` // of the configuration that it refers to
 	Prefer    hashring.SID `json:"prefer,omitzero"`
-	Last      Position     `json:"last"` // where the speaker's log ends, durably
-	Full      bool         `json:"full"` // it has forgotten nothing, so it may lead
+	Last      Position     `json:"last"` // end of the sender's durable log
+	Full      bool         `json:"full"` // the sender has lost no data, so it may lead
 }
