@@ -2,7 +2,7 @@ package antientropy
 
 import "github.com/quoratedb/quorate/quorum/version"
 
-// clockOf is an object without its values: what decides who lacks what.
+// clockOf returns o's context and dots, which suffice to tell which replica lacks what.
 func clockOf(o *version.Object) *version.Object {
 	if o == nil {
 		return nil
@@ -16,8 +16,7 @@ func clockOf(o *version.Object) *version.Object {
 
 func clockSize(o *version.Object) int { return 2 + 9*(len(o.Context)+len(o.Siblings)) }
 
-// lacks tells whether joining theirs would change mine: a comparison of clocks, values
-// are not looked at.
+// lacks reports whether joining theirs would change mine. It ignores values.
 func lacks(mine, theirs *version.Object) bool {
 	return theirs != nil && !version.Same(version.Join(mine, theirs), mine)
 }

@@ -1,6 +1,5 @@
-// Package antientropy is what makes replicas alike again, as pure machines: they are
-// told what happened and say what to load, what to send, what to merge and when to
-// wake. They know neither network, disk nor clock; time is an argument.
+// Package antientropy brings replicas back in sync. Its types are pure state machines that take
+// events and return what to load, send and merge, and when to wake. They use no network, disk or clock.
 //
 //	writes ──Put──▶ Tree (one per partition and n, 4,096 leaves, kept in memory)
 //	                 │  ▲ Scan: rebuilt after a start from the leaf rows, and checked
@@ -9,12 +8,12 @@
 //	Schedule ─pair─▶ Exchange ◀──Message──▶ Serving     one pair of replicas, E12
 //	   ▲                │ Apply: rows to merge, through Strip (E6)
 //	   │ Debt           ▼
-//	HintBook ─dirty─▶ Result ──complete──▶ Round        PROTOCOLS 2.1
+//	HintIndex ─mark─▶ Result ──complete──▶ Round        PROTOCOLS 2.1
 //	  (E3)                                   │ cuts, passes, Commit through Raft
 //	                                         ▼
 //	                                  Purgeable, Expire (E5, E8)
 //
-//	Pacer: all of it asks here before it reads or ships
+//	Pacer: limits the bytes that all of these read and ship
 //
 // An exchange between the replicas A (leads) and B, of one partition:
 //
@@ -24,32 +23,27 @@
 //	│ digests of the nodes that differ ─────▶ │ level by level down to the leaves
 //	│ compare: my rows of those leaves ─────▶ │ loads its rows of them
 //	│ ◀──── the keys that differ              │
-//	·   the second look's wait: writes in flight land meanwhile
+//	·   wait for the second look, so that writes in flight can land
 //	│ look: the clocks of those keys ───────▶ │ still different? who lacks what?
 //	│ ◀──── objects that A lacks, and wants   │
 //	│ push: objects that B lacks ───────────▶ │ merges, syncs, then answers
 //
-// A leaf that is empty on one side goes without compare and look: after the wait its
-// objects are shipped as they are. So a replica that has lost everything costs little
-// more than what it lacks. One request is on its way at a time: what is in flight is
-// bounded by one slice.
+// A leaf that is empty on one side skips compare and look, and is shipped whole after the wait.
+// Refilling an empty replica thus costs little more than the data. Only one request, of at most
+// one slice, is in flight at a time.
 //
-// How a core drives it. One shard owns one Schedule, one HintBook and one Pacer, and a
-// Tree for each (partition, n) of which it is a full owner.
+// Each shard has one Schedule, one HintIndex and one Pacer, and a Tree for each (partition, n)
+// of which it is a full owner. It drives them as follows:
 //
-//   - Every staged record is Tree.Put with the number of its batch; every ring, view and
-//     dirty mark goes to the Schedule. After a start Tree.Next and Absorb read the leaf
-//     rows, slice by slice; Check does it again now and then.
-//   - Schedule.Next names a pair, Start begins, and each Do is carried out: Load through
-//     the engine, then Loaded; Apply through Strip and the core's merge, then Applied
-//     once the batch is durable; Send, then Receive; Wake in the timer heap. Ticket and
-//     Charge of the Pacer stand before each Load and Send. Done goes to Schedule.End.
-//   - A peer's open goes through Schedule.Admit, other requests through Serves, MsgEnd to
-//     Served; what passes goes to Serve, with the View of now.
-//   - A hint is Admitted, then Kept or Missed; Sweep asks for a walk when there is too
-//     much. The target of a mark asks its Schedule for tickets (Want) with all other
-//     owners and, when they are Met, has the holder Clear the mark.
-//   - The lead of a Round answers its questions like any other store, and turns each
-//     Exchange into tickets. When the purge commits, an owner raises its clock and, key
-//     by key, drops what is Purgeable after Expire.
+//   - It passes every staged record to Tree.Put, and every ring, liveness view and mark to the
+//     Schedule. At startup it builds each tree with Next and Absorb; Check verifies it later.
+//   - It takes a pair from Schedule.Next, calls Start, and executes each Do, asking the Pacer
+//     before it loads or sends. The result goes to Schedule.End.
+//   - It checks a peer's open with Schedule.Admit and its other requests with Serves, then passes
+//     them to Serve. MsgEnd goes to Served.
+//   - For each hint it calls Admit, then Kept or Missed. Sweep says which hints to drop. The target
+//     of a mark calls Want for each other owner; once all are Met, the mark's holder calls Clear.
+//   - The lead of a Round answers its requests like any other store, and calls Want for its
+//     exchanges. After the commit each owner raises its purge clock, calls Expire on each key, and
+//     drops those that are Purgeable.
 package antientropy

@@ -12,19 +12,16 @@ import (
 // Leaves is the number of leaves of a tree, and of the leaf index on disk.
 const Leaves = 4096
 
-// LeafOf is the leaf of a key by its placement hash: the low bits, since placement
-// uses the high ones.
+// LeafOf returns the leaf for a placement hash. It uses the low bits, since placement uses the high ones.
 func LeafOf(hash uint64) uint16 { return uint16(hash % Leaves) }
 
-// EntryHash is what one key adds to its leaf's sum: bucket, the key's placement hash
-// and its version hash (Object.Hash). An absent key, version 0, adds 0.
+// EntryHash returns a key's contribution to its leaf's sum, from its bucket, placement hash and version
+// hash (Object.Hash). An absent key has version 0 and contributes 0.
 //
-// Sums are taken modulo 2^64. Each step of the mix is a bijection, so for one key two
-// versions never have one entry: a leaf in which a single key differs always differs.
-// Of leaves that differ in several keys one in 2^64 looks equal, and a count of keys
-// is compared beside. A sum rather than an xor, because a row that is counted twice
-// by mistake must show. 128 bits would double the memory to guard against an enemy
-// who can choose the actors of dots, which are random and not his.
+// Sums are modulo 2^64. Each mixing step is a bijection, so leaves that differ in a single key always have
+// different sums. Leaves that differ in several keys collide with probability 2^-64, and key counts are
+// compared too. Unlike xor, a sum exposes a row that is counted twice. 128 bits would double the memory
+// and help only against an attacker who can choose actors, which are random.
 func EntryHash(b hashring.BucketID, hash, versionHash uint64) uint64 {
 	if versionHash == 0 {
 		return 0
@@ -45,30 +42,30 @@ func mix(x uint64) uint64 {
 type Row struct {
 	Bucket hashring.BucketID
 	Key    []byte
-	Hash   uint64 // placement hash of bucket name and key; not shipped, the receiver knows it
+	Hash   uint64 // placement hash of bucket name and key; not sent, the receiver computes it
 	// Version is Object.Hash(); 0: the key is absent.
 	Version uint64
 	Object  *version.Object
-	// Damaged: there is a record and it cannot be trusted (D4). It is neither shipped
-	// nor taken for absent; its repair is not the exchange's. Version is 0, Object nil.
+	// Damaged means that the record exists but cannot be trusted (D4). An exchange does not ship it,
+	// repair it or treat it as absent. Version is 0 and Object is nil.
 	Damaged bool
 }
 
-// Pos is a place in the order of leaf rows: leaf, bucket, key. The zero Pos lies
-// before all rows.
+// Pos is a position in the leaf index, which is ordered by leaf, bucket and key. The zero Pos precedes all
+// rows.
 type Pos struct {
 	Leaf   uint16
 	Bucket hashring.BucketID
 	Key    []byte
 }
 
-// End lies behind all rows.
+// End follows all rows.
 var End = Pos{Leaf: Leaves}
 
-// Pos is the row's place.
+// Pos returns the row's position.
 func (r *Row) Pos() Pos { return Pos{LeafOf(r.Hash), r.Bucket, r.Key} }
 
-// Compare orders places as the leaf index does.
+// Compare orders positions as the leaf index does.
 func (p Pos) Compare(o Pos) int {
 	return cmp.Or(cmp.Compare(p.Leaf, o.Leaf), cmp.Compare(p.Bucket, o.Bucket), bytes.Compare(p.Key, o.Key))
 }
@@ -80,17 +77,17 @@ func (p Pos) String() string {
 	return fmt.Sprintf("%d/%d/%q", p.Leaf, p.Bucket, p.Key)
 }
 
-// What rows take, in bytes, as the figures of docs/BENCHMARKS.md count them: the
-// encoded key and value of a row on disk, without blocks and compression.
+// Fixed bytes per row, as docs/BENCHMARKS.md counts them: encoded key and value, ignoring block overhead
+// and compression.
 const (
 	leafRowBytes = 4 + 1 + 2 + 8 + 8 // partition, kind, leaf, bucket; version hash
 	recordBytes  = 4 + 1 + 8         // partition, kind, bucket
 )
 
-// LeafRowSize is about the bytes of the row's entry in the leaf index.
+// LeafRowSize returns the approximate size of the row's entry in the leaf index.
 func (r *Row) LeafRowSize() uint64 { return leafRowBytes + uint64(len(r.Key)) }
 
-// RecordSize is about the bytes of the row's record.
+// RecordSize returns the approximate size of the row's record.
 func (r *Row) RecordSize() uint64 {
 	if r.Object == nil {
 		return 0

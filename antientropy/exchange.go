@@ -5,78 +5,76 @@ import (
 	"time"
 )
 
-// Bounds of an exchange. What is in memory is one slice, the pairs found, and the
-// digests of the leaves that differ; what is on its way is one message.
+// Limits of an exchange. It keeps one slice, the differing keys and the digests of the differing leaves in
+// memory, and has one message in flight.
 const (
 	BundleLeaves = 64        // leaves compared or shipped by one request
 	CompareRows  = 1024      // leaf rows in one compare
 	CompareBytes = 64 << 10  // and their bytes
 	LookKeys     = 128       // keys whose clocks are compared by one request
-	SliceBytes   = 256 << 10 // objects read or shipped in one go, or one object
-	MaxPairs     = 4096      // differing keys that wait for their second look; more wait for their first
+	SliceBytes   = 256 << 10 // bytes of objects read or shipped at once; always at least one object
+	MaxPairs     = 4096      // differing keys waiting for their second look; comparing pauses at this limit
 	maxResends   = 2         // of a request that is not answered
 	answerWithin = 10 * time.Second
-	// openWithin is what a peer has for its first answer, which needs nothing read. One
-	// that does not give it must not hold up the partition's exchanges with the others;
-	// it is asked again when its turn comes.
+	// openWithin is the timeout for the first reply, which needs no disk read. It is short so that an
+	// unresponsive peer does not delay the partition's other exchanges.
 	openWithin = 3 * time.Second
-	// DefaultSecondLook is twice what an owner has to ack a write before a stand-in is
-	// asked beside it. A slower write is joined twice, which changes nothing.
+	// DefaultSecondLook is twice the time that an owner has to ack a write before a fallback is asked too.
+	// A slower write is joined twice, which is harmless.
 	DefaultSecondLook = time.Second
 )
 
-// Config of one exchange. The epoch and generation are the partition's, here.
+// Config configures one exchange. Epoch and Generation are the partition's, as known locally.
 type Config struct {
-	Exchange   uint64 // names it; must not be reused
+	Exchange   uint64 // a unique id
 	Epoch      uint64
 	Generation uint64
-	// Thorough joins also what has moved since the first look. A pass of a purge round
-	// needs it, and the exchange that clears a dirty mark.
+	// Thorough also joins keys that changed after the first look. Purge rounds and clearing a mark require
+	// it.
 	Thorough   bool
 	SecondLook Duration // 0: DefaultSecondLook
-	// Resume is where to begin: the leaf at which the last one was cut off.
+	// Resume is the leaf to start at, where the previous exchange was interrupted.
 	Resume uint16
 }
 
-// Result of an exchange.
+// Result is the outcome of an exchange.
 type Result struct {
-	Reason Reason // ReasonNone: it went to the end
-	// Equal: the roots were, nothing was read.
+	Reason Reason // ReasonNone: it ran to the end
+	// Equal means that the roots were equal, so nothing was read.
 	Equal bool
-	// Complete: every leaf that differed was looked at and every key that differed has
-	// been joined at both ends, durably. Only this clears a dirty mark or counts in a
-	// purge round.
+	// Complete means that every differing key has been durably joined at both ends. Only a complete
+	// exchange clears a mark or counts in a purge round.
 	Complete bool
-	Differed uint64 // keys found to differ, the leaf shipped whole counted by its keys
+	Differed uint64 // differing keys, including those in leaves shipped whole
 	Sent     uint64 // objects
 	Received uint64
 	Moving   uint64 // keys or leaves that changed between the looks: left for the next exchange
 	Damaged  uint64 // keys whose record cannot be trusted
-	// Read is bytes of leaf rows and records read here; Out and In of messages, hashes
-	// and digests included.
+	// Read counts the bytes of leaf rows and records read locally. Out and In count message bytes,
+	// including hashes and digests.
 	Read, Out, In uint64
 	Resume        uint16
 }
 
-// Exchange is the leading end. It asks one thing at a time: every method returns what
-// to do next, and what comes of that is the next call.
+// Exchange is the leading end of an exchange. Each method returns one action, and the caller reports its
+// result with the next call.
 type Exchange struct {
 	cfg    Config
 	tree   *Tree
 	result Result
 
 	step    uint32
-	waiting *Message // the request that is not answered
+	waiting *Message // the unanswered request
 	resends int
 	wake    Duration
-	then    func(now Duration, l *Loaded) Do // takes the load that is under way
-	synced  func(now Duration) Do            // takes Applied
+	then    func(now Duration, l *Loaded) Do // continuation for Loaded
+	synced  func(now Duration) Do            // continuation for Applied
 
-	open   bool // the other end has admitted it, and will be told of the end
+	open   bool // the peer has admitted the exchange and must be sent MsgEnd
 	level  int
-	nodes  []uint16          // asked about on the way down
+	nodes  []uint16          // tree nodes in the current request
 	theirs map[uint16]Digest // of the leaves that differ
-	ripe   Duration          // when what was found may have its second look
+	ripe   Duration          // when the second look is due
 	settle bool              // second looks are under way
 	comp   leafSet           // leaves to compare
 	at     uint16
@@ -89,13 +87,13 @@ type Exchange struct {
 	wanted []Row
 }
 
-// pair is a key that differs: what both ends had at the first look.
+// pair is a differing key with the versions that both ends had at the first look.
 type pair struct {
 	row    Row
 	theirs uint64
 }
 
-// Start begins an exchange with a peer that may have one now (Schedule).
+// Start begins an exchange that the Schedule has allowed.
 func Start(cfg Config, tree *Tree, now Duration) (*Exchange, Do) {
 	x := &Exchange{cfg: cfg, tree: tree, theirs: make(map[uint16]Digest), at: cfg.Resume % Leaves}
 	if x.cfg.SecondLook == 0 {
@@ -107,7 +105,7 @@ func Start(cfg Config, tree *Tree, now Duration) (*Exchange, Do) {
 	return x, x.ask(now, Message{Kind: MsgOpen, Digests: []Digest{tree.Root()}})
 }
 
-// Doing is what the exchange is at, for a status line.
+// Doing describes the current activity for a status line.
 func (x *Exchange) Doing() string {
 	switch {
 	case x.waiting != nil:
@@ -120,10 +118,10 @@ func (x *Exchange) Doing() string {
 	return "waiting for the second look"
 }
 
-// Result is what has come of it so far.
+// Result returns the result so far.
 func (x *Exchange) Result() Result { return x.result }
 
-// Stop ends it from outside: the ring changed, a store went down, the core stops.
+// Stop aborts the exchange, for example because the ring changed or the peer went down.
 func (x *Exchange) Stop(why Reason) Do { return x.end(why) }
 
 // Changed must be called when the partition's epoch or purge generation may have
@@ -173,7 +171,7 @@ func (x *Exchange) send(now Duration) Do {
 	return Do{Send: &m, Wake: x.wake}
 }
 
-// Wake: the time of the last Do's Wake has come.
+// Wake must be called at the time given in the last Do.
 func (x *Exchange) Wake(now Duration) Do {
 	switch {
 	case x.wake == 0 || now < x.wake:
@@ -189,7 +187,7 @@ func (x *Exchange) Wake(now Duration) Do {
 	return x.send(now)
 }
 
-// Receive takes a reply of the other end. One that nobody waits for is ignored.
+// Receive handles a reply from the peer. It ignores unexpected replies.
 func (x *Exchange) Receive(now Duration, m *Message) Do {
 	w := x.waiting
 	if w == nil || m.Exchange != x.cfg.Exchange || m.Step != w.Step || m.Kind != w.Kind+1 {
@@ -223,13 +221,13 @@ func (x *Exchange) Receive(now Duration, m *Message) Do {
 	return x.next(now) // a push has been synced
 }
 
-// read loads rows beside the shard.
+// read asks for a background load.
 func (x *Exchange) read(l Load, then func(now Duration, l *Loaded) Do) Do {
 	x.then = then
 	return Do{Load: &l}
 }
 
-// Loaded takes the rows that were asked for.
+// Loaded delivers the result of Do.Load.
 func (x *Exchange) Loaded(now Duration, l *Loaded) Do {
 	then := x.then
 	if x.then = nil; then == nil {
@@ -246,7 +244,7 @@ func (x *Exchange) Loaded(now Duration, l *Loaded) Do {
 	return then(now, l)
 }
 
-// apply merges what has come.
+// apply asks for received rows to be merged.
 func (x *Exchange) apply(now Duration, rows []Row, then func(now Duration) Do) Do {
 	if len(rows) == 0 {
 		return then(now)
@@ -256,7 +254,7 @@ func (x *Exchange) apply(now Duration, rows []Row, then func(now Duration) Do) D
 	return Do{Apply: rows}
 }
 
-// Applied: the rows of the last Do are merged and durable, or were refused.
+// Applied must be called when the rows in Do.Apply are merged and durable, or were refused.
 func (x *Exchange) Applied(now Duration, why Reason) Do {
 	then := x.synced
 	if x.synced = nil; then == nil {
@@ -274,8 +272,8 @@ func (x *Exchange) push(now Duration, rows []Row) Do {
 	return x.ask(now, Message{Kind: MsgPush, Rows: rows})
 }
 
-// next is the next thing to do: what was found and has waited is settled, then more
-// leaves are compared, then what was found waits.
+// next returns the next action: finish the second looks in progress, else compare more leaves, else wait
+// for the next second look.
 func (x *Exchange) next(now Duration) Do {
 	if x.settle {
 		if do, more := x.settleNext(now); more {
@@ -299,7 +297,7 @@ func (x *Exchange) next(now Duration) Do {
 	return x.end(ReasonNone)
 }
 
-// settleNext gives leaves and keys their second look, one step each.
+// settleNext returns the next step of the second look, or false if there is none.
 func (x *Exchange) settleNext(now Duration) (Do, bool) {
 	switch {
 	case len(x.wanted) > 0:
@@ -324,8 +322,8 @@ func (x *Exchange) settleNext(now Duration) (Do, bool) {
 	return Do{}, false
 }
 
-// opened: the roots are equal, or the way down begins.
-// Equal is what the other end found so: this tree may have moved since.
+// opened ends the exchange if the roots are equal, and otherwise starts descending the tree. It compares
+// with the root that was sent, since the local tree may have changed.
 func (x *Exchange) opened(now Duration, asked, m *Message) Do {
 	if len(m.Digests) == 1 && m.Digests[0] == asked.Digests[0] {
 		x.result.Equal = true
@@ -339,13 +337,13 @@ func (x *Exchange) opened(now Duration, asked, m *Message) Do {
 	return x.descend(now, m.Digests[1:])
 }
 
-// descend goes on with the nodes that differ. At the leaves those that one end does
-// not have at all are put aside: they will be shipped whole.
+// descend continues with the nodes that differ. Leaves that are empty at one end are set aside to be
+// shipped whole.
 func (x *Exchange) descend(now Duration, digests []Digest) Do {
 	if len(digests) != len(x.nodes) {
 		return x.end(ReasonGarbled)
 	}
-	rest := make([]uint16, 0, len(x.nodes)) // the question may wait to be sent once more
+	rest := make([]uint16, 0, len(x.nodes)) // a queued resend may still refer to x.nodes
 	for i, n := range x.nodes {
 		if mine := x.tree.Node(x.level, n); mine != digests[i] {
 			rest = append(rest, n)
@@ -372,7 +370,7 @@ func (x *Exchange) differs(leaf uint16, mine, theirs Digest) {
 	x.comp.add(leaf)
 }
 
-// Estimate is about how many keys are still known to differ.
+// Estimate returns roughly how many keys are still known to differ.
 func (x *Exchange) Estimate() uint64 {
 	n := uint64(len(x.pairs) + len(x.batch) + x.comp.len())
 	for i := range x.direct {
@@ -381,12 +379,12 @@ func (x *Exchange) Estimate() uint64 {
 	return n
 }
 
-// find is the place of a key among rows in order, or where it would be.
+// find searches sorted rows for a position.
 func find(rows []Row, at Pos) (int, bool) {
 	return slices.BinarySearchFunc(rows, at, func(r Row, p Pos) int { return r.Pos().Compare(p) })
 }
 
-// ordered checks what a peer says about rows: in order, behind after, up to upto.
+// ordered reports whether rows are strictly ascending and within (after, upto].
 func ordered(rows []Row, after, upto Pos) bool {
 	for i := range rows {
 		p := rows[i].Pos()
@@ -398,7 +396,7 @@ func ordered(rows []Row, after, upto Pos) bool {
 	return true
 }
 
-// keysOf is the rows as names, to be loaded.
+// keysOf returns copies of rows with only the fields that identify their keys.
 func keysOf(rows []Row) []Row {
 	out := make([]Row, len(rows))
 	for i := range rows {

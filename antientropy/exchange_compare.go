@@ -1,17 +1,16 @@
 package antientropy
 
-// The first look: which keys differ in the leaves that do. The replica with fewer
-// keys in a bundle shows its rows, so that an almost empty replica is compared at the
-// price of what it has.
+// The first look finds the keys that differ within the differing leaves. The replica with fewer keys in a
+// bundle sends its rows, so comparing with a nearly empty replica is cheap.
 
-// bundle is the leaves being compared, and how far.
+// bundle is a group of leaves being compared.
 type bundle struct {
 	leaves []uint16
 	after  Pos
-	rows   []Row // of this replica, behind after, up to upto
+	rows   []Row // local rows in (after, upto]
 	upto   Pos
-	more   bool // there are rows of this replica behind upto
-	theirs bool // the other end shows its rows
+	more   bool // more local rows follow upto
+	theirs bool // the peer sends its rows
 }
 
 func (x *Exchange) compareNext(now Duration) (Do, bool) {
@@ -24,7 +23,7 @@ func (x *Exchange) compareNext(now Duration) (Do, bool) {
 	return x.loadBundle(), true
 }
 
-// nextBundle takes leaves in order from where the exchange is, and once around.
+// nextBundle takes the next leaves to compare, wrapping around at the end.
 func (x *Exchange) nextBundle() *bundle {
 	leaf, ok := x.comp.next(x.at)
 	if !ok {
@@ -71,8 +70,8 @@ func (x *Exchange) showBundle(now Duration) Do {
 	return x.ask(now, m)
 }
 
-// compared notes the keys that differ. The other end may have looked at less than was
-// asked: the rest is shown again.
+// compared records the keys that differ. If the peer covered only part of the range, the rest is sent
+// again.
 func (x *Exchange) compared(now Duration, asked, m *Message) Do {
 	b := x.bundle
 	if m.Upto.Compare(asked.After) <= 0 || m.Upto.Compare(asked.Upto) > 0 || !ordered(m.Rows, asked.After, m.Upto) {
@@ -115,7 +114,7 @@ func (x *Exchange) note(r *Row, mine, theirs uint64) {
 	x.pairs = append(x.pairs, pair{Row{Bucket: r.Bucket, Key: r.Key, Hash: r.Hash, Version: mine}, theirs})
 }
 
-// diffRows walks two lists in order and tells of the keys whose versions differ.
+// diffRows walks two sorted lists and calls differ for each key whose versions differ.
 func diffRows(mine, theirs []Row, tell func(r *Row, mine, theirs uint64)) {
 	i, j := 0, 0
 	for i < len(mine) || j < len(theirs) {

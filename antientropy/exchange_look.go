@@ -2,26 +2,25 @@ package antientropy
 
 import "github.com/quoratedb/quorate/internal/plant"
 
-// The second look (E12): a key is joined only if it still differs and neither end has
-// touched it since the first one. What has moved is being written: the write itself
-// brings it to all owners, or the next exchange does. A thorough exchange joins it
-// all the same.
+// The second look (E12) joins a key only if it still differs and neither end has changed it since the
+// first look. A changed key is being written, so that write or the next exchange will bring it to all
+// owners. A thorough exchange joins it anyway.
 
-// looked is a key with the object that this replica has of it at the second look.
+// looked is a key and its local object at the second look.
 type looked struct {
 	row    Row
 	theirs uint64
-	moved  bool // here; the other end may tell that it is alike by now
+	moved  bool // changed locally since the first look; it may be in sync by now
 }
 
-// ripen sets the time of the second look at what has just been found.
+// scheduleLook schedules the second look at the differences just found.
 func (x *Exchange) ripen(now Duration) {
 	if x.ripe = now + x.cfg.SecondLook; plant.Is(plant.ExchangeLooksOnce) {
 		x.ripe = now
 	}
 }
 
-// loadPairs reads the next keys anew.
+// loadPairs rereads the next differing keys.
 func (x *Exchange) loadPairs() Do {
 	n := min(len(x.pairs), LookKeys)
 	keys := make([]Row, n)
@@ -46,7 +45,7 @@ func (x *Exchange) loadPairs() Do {
 	})
 }
 
-// look shows the clocks of the batch.
+// look sends the clocks of the batch.
 func (x *Exchange) look(now Duration) Do {
 	m := Message{Kind: MsgLook, Rows: make([]Row, len(x.batch))}
 	for i := range x.batch {
@@ -59,7 +58,7 @@ func (x *Exchange) look(now Duration) Do {
 	return x.ask(now, m)
 }
 
-// lookedAt merges what this replica lacks; what the other one wants goes next.
+// lookedAt merges the objects that this replica lacks and queues those that the peer wants.
 func (x *Exchange) lookedAt(now Duration, m *Message) Do {
 	n := int(m.Limit)
 	if n == 0 || n > len(x.batch) || len(m.Rows) > n {

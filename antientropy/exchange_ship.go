@@ -1,16 +1,14 @@
 package antientropy
 
-// Leaves that one end does not have at all are shipped whole, without a list of their
-// keys first: what is shipped is what is missing. Their second look is at the leaf:
-// it is shipped only if both digests are still what they were; a leaf that has moved
-// is compared key by key like others.
+// A leaf that is empty at one end is shipped whole, without comparing keys. Its second look checks that
+// both digests are unchanged. If they changed, the leaf is compared key by key.
 
 type direct struct {
 	leaf         uint16
 	mine, theirs Digest
 }
 
-// rechecked sorts out the leaves that have moved.
+// rechecked queues the leaves that have changed for comparison by key.
 func (x *Exchange) rechecked(now Duration, asked, m *Message) Do {
 	if len(m.Digests) != len(asked.Nodes) || len(asked.Nodes) != len(x.direct) {
 		return x.end(ReasonGarbled)
@@ -31,17 +29,17 @@ func (x *Exchange) rechecked(now Duration, asked, m *Message) Do {
 	return x.next(now)
 }
 
-// shipment is a bundle of leaves on their way, all in one direction.
+// shipment is a bundle of whole leaves that travel in one direction.
 type shipment struct {
 	leaves []uint16
-	was    []Digest // of the end that has them
+	was    []Digest // the sender's digests at the first look
 	fetch  bool
 	after  Pos
-	rows   []Row // push: leaf rows whose objects wait
-	more   bool  // push: there are leaf rows behind after
+	rows   []Row // push: leaf rows whose objects are not sent yet
+	more   bool  // more rows follow after
 }
 
-// shipLeaves begins with the next leaves that go one way.
+// shipLeaves starts the next shipment.
 func (x *Exchange) shipLeaves(now Duration) Do {
 	s := &shipment{fetch: x.direct[0].mine.Keys == 0, more: true}
 	n := 0
@@ -75,7 +73,7 @@ func (x *Exchange) shipNext(now Duration) Do {
 	return x.next(now)
 }
 
-// fetched merges a slice of objects; leaves that have moved are compared later.
+// fetched merges a slice of objects. Leaves that have changed are compared later.
 func (x *Exchange) fetched(now Duration, asked, m *Message) Do {
 	s := x.ship
 	if m.Upto.Compare(asked.After) <= 0 {
@@ -117,8 +115,8 @@ func (x *Exchange) loadLeaves() Do {
 	})
 }
 
-// loadShipment reads objects and pushes them. One whose version is not its row's has
-// been written just now.
+// loadShipment reads objects and pushes them. If an object's version differs from its leaf row's, it was
+// just written, and its leaf is compared later.
 func (x *Exchange) loadShipment() Do {
 	s := x.ship
 	n := min(len(s.rows), LookKeys)
@@ -147,9 +145,8 @@ func (x *Exchange) loadShipment() Do {
 	})
 }
 
-// unmoved leaves out the rows of leaves that are no longer what they were, and tells
-// the places of those leaves. The tree is ahead of what is durable: as long as a leaf
-// is what it was at the first look, so are its rows.
+// unmoved filters out the rows of leaves that have changed since the first look, and returns the indexes
+// of those leaves. The tree is updated before the disk, so an unchanged digest implies unchanged rows.
 func unmoved(rows []Row, leaves []uint16, was []Digest, tree *Tree) (out []Row, moved []uint16) {
 	at := 0
 	for i := range rows {

@@ -2,14 +2,12 @@ package antientropy
 
 import "github.com/quoratedb/quorate/quorum/version"
 
-// Strip is the guard of a full owner (E6): what an incoming object may still bring.
-// Siblings at or below the purge clock that the local object does not hold are gone:
-// when the clock rose every owner held all of them, so a local object without them
-// has seen them replaced. nil: nothing remains and the key is absent, ignore it. The
-// context always stays: it can only tell what has been replaced.
+// Strip keeps purged data from returning to a full owner (E6). It removes the incoming siblings that are
+// at or below the purge clock and not in the local object. Every owner had seen those when the clock rose,
+// so they must have been replaced. The context is kept, since it can only remove siblings.
 //
-// The result may be the incoming object. Stand-ins and stores being built do not
-// guard; a quarantined key takes its object raw from a full owner.
+// Strip returns nil if no sibling remains and the key is absent locally, and may return in itself. It is
+// not used by fallbacks, by building stores, or to restore a quarantined key from a full owner.
 func Strip(in, local *version.Object, clock version.Vector) *version.Object {
 	if in == nil || len(clock) == 0 {
 		return in
@@ -51,9 +49,8 @@ func holds(o *version.Object, d version.Dot) bool {
 	return false
 }
 
-// Purgeable tells whether an owner may drop the key when the purge clock rises to
-// clock: only tombstones, and nothing that anybody has seen of it lies above the
-// clock. A key written since the round has a dot above, in its context at least.
+// Purgeable reports whether an owner may drop a key once the purge clock reaches clock: the key has only
+// tombstones, and clock covers its context. A key written since the round has a later dot.
 func Purgeable(o *version.Object, clock version.Vector) bool {
 	if o == nil || !clock.Dominates(o.Context) {
 		return false
@@ -66,9 +63,9 @@ func Purgeable(o *version.Object, clock version.Vector) bool {
 	return true
 }
 
-// Expire turns the siblings that had expired at time atMS, the T of a purge commit,
-// into tombstones of the same dot (E8). T is the same at all owners, so all convert
-// alike, whatever their own clocks say. The result may be o.
+// Expire turns the siblings that had expired by atMS, the T of a purge commit, into tombstones with the
+// same dot (E8). All owners use the same T, so they agree regardless of their clocks. It may return o
+// itself.
 func Expire(o *version.Object, atMS int64) *version.Object {
 	if o == nil || !expired(o, atMS) {
 		return o

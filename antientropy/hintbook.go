@@ -10,44 +10,42 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// HintLine is what a store knows of its hints of one partition for one target. It is
-// the durable form too: the core keeps a partition's lines in its counters row.
+// HintLine summarizes a store's hints for one partition and target. The core stores a partition's lines in
+// its counters row.
 type HintLine struct {
 	Target hashring.SID
 	Hints  uint64
 	Bytes  uint64
-	// OldestMS is the wall clock at which the oldest hint was kept, or earlier: it is
-	// made exact when the line is swept. Age is a matter of space, not of safety.
-	// 0 in an older row: not known.
+	// OldestMS is a lower bound on the wall time of the oldest hint; a sweep makes it exact. It affects
+	// only space, not safety. 0 in older rows means unknown.
 	OldestMS int64
-	// Dirty, when not 0, is the generation of a mark: something for the target was not
-	// kept or was dropped. Until the target has had a complete, thorough exchange with
-	// every other owner, begun after the mark, no purge round of the partition may pass.
+	// Dirty, if not 0, is the generation of a mark: a hint for the target was dropped or never kept. The
+	// mark blocks the partition's purge rounds until the target has completed a thorough exchange, begun
+	// after the mark, with every other owner.
 	Dirty uint64
 }
 
-// HintBudget bounds what a store keeps for others.
+// HintBudget limits the hints that a store keeps.
 type HintBudget struct {
 	Bytes uint64
 	Age   Duration // 0: no bound
 }
 
-// slack is how far over its bytes a book goes while the oldest hints are being found
-// and dropped: an eighth, so that a hint never waits for that.
+// slack returns how far the hints may exceed the budget, so that new ones need not wait for a sweep.
 func (b HintBudget) slack() uint64 { return b.Bytes / 8 }
 
-// HintBook keeps the lines of all partitions of a shard (E3): never a hint is
-// forgotten silently. It keeps no hint itself.
+// HintIndex accounts for a shard's hints and marks, so that no hint is lost silently (E3). It does not
+// store the hints themselves.
 //
-// Generations are the caller's: numbers that this store never used before, such as its
-// durable clock gives. A mark from before a restart cannot be taken for a later one.
+// The caller supplies the generations. They must never repeat, even across restarts, or an old mark could
+// be mistaken for a new one. The store's durable clock is a suitable source.
 type HintBook struct {
 	budget HintBudget
 	parts  map[uint32][]bookLine // by partition, each sorted by target
 	bytes  uint64
 }
 
-// Place names a line.
+// Place identifies a HintLine.
 type Place struct {
 	Partition uint32
 	Target    hashring.SID
@@ -59,19 +57,18 @@ type bookLine struct {
 	told     bool // the target may have been told of the mark
 }
 
-// NewHintBook is an empty book; Restore gives it the lines of the last run.
+// NewHintIndex returns an empty index. Restore adds the lines saved by the previous run.
 func NewHintBook(b HintBudget) *HintBook {
 	return &HintBook{budget: b, parts: make(map[uint32][]bookLine)}
 }
 
-// Restore takes a line as it was durable. Its mark may have been told of by the process
-// before, so the next miss renews it.
+// Restore adds a saved line. The previous process may have announced its mark, so the next miss renews it.
 func (h *HintBook) Restore(p uint32, l HintLine) {
 	*h.line(p, l.Target) = bookLine{HintLine: l, told: true}
 	h.bytes += l.Bytes
 }
 
-// Lines are a partition's, sorted by target, for the counters row and for /v1/hints.
+// Lines returns a partition's lines, sorted by target.
 func (h *HintBook) Lines(p uint32) []HintLine {
 	lines := h.parts[p]
 	if len(lines) == 0 {
@@ -84,7 +81,7 @@ func (h *HintBook) Lines(p uint32) []HintLine {
 	return out
 }
 
-// Line is the one of a partition for a target; the zero value: nothing is kept or owed.
+// Line returns the line for a partition and target, or the zero value if there is no hint or mark.
 func (h *HintBook) Line(p uint32, target hashring.SID) HintLine {
 	if l := h.find(p, target); l != nil {
 		return l.HintLine
@@ -92,10 +89,10 @@ func (h *HintBook) Line(p uint32, target hashring.SID) HintLine {
 	return HintLine{}
 }
 
-// Bytes is the sum over all lines.
+// Bytes returns the total size of all hints.
 func (h *HintBook) Bytes() uint64 { return h.bytes }
 
-// Partitions are those that have lines, in order.
+// Partitions returns the partitions that have lines, in order.
 func (h *HintBook) Partitions() []uint32 {
 	if len(h.parts) == 0 {
 		return nil
@@ -113,7 +110,7 @@ func (h *HintBook) find(p uint32, target hashring.SID) *bookLine {
 	return nil
 }
 
-// line makes one where there is none. It is good until the next is made or goes.
+// line finds or creates a line. The pointer is valid until a line is added or removed.
 func (h *HintBook) line(p uint32, target hashring.SID) *bookLine {
 	lines := h.parts[p]
 	i, ok := slices.BinarySearchFunc(lines, target, byTarget)
@@ -124,21 +121,21 @@ func (h *HintBook) line(p uint32, target hashring.SID) *bookLine {
 	return &lines[i]
 }
 
-// Admission is the answer to a hint that wants to be kept.
+// Admission says whether a new hint fits in the budget.
 type Admission uint8
 
 const (
-	// Keep it; there is room.
+	// Keep means that the hint fits.
 	Keep Admission = iota
-	// KeepAndSweep keeps it and asks for Sweep: the book is over its budget.
+	// KeepAndSweep means that the hint fits only in the slack. The caller must run a Sweep.
 	KeepAndSweep
-	// Refuse it: not even the slack has room. It must be Missed, and not acked.
+	// Refuse means that the hint does not fit. The caller must call Missed and must not ack.
 	Refuse
 )
 
 func (a Admission) String() string { return [...]string{"keep", "keep and sweep", "refuse"}[a] }
 
-// Admit asks for room for size more bytes. It changes nothing: Kept does, or Missed.
+// Admit checks whether size more bytes fit. The caller records the outcome with Kept or Missed.
 func (h *HintBook) Admit(size uint64) Admission {
 	switch after := h.bytes + size; {
 	case after <= h.budget.Bytes:
@@ -149,8 +146,7 @@ func (h *HintBook) Admit(size uint64) Admission {
 	return Refuse
 }
 
-// Kept: a hint of size bytes was staged for the target; was is the size of the one of
-// the same key that it replaces, 0: none.
+// Kept records a staged hint of size bytes. was is the size of the hint that it replaces, or 0.
 func (h *HintBook) Kept(p uint32, target hashring.SID, size, was uint64, nowMS int64) {
 	l := h.line(p, target)
 	if l.Hints == 0 {
@@ -166,12 +162,12 @@ func (h *HintBook) Kept(p uint32, target hashring.SID, size, was uint64, nowMS i
 }
 
 func (h *HintBook) take(l *bookLine, size uint64) {
-	assert.That(l.Bytes >= size && h.bytes >= size, "E3", "a line of %d bytes, %d in all, cannot lose %d", l.Bytes, h.bytes, size)
+	assert.That(l.Bytes >= size && h.bytes >= size, "E3", "hint bytes underflow: line has %d, total is %d, removing %d", l.Bytes, h.bytes, size)
 	l.Bytes -= size
 	h.bytes -= size
 }
 
-// Delivered: the target's synced ack has come, the hint goes.
+// Delivered removes a hint that its target has synced.
 func (h *HintBook) Delivered(p uint32, target hashring.SID, size uint64) {
 	h.remove(p, target, size)
 	h.tidy(p, target)
@@ -179,13 +175,13 @@ func (h *HintBook) Delivered(p uint32, target hashring.SID, size uint64) {
 
 func (h *HintBook) remove(p uint32, target hashring.SID, size uint64) {
 	l := h.line(p, target)
-	assert.That(l.Hints > 0, "E3", "a line without hints cannot lose one")
+	assert.That(l.Hints > 0, "E3", "hint count underflow")
 	l.Hints--
 	h.take(l, size)
 	h.rest(l)
 }
 
-// rest: a line without hints has no bytes, whatever damaged ones have left.
+// resetIfEmpty clears the bytes that damaged hints have left in an empty line.
 func (h *HintBook) rest(l *bookLine) {
 	if l.Hints == 0 {
 		h.bytes -= l.Bytes
@@ -193,17 +189,17 @@ func (h *HintBook) rest(l *bookLine) {
 	}
 }
 
-// Damaged: a hint goes that cannot be read. How many bytes it had nobody knows: until
-// the line is empty it counts them still.
+// Damaged removes an unreadable hint and sets a mark. The hint's size is unknown, so it keeps counting
+// until the line is empty.
 func (h *HintBook) Damaged(p uint32, target hashring.SID, gen uint64) {
 	l := h.line(p, target)
-	assert.That(l.Hints > 0, "E3", "a line without hints cannot lose one")
+	assert.That(l.Hints > 0, "E3", "hint count underflow")
 	l.Hints--
 	h.rest(l)
 	h.Missed(p, target, gen)
 }
 
-// Dropped: a hint goes that nobody has acked. Its loss is marked in the same batch.
+// Dropped removes an undelivered hint and sets a mark, which must go into the same batch.
 func (h *HintBook) Dropped(p uint32, target hashring.SID, size, gen uint64) {
 	h.remove(p, target, size)
 	if plant.Is(plant.DroppedUnmarked) {
@@ -213,37 +209,34 @@ func (h *HintBook) Dropped(p uint32, target hashring.SID, size, gen uint64) {
 	h.Missed(p, target, gen)
 }
 
-// Missed: a hint was not kept, because of Refuse or because no store outside the
-// owners exists. The mark is all there is, and counts for nothing in a quorum.
+// Missed sets a mark for a hint that was refused, or for which there is no fallback. A mark does not count
+// toward a quorum.
 func (h *HintBook) Missed(p uint32, target hashring.SID, gen uint64) {
 	assert.That(gen != 0, "E3", "a mark needs a generation")
 	l := h.line(p, target)
 	l.Dirty, l.told = max(l.Dirty, gen), false
 }
 
-// Covered tells that the mark which stands covers what is missed now too: its target
-// has not been told of it, so the exchanges that may clear it have not begun. What is
-// missed after the telling must be Missed under a new generation, since an exchange
-// may have passed its key already. So a mark is written once each time that the target
-// is told of it, not for each write.
+// Covered reports whether the existing mark also covers a write missed now. It does until the target is
+// told of the mark. After that an exchange may already have passed the key, so the caller must call Missed
+// with a new generation. A mark is thus written once per announcement, not once per write.
 func (h *HintBook) Covered(p uint32, target hashring.SID) bool {
 	l := h.find(p, target)
 	return l != nil && l.Dirty != 0 && !l.told
 }
 
-// Told: the target is being told of the mark, with its generation.
+// Told records that the mark and its generation are being announced to the target.
 func (h *HintBook) Told(p uint32, target hashring.SID) {
 	if l := h.find(p, target); l != nil {
 		l.told = true
 	}
 }
 
-// Dirty is the generation of the mark, 0: none.
+// Dirty returns the generation of the mark, or 0 if there is none.
 func (h *HintBook) Dirty(p uint32, target hashring.SID) uint64 { return h.Line(p, target).Dirty }
 
-// Clear removes a mark: the target, told of generation gen, then began exchanges with
-// all other owners, and each was Complete and thorough. A mark that was renewed since
-// stays.
+// Clear removes the mark if its generation is still gen, and reports whether it did. After hearing of gen,
+// the target must have run a complete, thorough exchange with every other owner.
 func (h *HintBook) Clear(p uint32, target hashring.SID, gen uint64) bool {
 	l := h.find(p, target)
 	if l == nil || l.Dirty == 0 || l.Dirty != gen && !plant.Is(plant.MarkOldGeneration) {
@@ -264,7 +257,7 @@ func (h *HintBook) tidy(p uint32, target hashring.SID) {
 	}
 }
 
-// Pending is what a purge round must wait for: hints not delivered, and marks.
+// Pending counts the undelivered hints and the marks that block a partition's purge round.
 func (h *HintBook) Pending(p uint32) (hints, marks uint64) {
 	for _, l := range h.parts[p] {
 		hints += l.Hints
@@ -275,8 +268,8 @@ func (h *HintBook) Pending(p uint32) (hints, marks uint64) {
 	return hints, marks
 }
 
-// Sweep is a walk over one line's hints that drops some: those kept before BeforeMS,
-// or, if that is 0, the oldest until Bytes are free. The walk finds them (Picker).
+// Sweep describes which of a line's hints to drop: those kept before BeforeMS or, if that is 0, the oldest
+// until Bytes are freed. A Picker selects them.
 type Sweep struct {
 	Partition uint32
 	Target    hashring.SID
@@ -284,9 +277,8 @@ type Sweep struct {
 	Bytes     uint64
 }
 
-// Sweep is the next walk that the budget asks for, if any: of the lines that may be
-// swept, the one with the oldest hint first. One walk at a time for each line; Swept
-// ends it.
+// Sweep returns the next sweep that the budget requires, if any. Of the lines that may allows, it picks
+// the one with the oldest hint. A line has one sweep at a time, which Swept ends.
 func (h *HintBook) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bool) (Sweep, bool) {
 	before := nowMS - int64(h.budget.Age/time.Millisecond)
 	aged := func(l *bookLine) bool { return h.budget.Age > 0 && l.OldestMS < before }
@@ -313,8 +305,7 @@ func (h *HintBook) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bo
 	return s, true
 }
 
-// Swept: the walk is over, the oldest hint left is from oldestMS; 0: the walk did not
-// come to its end, the line stays as it is.
+// Swept ends a sweep. oldestMS is the time of the oldest remaining hint, or 0 if the sweep did not finish.
 func (h *HintBook) Swept(p uint32, target hashring.SID, oldestMS int64) {
 	if l := h.find(p, target); l != nil {
 		l.sweeping = false
@@ -324,9 +315,8 @@ func (h *HintBook) Swept(p uint32, target hashring.SID, oldestMS int64) {
 	}
 }
 
-// Orphans are the lines whose target owns the partition no more. Their hints go to the
-// owners of now, one by one: merged there as any write is, and Delivered here on their
-// synced acks; their mark goes with Inherit.
+// Orphans returns the lines whose target no longer owns the partition. The caller sends their hints to the
+// current owners, calls Delivered once those have synced, and moves the marks with Inherit.
 func (h *HintBook) Orphans(owns func(p uint32, target hashring.SID) bool) (out []Place) {
 	for _, p := range h.Partitions() {
 		for i := range h.parts[p] {
@@ -338,8 +328,8 @@ func (h *HintBook) Orphans(owns func(p uint32, target hashring.SID) bool) (out [
 	return out
 }
 
-// Inherit moves a mark to the owners of now: any of them may lack what was dropped.
-// gen is a new generation.
+// Inherit moves a mark to the current owners, since any of them may lack the dropped writes. gen is a new
+// generation.
 func (h *HintBook) Inherit(p uint32, target hashring.SID, owners []hashring.SID, gen uint64) {
 	if h.Dirty(p, target) == 0 || len(owners) == 0 {
 		return

@@ -5,24 +5,23 @@ import (
 	"strings"
 )
 
-// Kind of a message between the two ends of an exchange. A request is even, its reply
-// the next odd number.
+// Kind is the type of an exchange message. Requests are even, and each reply is the next odd number.
 type Kind uint8
 
-// Requests of the replica that leads, and the replies. Beside each what it carries.
+// The leading replica sends the requests. The comments list the fields that each kind uses.
 const (
 	MsgOpen         Kind = 0  // Digests: the root
 	MsgOpenReply    Kind = 1  // Digests: the root and, if it differs, its children; or Reason
 	MsgDigests      Kind = 2  // Level, Nodes
 	MsgDigestsReply Kind = 3  // Digests, in the order of Nodes
-	MsgCompare      Kind = 4  // Nodes: leaves; After, Upto; Rows: mine there, or Theirs
-	MsgCompareReply Kind = 5  // Rows: version there, 0 absent, of the keys that differ, or all if Theirs; Upto
-	MsgLook         Kind = 6  // Rows: Version the other had, Object: my clock (no values); Moving: places of rows that changed here
-	MsgLookReply    Kind = 7  // Rows with objects; Want, Moving: places in the request; Limit: rows looked at
-	MsgFetch        Kind = 8  // Nodes: leaves empty here; Digests: what they were; After
-	MsgFetchReply   Kind = 9  // Rows with objects; Upto; Moving: places in Nodes of leaves left out
+	MsgCompare      Kind = 4  // Nodes: leaves; After, Upto; Rows: mine in that range, or Theirs: send yours
+	MsgCompareReply Kind = 5  // Rows: my versions (0: absent) of the differing keys, or of all if Theirs; Upto
+	MsgLook         Kind = 6  // Rows: your Version at the first look, my clock as Object; Moving: indexes of rows that I changed
+	MsgLookReply    Kind = 7  // Rows with objects; Want, Moving: indexes into the request; Limit: rows processed
+	MsgFetch        Kind = 8  // Nodes: leaves that I lack; Digests: yours at the first look; After
+	MsgFetchReply   Kind = 9  // Rows with objects; Upto; Moving: indexes into Nodes of skipped leaves
 	MsgPush         Kind = 10 // Rows with objects
-	MsgPushReply    Kind = 11 // they are merged and synced
+	MsgPushReply    Kind = 11 // the rows are merged and synced
 	MsgEnd          Kind = 12 // the exchange is over; has no reply, may be lost
 	KindCount       Kind = 13
 )
@@ -37,17 +36,17 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// IsReply tells that the message goes to the leading end.
+// IsReply reports whether the message goes to the leading end.
 func (k Kind) IsReply() bool { return k%2 == 1 }
 
-// Message is one flat struct for all kinds; which fields a kind carries stands with it.
+// Message is one flat struct for all kinds. The Kind constants list the fields of each.
 type Message struct {
 	Kind       Kind
-	Exchange   uint64 // drawn by the leading core, echoed
-	Step       uint32 // counts the requests of an exchange from 1, echoed: a late reply is known by it
+	Exchange   uint64 // chosen by the leading end, echoed
+	Step       uint32 // numbers the requests from 1; echoed, to detect late replies
 	Epoch      uint64
 	Generation uint64 // purge generation
-	Thorough   bool   // what has moved since the first look is joined all the same
+	Thorough   bool   // see Config.Thorough
 	Reason     Reason // replies; ReasonNone: done
 
 	Level   uint8
@@ -62,9 +61,8 @@ type Message struct {
 	Limit   uint16
 }
 
-// Size is about the bytes of the message as encoded: 40 for its head and the envelope's,
-// 10 for a digest or 1 for an empty one, 1 for a node since most are neighbours, a
-// row's key and what of it is set.
+// Size returns the approximate encoded size: 40 bytes of headers, 10 per digest (1 if empty), 1 per node
+// since most are adjacent, and the fields that are set in each row.
 func (m *Message) Size() uint64 {
 	n := 40 + len(m.Nodes) + len(m.Digests) + len(m.After.Key) + len(m.Upto.Key) + 2*len(m.Want) + 2*len(m.Moving)
 	for i := range m.Digests {
@@ -74,7 +72,7 @@ func (m *Message) Size() uint64 {
 	}
 	for i := range m.Rows {
 		r := &m.Rows[i]
-		n += 2 + len(r.Key) // bucket and length, a byte each as a rule
+		n += 2 + len(r.Key) // bucket and length usually take a byte each
 		if r.Version != 0 {
 			n += 8
 		}
@@ -106,7 +104,7 @@ func (m *Message) String() string {
 	return b.String()
 }
 
-// Reason is why an exchange ended early; closed, so that it can be a metric label.
+// Reason says why an exchange ended early. The set is closed, so it can be a metric label.
 type Reason uint8
 
 const (
@@ -114,15 +112,15 @@ const (
 	ReasonEpoch             // the ends are in different epochs of the partition
 	ReasonGeneration        // or purge generations (E6)
 	ReasonRebuilding        // a tree is not known yet
-	ReasonNotFull           // the other end is no full owner
-	ReasonBusy              // the other end has an exchange of this partition
-	ReasonYielded           // both ends led one; the lesser sid goes on
+	ReasonNotFull           // the peer is not a full owner
+	ReasonBusy              // the peer is already in an exchange of this partition
+	ReasonYielded           // both ends started one; the lower sid continues
 	ReasonTimeout           // no answer, after some re-sends
 	ReasonRead              // rows could not be read
-	ReasonMerge             // objects could not be merged: no room, overload
-	ReasonGarbled           // the other end said what it cannot mean
+	ReasonMerge             // objects could not be merged: no space, or overload
+	ReasonGarbled           // the peer sent an invalid message
 	ReasonStopped           // the core ended it
-	ReasonCount             // no reason: how many there are
+	ReasonCount             // the number of reasons
 )
 
 var reasonNames = [ReasonCount]string{"none", "epoch", "generation", "rebuilding", "not_full", "busy", "yielded",
@@ -139,13 +137,13 @@ func (r Reason) String() string {
 type LoadKind uint8
 
 const (
-	LoadLeafRows LoadKind = iota + 1 // leaf rows of Leaves behind After, up to Upto, in order
-	LoadObjects                      // the newest objects of Keys, staged ones too, in their order; absent: no object
+	LoadLeafRows LoadKind = iota + 1 // leaf rows of Leaves in (After, Upto], in order
+	LoadObjects                      // the newest objects of Keys, including staged ones, in order; nil if absent
 )
 
-// Load is a read that may be long. It comes back as rows, no more than MaxRows of
-// them and about MaxBytes, but at least one, and whether there are more. Leaf rows
-// come with bucket, key, hash and version, of this tree's n only.
+// Load is a potentially slow read. It returns at most MaxRows rows and about MaxBytes, but always at least
+// one row if any exist. Leaf rows have bucket, key, hash and version, and only those of this tree's n are
+// returned.
 type Load struct {
 	Kind     LoadKind
 	Leaves   []uint16
@@ -156,7 +154,7 @@ type Load struct {
 	MaxBytes int
 }
 
-// Loaded is its result. Last is the place of the last leaf row read, of whatever n.
+// Loaded is the result of a Load. Last is the position of the last leaf row read, whatever its n.
 type Loaded struct {
 	Rows []Row
 	Last Pos
@@ -164,15 +162,13 @@ type Loaded struct {
 	Err  error
 }
 
-// Do is what a step wants done. At most one of Load, Apply and Send is set: an end
-// does one thing at a time, and its result is the next step.
+// Do is the action that a step asks for. At most one of Load, Apply and Send is set.
 type Do struct {
 	Load *Load
-	// Apply are rows to merge into this replica through Strip (E6); Applied is called
-	// when they are durable.
+	// Apply holds rows to pass through Strip (E6) and merge. Call Applied when they are durable.
 	Apply []Row
 	Send  *Message
-	// Wake is when to call Wake if nothing else happens, in the time of now; 0: never.
+	// Wake is when to call Wake if nothing else happens; 0: never.
 	Wake Duration
 	Done *Result // the exchange is over; Send, if set, tells the other end
 }

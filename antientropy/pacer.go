@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Class of background work that a pacer shares its rate over.
+// Class is a kind of background work. The classes share a pacer's rate.
 type Class uint8
 
 const (
-	ClassHandOff  Class = iota // hints to a target that is back
+	ClassHandOff  Class = iota // delivering hints
 	ClassExchange              // comparing and repairing
 	ClassScrub                 // reading records and trees again
-	ClassRefill                // a store being built
+	ClassRefill                // filling a building store
 	classCount
 )
 
@@ -20,53 +20,53 @@ func (c Class) String() string {
 	return [...]string{"handoff", "exchange", "scrub", "refill"}[c]
 }
 
-// weights of the classes while they all have work: what makes data safer goes first,
-// the scrub never stands still.
+// weights are the classes' shares when all are busy. They favor work that restores redundancy, without
+// starving the scrub.
 var weights = [classCount]int64{4, 3, 1, 4}
 
 const (
-	quantum    = 64 << 10 // bytes of a turn for a weight of one
+	quantum    = 64 << 10 // bytes per turn and unit of weight
 	burst      = 100 * time.Millisecond
-	backOffNum = 3 // a window over the target: three quarters of the rate
+	backOffNum = 3 // a window over the target cuts the rate to 3/4
 	backOffDen = 4
-	riseSteps  = 32 // a window well below it: a 32nd of the ceiling more
-	calmNum    = 9  // below nine tenths of the target is well below
+	riseSteps  = 32 // a window well below it adds 1/32 of the ceiling
+	calmNum    = 9  // "well below" is under 9/10 of the target
 	calmDen    = 10
-	// Background work is told from noise by what it adds to the foreground's p99 without
-	// it: more than a third is too much, whatever the operator's target allows.
+	// Background work may raise the foreground's p99 by at most a third, even if the operator's target
+	// allows more.
 	addsNum    = 4
 	addsDen    = 3
-	quietPart  = 16      // a window with less than a 16th of the floor is one without
-	learnFrom  = 50      // requests in a window whose p99 says something
-	learnOver  = 8       // windows without background work that the p99 is taken over
-	learnSlow  = 64      // and of those at the floor: what the floor costs is agreed
-	MaxTickets = 1024    // that wait in one class; more are refused
-	maxRate    = 4 << 30 // bytes a second times a second of nanoseconds fits 63 bits
+	quietPart  = 16      // a window that spent under 1/16 of the floor counts as free of background work
+	learnFrom  = 50      // minimum requests for a meaningful p99
+	learnOver  = 8       // windows without background work that the baseline is averaged over
+	learnSlow  = 64      // the same for windows at the floor, whose cost is accepted
+	MaxTickets = 1024    // waiting tickets per class; more are refused
+	maxRate    = 4 << 30 // bytes per second; times 1e9 it fits in 63 bits
 	maxCost    = 1 << 30
 )
 
-// PaceConfig is the operator's.
+// PaceConfig holds the operator's settings.
 type PaceConfig struct {
-	Target  Duration // foreground p99 that background work must not push it over
-	Floor   int64    // bytes a second that background work always has
-	Ceiling int64    // and never exceeds
+	Target  Duration // limit on the foreground's p99
+	Floor   int64    // minimum rate, in bytes per second
+	Ceiling int64    // maximum rate
 }
 
-// Pacer is one for all background work of a shard. A unit of work asks for its bytes,
-// those that it reads or takes in, and begins when its ticket is granted. The rate follows the
-// foreground's p99: down by a quarter in each window over the target, up by a step in
-// each window below it in which the rate was made use of (AIMD), between floor and
-// ceiling. What is not used is given back, so that work which begins does so at the floor
-// and not at what an idle hour allowed. Classes share the rate by deficit round robin.
+// Pacer limits all background work of a shard. Each unit of work asks for the bytes that it will read or
+// receive, and starts when its ticket is granted. Classes share the rate by deficit round robin.
+//
+// The rate follows the foreground's p99 (AIMD) between floor and ceiling. It falls by a quarter after a
+// window over the target, and rises by a step after a busy window below it. An unused rate decays, so new
+// work starts at the floor.
 type Pacer struct {
 	cfg     PaceConfig
 	rate    int64
-	credit  int64 // bytes times nanoseconds a second: may be below 0 by one ticket
+	credit  int64 // in bytes times 1e9; may be negative by one ticket
 	last    Duration
 	queues  [classCount][]ticket
 	deficit [classCount]int64
 	turn    Class
-	visited bool     // the turn has its quantum
+	visited bool     // this turn's quantum has been added
 	spent   int64    // bytes granted since the last sample
 	alone   Duration // the foreground's p99 without background work; 0: not known
 	// Granted counts the bytes of each class.
@@ -78,18 +78,18 @@ type ticket struct {
 	cost int64
 }
 
-// NewPacer begins at the floor.
+// NewPacer returns a Pacer that starts at the floor.
 func NewPacer(cfg PaceConfig) *Pacer {
 	cfg.Floor = min(max(cfg.Floor, 1), maxRate)
 	cfg.Ceiling = min(max(cfg.Ceiling, cfg.Floor), maxRate)
 	return &Pacer{cfg: cfg, rate: cfg.Floor}
 }
 
-// Rate is the bytes a second of now.
+// Rate returns the current rate in bytes per second.
 func (p *Pacer) Rate() int64 { return p.rate }
 
-// Sample tells the foreground's p99 over the window that ended now, of n requests.
-// Windows are the caller's, about a second each. Without requests nobody is hurt.
+// Sample adjusts the rate to the p99 of the n foreground requests in the window that just ended. Call it
+// about once a second. A window without requests counts as below the target.
 func (p *Pacer) Sample(now, p99 Duration, n uint64) {
 	p.accrue(now)
 	spent := p.spent
@@ -106,8 +106,8 @@ func (p *Pacer) Sample(now, p99 Duration, n uint64) {
 	}
 }
 
-// Target is the p99 that background work must not push the foreground over: the
-// operator's, or a third above what it is without such work, if that is less.
+// Target returns the limit on the foreground's p99: the operator's, or a third above the baseline if that
+// is lower.
 func (p *Pacer) Target() Duration {
 	if p.alone == 0 {
 		return p.cfg.Target
@@ -115,9 +115,8 @@ func (p *Pacer) Target() Duration {
 	return min(p.cfg.Target, p.alone*addsNum/addsDen)
 }
 
-// learn follows the p99 without background work. While there always is some, what the
-// floor costs becomes part of it, slowly: else a foreground that has grown meanwhile would
-// keep the work at the floor for as long as it takes.
+// learn updates the baseline. Under continuous background work it slowly learns from windows at the floor.
+// Otherwise a rise in foreground load would hold that work at the floor until it ends.
 func (p *Pacer) learn(p99 Duration, n uint64, spent int64) {
 	switch {
 	case n < learnFrom:
@@ -135,15 +134,15 @@ func (p *Pacer) accrue(now Duration) {
 	p.last = max(p.last, now)
 	switch {
 	case elapsed <= 0:
-	case elapsed >= (most-p.credit)/p.rate: // also: the product below cannot overflow
+	case elapsed >= (most-p.credit)/p.rate: // this also keeps the product below from overflowing
 		p.credit = most
 	default:
 		p.credit += p.rate * elapsed
 	}
 }
 
-// Ask queues a unit of work; it begins when Grants names its id. cost is about its
-// bytes. False: too many wait, try again later.
+// Ask queues a unit of work of about cost bytes. The work may start when Grants returns its id. Ask
+// returns false if the queue is full.
 func (p *Pacer) Ask(c Class, id uint64, cost int64) bool {
 	if len(p.queues[c]) >= MaxTickets {
 		return false
@@ -152,12 +151,12 @@ func (p *Pacer) Ask(c Class, id uint64, cost int64) bool {
 	return true
 }
 
-// Cancel takes back what has not been granted.
+// Cancel withdraws a ticket that has not been granted.
 func (p *Pacer) Cancel(c Class, id uint64) {
 	p.queues[c] = slices.DeleteFunc(p.queues[c], func(t ticket) bool { return t.id == id })
 }
 
-// Grants names the work that may begin now, and when to ask again (0: nothing waits).
+// Grants returns the ids that may start now, and when to call again (0 if nothing is waiting).
 func (p *Pacer) Grants(now Duration) (ids []uint64, wake Duration) {
 	p.accrue(now)
 	for p.waiting() {
@@ -180,11 +179,11 @@ func (p *Pacer) waiting() bool {
 	return false
 }
 
-// serveTurn grants the head of the class whose turn it is, or passes the turn on.
+// serveTurn grants the first ticket of the current class, or moves on to the next class.
 func (p *Pacer) serveTurn() (uint64, bool) {
 	c := p.turn
 	if len(p.queues[c]) == 0 {
-		p.deficit[c] = 0 // what was saved up is not kept for later
+		p.deficit[c] = 0 // an idle class saves no credit
 		p.pass()
 		return 0, false
 	}
@@ -210,7 +209,7 @@ func (p *Pacer) pass() {
 	p.visited = false
 }
 
-// Charge corrects a granted unit's cost by what it took beyond it, or less: more < 0.
+// Charge adjusts the cost of a granted unit by more bytes, which may be negative.
 func (p *Pacer) Charge(c Class, more int64) {
 	more = min(max(more, -maxCost), maxCost)
 	p.credit -= more * int64(time.Second)

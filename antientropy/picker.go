@@ -6,20 +6,20 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// MaxPicked bounds the hints that one sweep drops; the next one goes on.
+// MaxPicked bounds the hints that one sweep drops.
 const MaxPicked = 4096
 
-// Hint names one hint to a Picker.
+// Hint describes one hint to a Picker.
 type Hint struct {
 	Bucket hashring.BucketID
 	Key    []byte
 	Gen    uint64
 	Size   uint64
-	KeptMS int64 // the wall clock in its generation
+	KeptMS int64 // the wall-clock part of Gen
 }
 
-// Picker finds the hints of a sweep while the line is walked in any order, in slices:
-// the oldest ones, by generation.
+// Picker selects the hints that a sweep drops: the oldest by generation. Hints may be offered in any
+// order.
 type Picker struct {
 	sweep    Sweep
 	picked   []Hint // sorted by generation
@@ -28,10 +28,10 @@ type Picker struct {
 	any      bool
 }
 
-// NewPicker begins a walk.
+// NewPicker returns a Picker for s.
 func NewPicker(s Sweep) *Picker { return &Picker{sweep: s} }
 
-// Offer shows one hint of the line.
+// Offer considers one hint of the line.
 func (p *Picker) Offer(h Hint) {
 	if p.sweep.BeforeMS != 0 {
 		if h.KeptMS >= p.sweep.BeforeMS || len(p.picked) >= MaxPicked {
@@ -46,7 +46,7 @@ func (p *Picker) Offer(h Hint) {
 		return
 	}
 	p.insert(h)
-	for n := len(p.picked) - 1; n > 0; n-- { // give back the youngest that are not needed
+	for n := len(p.picked) - 1; n > 0; n-- { // keep the newest if the rest free enough
 		last := p.picked[n]
 		if p.bytes-last.Size < p.sweep.Bytes && n < MaxPicked {
 			break
@@ -73,6 +73,6 @@ func (p *Picker) stays(h Hint) {
 	}
 }
 
-// Picked is what to drop, oldest first, after the walk: each only if its generation is
-// still the same; and when the oldest hint that stays was kept.
+// Picked returns the hints to drop, oldest first, and the time of the oldest remaining hint. The caller
+// must drop a hint only if its generation is unchanged.
 func (p *Picker) Picked() (drop []Hint, oldestMS int64) { return p.picked, p.oldestMS }

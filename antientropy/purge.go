@@ -7,82 +7,75 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// A purge round, at the owner that leads it (PROTOCOLS 2.1). What it proves before the
-// purge clock rises to K: everything at or below K is at every owner, or nowhere.
+// One owner, the lead, runs a purge round (PROTOCOLS 2.1). Before the purge clock rises to K, the round
+// proves that every sibling at or below K is either at all owners or nowhere.
 //
-//	survey   each owner names counters it has seen of every actor: what K may cover of
-//	         actors that no longer live.
-//	gather   every store: no hint for the partition is undelivered, no mark stands,
-//	         and in the same report the highest counters its actors have minted: the cut.
-//	         A dot at or below a cut has left its store's hands: it is at an owner. What
-//	         the survey saw of a living actor is below its cut, which is taken later.
-//	pull     a complete, thorough exchange with each owner, begun after the cuts:
-//	         the lead has what any of them had.
-//	spread   another one with each: each has what the lead had.
-//	confirm  each owner is still the incarnation it was.
-//	commit   purge(p, generation+1, K, T) through Raft.
+//	survey   Each owner reports the counters that it has seen. They bound K.
+//	gather   Each store reports that it has no hints or marks for the partition, along with
+//	         its "cut": the highest counters that its actors have minted. So every dot at
+//	         or below a cut has reached an owner.
+//	pull     The lead completes a thorough exchange with each owner, and so has everything.
+//	spread   It does so again, and then every owner has everything.
+//	confirm  Each owner confirms that it has not restarted.
+//	commit   Raft commits purge(p, generation+1, K, T).
 //
-// The survey comes first, since an actor that is in no cut is not for that reason
-// dead: it may have minted its first dot after its store's report. Such dots are above
-// what the survey saw. An actor that was seen by then and is in no report is dead, or
-// forgotten by its store (E1b), and mints no more; its dots were in hands or in hints
-// before the reports, which show no hints.
+// The survey comes first because an actor that is in no cut may have minted its first dot after its
+// store's report. The survey cannot have seen such dots. An actor that is in the survey but in no cut is
+// dead or retired (E1b) and mints no more. Its dots predate the reports, which show no hints.
 //
-// Any change of owners, incarnations or stage, or a store that goes down, ends the
-// round: it costs nothing but the space of tombstones that wait. A report that shows
-// hints is asked for again, with all others: cuts of one round are taken together.
+// A change of owners or stage, a restart, or an unreachable store aborts the round. That costs only the
+// space of the waiting tombstones. If a report shows hints, all reports are gathered again, because a
+// round's cuts must be taken together.
 
 const (
 	reportAgain   = 5 * time.Second  // after a report that showed hints
-	purgeAnswer   = 10 * time.Second // a report, a confirmation or a commit takes no longer; then it is asked for again
-	maxPurgeAsks  = 6                // in one phase without progress, then the round ends
+	purgeAnswer   = 10 * time.Second // timeout for a report, confirmation or commit
+	maxPurgeAsks  = 6                // retries in one phase before the round aborts
 	maxGatherings = 120              // ten minutes of hints that are not delivered
 )
 
-// Member is a store as it takes part: its incarnation is its boot.
+// Member identifies a store and its incarnation, which is its boot count.
 type Member struct {
 	Store hashring.SID
 	Boot  uint64
 }
 
-// Report is what a store says in one atomic step, after the batch that was open then
-// is synced.
+// Report is a store's state, taken in one step and sent once that step's batch is synced.
 type Report struct {
 	Ask        uint64 // of the RoundDo that asked
 	Boot       uint64
 	Epoch      uint64
 	Generation uint64
 	Hints      uint64 // undelivered, of the partition
-	Marks      uint64 // dirty (partition, target)
+	Marks      uint64 // marks in the partition
 	// Cut is the highest counter minted by each live actor that this store has for the
 	// partition, staged dots included.
 	Cut version.Vector
-	// WallMS is the store's clock. The least of the owners' is T (E8).
+	// WallMS is the store's clock. T is the minimum over the owners (E8).
 	WallMS int64
 }
 
-// Confirmation is what an owner says at the beginning and at the end.
+// Confirmation is an owner's reply in the survey and confirm phases.
 type Confirmation struct {
 	Ask        uint64 // of the RoundDo that asked
 	Boot       uint64
 	Epoch      uint64
 	Generation uint64
-	// Seen are counters that contexts of the partition have here, in the survey. Less
-	// is safe and purges less: the join of the contexts of the tombstones that wait is
-	// all that is of use.
+	// Seen, in the survey, is the join of the contexts of the owner's waiting tombstones. A smaller vector
+	// is safe but purges less.
 	Seen version.Vector
 }
 
-// Commit is the command of the round.
+// Commit is the ring command that completes a round.
 type Commit struct {
 	Partition  uint32
 	Epoch      uint64 // expected
-	Generation uint64 // of the clock after it; expected is one less
+	Generation uint64 // the new generation; the current one must be one less
 	Clock      version.Vector
 	ExpireMS   int64 // T
 }
 
-// Phase of a round.
+// Phase is the state of a round.
 type Phase uint8
 
 const (
@@ -100,34 +93,33 @@ func (p Phase) String() string {
 	return [...]string{"survey", "gather", "pull", "spread", "confirm", "commit", "purged", "aborted"}[p]
 }
 
-// RoundConfig is the partition as it is when the round begins. A round must not begin
-// while a slot is in transition or an owner is down or suspect.
+// RoundConfig describes the partition at the start of a round. A round must not start while a place is
+// moving or an owner is down or suspect.
 type RoundConfig struct {
-	// Round names it; the lead must not reuse it. An answer to an older round, or to an
-	// earlier question of this one, is not taken: it says nothing about what was handed
-	// out since.
+	// Round is an id that the lead must not reuse. Replies to earlier rounds or requests are ignored,
+	// because their senders may have received hints since.
 	Round      uint32
 	Partition  uint32
 	Epoch      uint64
-	Generation uint64 // of the purge clock now
+	Generation uint64 // the current purge generation
 	Self       hashring.SID
 	Owners     []Member // full owners, the lead among them
 	Stores     []Member // all stores that are not retired, owners among them
 }
 
-// RoundDo is what a step of a round wants done.
+// RoundDo holds the actions that a step of a round asks for.
 type RoundDo struct {
-	// Ask names the question; answers and Passed bring it back.
+	// Ask identifies the request. Replies and calls to Passed must echo it.
 	Ask      uint64
 	Report   []hashring.SID // ask these for a Report
-	Exchange []hashring.SID // a thorough exchange with each, of every n, begun from now on
+	Exchange []hashring.SID // start a new thorough exchange with each, for every n
 	Confirm  []hashring.SID // ask these for a Confirmation
 	Propose  *Commit
 	Wake     Duration
 	Done     bool // Phase tells how it ended
 }
 
-// Block is why a round does not go on, for metrics and `quorate repair status`.
+// Block says what holds up a round, for metrics and `quorate repair status`.
 type Block struct {
 	Why   Why
 	Store hashring.SID
@@ -135,7 +127,7 @@ type Block struct {
 	Since Duration
 }
 
-// Why a round waits or ended; closed, so that it can be a metric label.
+// Why is the reason that a round is waiting or has ended. The set is closed, so it can be a metric label.
 type Why uint8
 
 const (
@@ -148,11 +140,11 @@ const (
 	NoCommit          // Raft has not answered
 	MembersMoved      // owners, incarnations, epoch or generation changed
 	StoreDown         // a store went down
-	CommitRefused     // Raft refused: the state was another
-	GaveUp            // it asked too often
+	CommitRefused     // the ring state had changed
+	GaveUp            // too many retries
 	StoreUnfit        // an owner is building, down or retired, or some store suspect
-	ClockFull         // the purge clock has no room for the actors of this round
-	WhyCount          // how many there are
+	ClockFull         // the purge clock cannot hold this round's actors
+	WhyCount          // the number of reasons
 )
 
 var whyNames = [WhyCount]string{"not blocked", "no report", "hints undelivered", "dirty mark", "exchange unfinished", "no confirmation",

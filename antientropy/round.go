@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Round is one purge round at its lead.
+// Round is the lead's state in one purge round. purge.go describes the protocol.
 type Round struct {
 	cfg      RoundConfig
 	phase    Phase
@@ -24,7 +24,7 @@ type Round struct {
 	question uint32
 }
 
-// ask begins a new question: answers to older ones are late from now on.
+// ask starts a new request, which invalidates replies to earlier ones.
 func (r *Round) ask(now Duration, phase Phase) {
 	r.question++
 	r.phase, r.asks, r.wake = phase, 0, now+purgeAnswer
@@ -32,16 +32,16 @@ func (r *Round) ask(now Duration, phase Phase) {
 
 func (r *Round) token() uint64 { return uint64(r.cfg.Round)<<32 | uint64(r.question) }
 
-// NewRound begins with the survey. The lead's own answers are asked for like others.
+// NewRound starts a round with the survey. The lead is asked like any other store.
 func NewRound(cfg RoundConfig, now Duration) (*Round, RoundDo) {
 	r := &Round{cfg: cfg}
 	return r, r.confirm(now, Surveying)
 }
 
-// Phase is where the round is.
+// Phase returns the current phase.
 func (r *Round) Phase() Phase { return r.phase }
 
-// Blocked is what the round waits for, or why it ended.
+// Blocked returns what the round is waiting for, or why it ended.
 func (r *Round) Blocked() Block { return r.block }
 
 func (r *Round) waits(now Duration, why Why, store hashring.SID, count uint64) {
@@ -79,7 +79,7 @@ func (r *Round) abort(now Duration, why Why, store hashring.SID) RoundDo {
 
 func (r *Round) still() RoundDo { return RoundDo{Wake: r.wake} }
 
-// Changed tells of the ring and view of now: it ends the round unless all is as it was.
+// Changed aborts the round unless the given state equals the one that it started with.
 func (r *Round) Changed(now Duration, epoch, generation uint64, owners, stores []Member) RoundDo {
 	if epoch != r.cfg.Epoch || generation != r.cfg.Generation || !slices.Equal(owners, r.cfg.Owners) || !slices.Equal(stores, r.cfg.Stores) {
 		return r.abort(now, MembersMoved, hashring.SID{})
@@ -87,7 +87,7 @@ func (r *Round) Changed(now Duration, epoch, generation uint64, owners, stores [
 	return r.still()
 }
 
-// Down: a store cannot be reached any more.
+// Down aborts the round if the unreachable store takes part in it.
 func (r *Round) Down(now Duration, store hashring.SID) RoundDo {
 	if !slices.Contains(sidsOf(r.cfg.Stores), store) {
 		return r.still()
@@ -107,7 +107,7 @@ func memberOf(members []Member, store hashring.SID) (Member, bool) {
 	return members[i], true
 }
 
-// Reported takes a store's report.
+// Reported handles a store's report.
 func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 	m, ok := memberOf(r.cfg.Stores, from)
 	if r.phase != Gathering || !ok || rep.Ask != r.token() || r.block.Why == HintsWait || r.block.Why == MarksStand {
@@ -130,8 +130,8 @@ func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 	return r.pass(now, Pulling)
 }
 
-// unclean: hints are drained first. All reports are taken again then: those that have
-// come say nothing about what was handed to their stores since.
+// unclean waits for a store's hints and marks to drain. All stores then report again, since they may have
+// received hints meanwhile.
 func (r *Round) unclean(now Duration, from hashring.SID, rep Report) RoundDo {
 	if r.gathers++; r.gathers > maxGatherings {
 		return r.abort(now, GaveUp, from)
@@ -167,8 +167,8 @@ func (r *Round) others() (out []hashring.SID) {
 	return out
 }
 
-// Passed: the exchanges with an owner that the question asked for, one for every n,
-// have ended. Only complete means that each of them was Complete.
+// Passed records that the requested exchanges with an owner, one per n, have ended. complete means that
+// all of them were Complete.
 func (r *Round) Passed(now Duration, ask uint64, with hashring.SID, complete bool) RoundDo {
 	if r.phase != Pulling && r.phase != Spreading || ask != r.token() || !slices.Contains(r.others(), with) || r.passed[with] {
 		return r.still()
@@ -200,7 +200,7 @@ func (r *Round) confirm(now Duration, phase Phase) RoundDo {
 	return RoundDo{Ask: r.token(), Confirm: sidsOf(r.cfg.Owners), Wake: r.wake}
 }
 
-// Confirmed takes an owner's answer to the survey or at the end.
+// Confirmed handles an owner's reply in the survey or confirm phase.
 func (r *Round) Confirmed(now Duration, from hashring.SID, c Confirmation) RoundDo {
 	m, ok := memberOf(r.cfg.Owners, from)
 	if r.phase != Surveying && r.phase != Confirming || !ok || c.Ask != r.token() {
@@ -227,10 +227,9 @@ func (r *Round) Confirmed(now Duration, from hashring.SID, c Confirmation) Round
 	return RoundDo{Propose: r.commit(), Wake: r.wake}
 }
 
-// commit is K and T. K is what the survey saw, and nothing beside: the contexts of what
-// is to be dropped are all that is of use, and the clock is kept for ever. Of a living
-// actor it never exceeds the cut; a dead one mints no more, what was seen of it has been
-// spread. Less than a sound K is sound too.
+// commit computes K and T. K has only what the survey saw, because nothing else is needed and the clock is
+// kept forever. A live actor's counter is capped at its cut. A dead actor mints no more, and its dots have
+// been spread. Lowering K is always safe.
 func (r *Round) commit() *Commit {
 	c := &Commit{Partition: r.cfg.Partition, Epoch: r.cfg.Epoch, Generation: r.cfg.Generation + 1}
 	var cuts version.Vector
@@ -251,10 +250,10 @@ func (r *Round) commit() *Commit {
 	return c
 }
 
-// Bar ends a round that this store may not go on with, and says why.
+// Bar aborts the round for the given reason.
 func (r *Round) Bar(now Duration, why Why) RoundDo { return r.abort(now, why, hashring.SID{}) }
 
-// Committed: Raft has applied the command, or refused it.
+// Committed records whether Raft applied or refused the command.
 func (r *Round) Committed(now Duration, applied bool) RoundDo {
 	if r.phase != Committing {
 		return r.still()
@@ -266,7 +265,7 @@ func (r *Round) Committed(now Duration, applied bool) RoundDo {
 	return RoundDo{Done: true}
 }
 
-// Wake: the time of the last Wake has come. What has not been answered is asked again.
+// Wake repeats unanswered requests. Call it at RoundDo.Wake.
 func (r *Round) Wake(now Duration) RoundDo {
 	if r.wake == 0 || now < r.wake || r.over() {
 		return r.still()

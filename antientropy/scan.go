@@ -7,40 +7,36 @@ import (
 	"github.com/quoratedb/quorate/internal/assert"
 )
 
-// A scan walks the leaf rows from first to last, in slices, while writes go on, and
-// comes out with exact digests. A slice sees durable state of some moment between its
-// asking and its coming; what was staged but not durable when it was asked for, or was
-// written since, may be missing from it. Such keys are noted as they are Put; what is
-// noted is the truth for its key, whatever the slice says. A note whose batch was
-// durable before the next slice is asked for has served.
+// A scan computes exact digests by reading all leaf rows in slices while writes continue. A slice may miss
+// writes that were not durable when it was requested. So Put keeps a note of each written key, which
+// overrides the slice. A note is dropped if its batch is durable when the next slice is requested.
 //
-// The road not taken: reading a leaf again when it was written meanwhile. A leaf with
-// one hot key would be read for ever.
+// Rereading a leaf after each write would be simpler, but would never finish with a hot key.
 
-// Bounds of a scan.
+// Limits of a scan.
 const (
-	// ScanRows and ScanBytes bound one slice of leaf rows: some milliseconds of reading.
+	// ScanRows bounds the rows in a slice to a few milliseconds of reading.
 	ScanRows = 4096
-	// ScanBytes is the other bound of a slice.
+	// ScanBytes bounds the bytes in a slice.
 	ScanBytes = 256 << 10
-	// MaxNotes bounds the notes of a scan: 64 Ki writes within the time of one slice.
-	// Past it the slice is thrown away and its leaf begins anew, once they are durable.
+	// MaxNotes bounds the notes. Beyond it the slice is discarded, and its leaf is read again once the
+	// noted writes are durable.
 	MaxNotes = 64 << 10
 )
 
 type scan struct {
 	from    uint16 // leaves below it are done
-	after   Pos    // the last row of leaf from, or before, that has come
+	after   Pos    // the last row received
 	held    []Row  // rows of leaf from that came in earlier slices
 	flying  bool
-	spoiled bool   // the slice on its way is worth nothing
-	floor   uint64 // no slice before this batch is durable
+	spoiled bool   // the slice in flight must be discarded
+	floor   uint64 // request no slice until this batch is durable
 	notes   map[uint16][]fresh
 	count   int
 	drift   []uint16
 }
 
-// fresh is the newest version of a key written while its leaf waits.
+// fresh is a note: the newest version of a key that was written before its leaf was scanned.
 type fresh struct {
 	bucket  hashring.BucketID
 	hash    uint64
@@ -61,7 +57,7 @@ func (s *scan) note(leaf uint16, f fresh) {
 	if s.count >= MaxNotes {
 		clear(s.notes)
 		s.count, row = 0, nil
-		s.spoiled, s.floor = s.flying, f.seq // what was noted before is durable by then
+		s.spoiled, s.floor = s.flying, f.seq // the discarded notes are durable by then
 		s.held, s.after = nil, Pos{Leaf: s.from}
 	}
 	s.notes[leaf] = append(row, f)
@@ -72,8 +68,8 @@ func findFresh(row []fresh, b hashring.BucketID, hash uint64) int {
 	return slices.IndexFunc(row, func(f fresh) bool { return f.bucket == b && f.hash == hash })
 }
 
-// settle drops the notes that every later slice will show. A leaf of which rows are
-// held keeps its notes: those rows are older.
+// settle drops the notes that every later slice will reflect. A partly read leaf keeps its notes, because
+// its rows are older.
 func (s *scan) settle(durable uint64) {
 	for leaf, row := range s.notes { // order-free: each leaf by itself
 		if leaf == s.from && len(s.held) > 0 {
@@ -87,16 +83,15 @@ func (s *scan) settle(durable uint64) {
 	}
 }
 
-// Check begins to hold a known tree against the leaf rows (D5): Next and Absorb walk
-// them as after a start, the tree stays in use, and Absorb returns the leaves found
-// to differ once the walk is over. It does nothing while a scan is under way.
+// Check starts verifying a known tree against the leaf rows (D5). The caller drives it with Next and
+// Absorb, and the tree stays usable. Check does nothing during a scan.
 func (t *Tree) Check() {
 	if t.scan == nil {
 		t.scan = newScan()
 	}
 }
 
-// Scanning tells whether slices are wanted, and the first leaf that waits.
+// Scanning returns the first unscanned leaf, and whether a scan is in progress.
 func (t *Tree) Scanning() (from uint16, yes bool) {
 	if t.scan == nil {
 		return 0, false
@@ -104,9 +99,9 @@ func (t *Tree) Scanning() (from uint16, yes bool) {
 	return t.scan.from, true
 }
 
-// Next is the slice of leaf rows that the scan wants: all rows behind after, at most
-// ScanRows and ScanBytes. No: none, one is on its way, or batches above durable, the
-// newest that is, must be awaited first. durable is the batch number of Put.
+// Next returns the position after which to read the next slice, of at most ScanRows and ScanBytes. durable
+// is the newest synced batch, numbered as in Put. Next returns false if there is no scan, a slice is in
+// flight, or a later batch must be synced first.
 func (t *Tree) Next(durable uint64) (after Pos, yes bool) {
 	s := t.scan
 	if s == nil || s.flying || durable < s.floor {
@@ -118,7 +113,7 @@ func (t *Tree) Next(durable uint64) (after Pos, yes bool) {
 	return s.after, true
 }
 
-// Failed tells that the slice could not be read; Next asks for it again.
+// Failed records that the slice could not be read. Next will ask for it again.
 func (t *Tree) Failed() {
 	if t.scan != nil {
 		t.scan.flying = false
@@ -126,9 +121,9 @@ func (t *Tree) Failed() {
 	}
 }
 
-// Absorb takes the slice: rows of this tree's n in order, the place of the last row
-// read, of whatever n, and whether there are more. When the walk is over, done: the
-// tree is known; or, of a Check, drift lists the leaves in which tree and rows differ.
+// Absorb adds a slice to the scan. rows are those of this tree's n, in order; last is the position of the
+// last row read, whatever its n. done means that the scan is over and the tree is known. After a Check,
+// drift lists the leaves in which tree and rows differ.
 func (t *Tree) Absorb(rows []Row, last Pos, more bool) (drift []uint16, done bool) {
 	s := t.scan
 	if s == nil || !s.flying {
@@ -159,7 +154,7 @@ func (t *Tree) Absorb(rows []Row, last Pos, more bool) (drift []uint16, done boo
 	return s.drift, true
 }
 
-// finishBelow sums the leaves that have come whole.
+// finishBelow completes all leaves below the given one.
 func (t *Tree) finishBelow(leaf uint16) {
 	s := t.scan
 	for ; s.from < leaf; s.from++ {
@@ -176,7 +171,7 @@ func (t *Tree) finishBelow(leaf uint16) {
 	}
 }
 
-// digest is the leaf's: held rows, where no note knows better, and notes.
+// digest sums the current leaf's rows and notes. A note overrides its key's row.
 func (s *scan) digest() (d Digest) {
 	notes := s.notes[s.from]
 	for i := range s.held {

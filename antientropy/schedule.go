@@ -8,28 +8,27 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Bounds and paces of a schedule.
+// Limits and intervals of a schedule.
 const (
 	MaxLeading  = 16               // exchanges that a shard leads at a time; most of them wait for a second look
-	MaxServing  = 16               // and takes part in
+	MaxServing  = 16               // exchanges that it serves at a time
 	maxPerPeer  = 8                // led with one peer
-	idleFor     = 10 * time.Second // between two exchanges of a pair that is alike
-	againAfter  = time.Second      // after one that left something
-	staggerMost = 3 * againAfter   // more, after one that found the peer busy
+	idleFor     = 10 * time.Second // between two exchanges of a pair that is in sync
+	againAfter  = time.Second      // after an incomplete exchange
+	staggerMost = 3 * againAfter   // maximum extra delay after finding the peer busy
 	backOffMost = time.Minute      // after failures, doubled from againAfter
-	// A peer that asks no more has gone: a question that is not answered comes again after
+	// servedFor is how long a silent peer's exchange stays admitted. A live peer resends after
 	// answerWithin.
 	servedFor = answerWithin + 2*time.Second
 )
 
-// What makes a pair urgent, as the seconds of waiting it outweighs.
+// Priority bonuses, expressed as extra waiting time.
 const (
 	dirtyWeight    = 10 * time.Minute // a dirty mark, or a purge round waits for it
 	dangerWeight   = 5 * time.Minute  // for each full owner that cannot be reached
 	returnedWeight = 5 * time.Minute  // the peer is back, and was not compared since
-	openWeight     = time.Minute      // the last exchange left something
-	// MostWeight bounds them all: a pair that has waited so much longer than another
-	// goes first, whatever speaks for the other.
+	openWeight     = time.Minute      // the last exchange was incomplete
+	// MaxWeight caps the total bonus, so that no pair starves.
 	MostWeight = 30 * time.Minute
 )
 
@@ -46,28 +45,27 @@ func (p Pair) compare(o Pair) int {
 
 type pairState struct {
 	Pair
-	since    Duration // compared last, or when it came
+	since    Duration // when it was last compared, or added
 	equal    Duration // beginning of the last complete exchange
 	everSame bool
 	began    Duration
-	ready    Duration // not before
+	ready    Duration // earliest time for the next exchange
 	failures int
-	busy     int // times it was put off because one of them was busy
+	busy     int // times postponed because one end was busy
 	running  bool
-	urgent   uint64 // counts the wishes for a thorough exchange
-	serves   uint64 // the wishes that the running one serves
-	met      uint64 // and that have been met
+	urgent   uint64 // newest ticket issued by Want
+	serves   uint64 // newest ticket that the running exchange covers
+	met      uint64 // newest ticket met
 	returned bool
 	open     bool
 	retry    bool // the last exchange was refused or cut off
 	differed uint64
 	resume   uint16
-	turns    uint32 // routine ones so far
+	turns    uint32 // routine turns so far
 }
 
-// Schedule says which pair to compare next: continuously, the most endangered and
-// the most recently returned first, and nobody for ever last. The operator has no
-// schedule to keep. Deterministic: equal pairs go by partition, n, peer.
+// Schedule chooses the next pair to compare. It runs continuously, prefers partitions at risk and peers
+// that just returned, and starves no pair. Ties are broken by partition, n and peer.
 type Schedule struct {
 	self    hashring.SID
 	pairs   []*pairState // sorted
@@ -82,13 +80,13 @@ type served struct {
 	until Duration
 }
 
-// NewSchedule is one of the shard's store self; Set gives it pairs.
+// NewSchedule returns an empty schedule for the store self.
 func NewSchedule(self hashring.SID) *Schedule {
 	return &Schedule{self: self, down: make(map[hashring.SID]bool), missing: make(map[uint32]int), serving: make(map[uint32]served)}
 }
 
-// Set gives the pairs of the ring of now: all full owners that share a tree with this
-// store. What is known of pairs that stay is kept; new ones are due at once.
+// Set replaces the pairs: one for each full owner that shares a tree with this store. Existing pairs keep
+// their state, and new ones are due at once.
 func (s *Schedule) Set(now Duration, pairs []Pair) {
 	old := s.pairs
 	s.pairs = make([]*pairState, 0, len(pairs))
@@ -116,7 +114,7 @@ func (s *Schedule) find(p Pair) *pairState {
 	return nil
 }
 
-// Reachable follows the view of a peer. One that comes back is compared at once.
+// Reachable records a peer's liveness. A peer that returns is compared at once.
 func (s *Schedule) Reachable(now Duration, peer hashring.SID, yes bool) {
 	if yes == !s.down[peer] {
 		return
@@ -134,11 +132,11 @@ func (s *Schedule) Reachable(now Duration, peer hashring.SID, yes bool) {
 	}
 }
 
-// Endangered tells how many full owners of a partition cannot be reached.
+// Endangered records how many full owners of a partition are unreachable.
 func (s *Schedule) Endangered(partition uint32, missing int) { s.missing[partition] = missing }
 
-// Want asks for a complete, thorough exchange of the pair that begins from now on: for
-// a dirty mark, for a purge round. It gives a ticket; Met tells when it is so.
+// Want requests a new complete, thorough exchange of the pair, for a mark or a purge round. It returns a
+// ticket for Met, or false if the pair is unknown.
 func (s *Schedule) Want(now Duration, pair Pair) (ticket uint64, ok bool) {
 	p := s.find(pair)
 	if p == nil {
@@ -149,15 +147,13 @@ func (s *Schedule) Want(now Duration, pair Pair) (ticket uint64, ok bool) {
 	return p.urgent, true
 }
 
-// Met tells whether a complete, thorough exchange has begun after the ticket was given
-// and ended.
+// Met reports whether a complete, thorough exchange has run since the ticket was issued.
 func (s *Schedule) Met(pair Pair, ticket uint64) bool {
 	p := s.find(pair)
 	return p != nil && p.met >= ticket
 }
 
-// Stands tells whether a ticket can still be met: the pair is the one that it was given for,
-// which has not gone, or come anew, since.
+// Stands reports whether a ticket can still be met, that is, its pair has not been removed or re-added.
 func (s *Schedule) Stands(pair Pair, ticket uint64) bool {
 	p := s.find(pair)
 	return p != nil && p.urgent >= ticket
@@ -170,7 +166,7 @@ type Due struct {
 	Resume   uint16
 }
 
-// Next is the exchange to begin now, if there is one; it counts as running until End.
+// Next returns the exchange to start now, if any. It counts as running until End.
 func (s *Schedule) Next(now Duration) (Due, bool) {
 	if len(s.running) >= MaxLeading {
 		return Due{}, false
@@ -193,10 +189,9 @@ func (s *Schedule) Next(now Duration) (Due, bool) {
 	return Due{best.Pair, best.urgent > best.met, best.resume}, true
 }
 
-// SkipRoutine ends the turn that Next gave without an exchange, and reports true, if the pair was
-// equal last time and nothing suggests that it differs now. One such turn out of every `every`
-// is not skipped; partitions rotate. A write that an owner is known to have missed does not
-// wait for that: its hint or mark brings it.
+// SkipRoutine ends the turn given by Next without an exchange, and returns true, if the pair was equal
+// last time and nothing suggests a difference. One such turn in `every` is not skipped, staggered by
+// partition. Writes known to be missing are not delayed, since hints and marks cover them.
 func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 	p := s.find(pair)
 	if p == nil || !p.running {
@@ -220,7 +215,7 @@ func (s *Schedule) release(p *pairState) {
 	s.running = slices.DeleteFunc(s.running, func(o *pairState) bool { return o == p })
 }
 
-// weight is how long the pair has waited, and what speaks for it beside.
+// weight returns the pair's waiting time plus its priority bonus.
 func (s *Schedule) weight(now Duration, p *pairState) Duration {
 	w := Duration(s.missing[p.Partition]) * dangerWeight
 	if p.urgent > p.met {
@@ -235,8 +230,8 @@ func (s *Schedule) weight(now Duration, p *pairState) Duration {
 	return now - p.since + min(w, MostWeight)
 }
 
-// may tells whether the pair can have an exchange now. A partition has one at a time
-// at each store, whoever leads: else an empty replica would be filled by two at once.
+// may reports whether the pair can start an exchange now. A store takes part in one exchange per partition
+// at a time, or two peers would fill an empty replica at once.
 func (s *Schedule) may(now Duration, p *pairState) bool {
 	if p.running || p.ready > now || s.down[p.Peer] || s.serves(now, p.Partition) {
 		return false
@@ -258,7 +253,7 @@ func (s *Schedule) serves(now Duration, partition uint32) bool {
 	return ok && v.until > now
 }
 
-// Wake is when a pair becomes ready that is not yet, 0: none.
+// Wake returns when the next pair becomes ready, or 0 if none is waiting.
 func (s *Schedule) Wake(now Duration) (at Duration) {
 	for _, p := range s.pairs {
 		if !p.running && p.ready > now && (at == 0 || p.ready < at) {
@@ -268,7 +263,7 @@ func (s *Schedule) Wake(now Duration) (at Duration) {
 	return at
 }
 
-// End takes the result of the exchange that Next gave.
+// End records the result of an exchange returned by Next.
 func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	p := s.find(pair)
 	if p == nil || !p.running {
@@ -290,7 +285,7 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 			p.met = max(p.met, p.serves)
 		}
 	case r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding:
-		// Nothing is wrong with the pair: its turn comes.
+		// This is not a failure, so do not back off.
 		p.ready = now + againAfter + s.stagger(p)
 		if r.Resume != 0 {
 			p.resume = r.Resume
@@ -306,10 +301,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	}
 }
 
-// stagger keeps stores that have met each other busy from meeting again for ever: three
-// that each lead one with the next, all at the same time, would. Another one each time,
-// and up to a few seconds, since a core looks once a second; no randomness, so that a run
-// can be played again.
+// stagger returns a jitter that keeps stores from finding each other busy forever, as three would that
+// start exchanges in a cycle. It spans a few seconds, since the core polls once a second, and comes from a
+// hash so that runs are reproducible.
 func (s *Schedule) stagger(p *pairState) Duration {
 	p.busy++
 	h := uint64(14695981039346656037)
@@ -319,9 +313,8 @@ func (s *Schedule) stagger(p *pairState) Duration {
 	return Duration(h % uint64(staggerMost))
 }
 
-// Admit tells whether this store takes part in an exchange that peer leads, asked by
-// its open. When both lead one of the same pair the lesser sid's goes on: yield names
-// the own one that must be stopped with ReasonYielded.
+// Admit decides whether to serve the exchange that a peer opens. If both ends lead one for the same pair,
+// the lower sid wins; yield tells the caller to stop its own with ReasonYielded.
 func (s *Schedule) Admit(now Duration, pair Pair) (why Reason, yield bool) {
 	v, served := s.serving[pair.Partition]
 	if served && v.until > now && v.peer != pair.Peer {
@@ -343,8 +336,7 @@ func (s *Schedule) Admit(now Duration, pair Pair) (why Reason, yield bool) {
 	return ReasonNone, yield
 }
 
-// drop ends the part this store takes in exchanges of a peer that cannot be reached: the
-// partition's others need not wait for it.
+// drop stops serving an unreachable peer, so that the other owners need not wait.
 func (s *Schedule) drop(peer hashring.SID) {
 	for partition, v := range s.serving { // order-free: each by itself
 		if v.peer == peer {
@@ -362,8 +354,7 @@ func (s *Schedule) expire(now Duration) int {
 	return len(s.serving)
 }
 
-// Serves tells whether a request other than an open belongs to an exchange admitted
-// here, and keeps it alive.
+// Serves reports whether a request belongs to an admitted exchange, and keeps that exchange alive.
 func (s *Schedule) Serves(now Duration, pair Pair) bool {
 	v, ok := s.serving[pair.Partition]
 	if !ok || v.peer != pair.Peer || v.until <= now {
@@ -373,29 +364,29 @@ func (s *Schedule) Serves(now Duration, pair Pair) bool {
 	return true
 }
 
-// Touch notes that the peer's exchange goes on.
+// Touch keeps a peer's exchange alive.
 func (s *Schedule) Touch(now Duration, pair Pair) {
 	s.serving[pair.Partition] = served{pair.Peer, now + servedFor}
 }
 
-// Served: the peer's exchange is over, as an open that was answered equal tells.
+// Served records that a peer's exchange is over.
 func (s *Schedule) Served(pair Pair) {
 	if s.serving[pair.Partition].peer == pair.Peer {
 		delete(s.serving, pair.Partition)
 	}
 }
 
-// Debt is what a partition owes, for metrics and `quorate repair status`.
+// Debt is a partition's outstanding repair work, for metrics and `quorate repair status`.
 type Debt struct {
 	Partition uint32
-	Keys      uint64   // about, known to differ and not repaired
-	Behind    Duration // since the beginning of the last complete exchange with every peer
-	Never     bool     // with one of them there was none since the start
+	Keys      uint64   // estimate of the keys known to differ
+	Behind    Duration // age of the last complete exchange, for the peer where it is oldest
+	Never     bool     // some peer has had no complete exchange since startup
 	Running   bool
 	Dirty     bool // a thorough exchange is wanted
 }
 
-// Debts are those of all partitions, in order.
+// Debts returns the debt of every partition, in order.
 func (s *Schedule) Debts(now Duration) (out []Debt) {
 	for _, p := range s.pairs {
 		if len(out) == 0 || out[len(out)-1].Partition != p.Partition {
@@ -411,7 +402,7 @@ func (s *Schedule) Debts(now Duration) (out []Debt) {
 	return out
 }
 
-// PairDebt is what one pair owes.
+// PairDebt is like Debt, for one pair.
 type PairDebt struct {
 	Pair
 	Keys        uint64
@@ -420,10 +411,10 @@ type PairDebt struct {
 	Running     bool
 	Dirty       bool
 	Unreachable bool
-	Failures    int // exchanges one after the other that were cut off
+	Failures    int // consecutive failed exchanges
 }
 
-// Pairs are those of all pairs, in order.
+// Pairs returns the debt of every pair, in order.
 func (s *Schedule) Pairs(now Duration) []PairDebt {
 	out := make([]PairDebt, len(s.pairs))
 	for i, p := range s.pairs {
@@ -433,7 +424,7 @@ func (s *Schedule) Pairs(now Duration) []PairDebt {
 	return out
 }
 
-// Progress updates the keys that a running exchange knows to differ.
+// Progress records how many keys a running exchange knows to differ.
 func (s *Schedule) Progress(pair Pair, keys uint64) {
 	if p := s.find(pair); p != nil && p.running {
 		p.differed = keys

@@ -2,26 +2,26 @@ package antientropy
 
 import "slices"
 
-// View is what the other end of an exchange knows of the partition when it is asked.
+// View is the serving end's current state of the partition.
 type View struct {
 	Tree       *Tree
 	Epoch      uint64
 	Generation uint64
-	// Refuse is why this replica takes no part now: not a full owner, busy.
+	// Refuse, if set, is why this replica cannot take part now.
 	Refuse Reason
 }
 
-// Serving is one request at the end that does not lead. It keeps nothing between
-// requests: an exchange that is cut off leaves nothing behind here.
+// Serving handles one request from the leading end. No state is kept between requests, so an interrupted
+// exchange needs no cleanup.
 type Serving struct {
 	req   *Message
 	rows  []Row // fetch: leaf rows whose objects are being read
 	reply Message
-	// Read is bytes of leaf rows and records read for it; Out of its reply.
+	// Read counts the bytes of leaf rows and records read. Out is the size of the reply.
 	Read, Out uint64
 }
 
-// refusal is why the request cannot be carried out under the view.
+// refusal returns why the request cannot be served, or ReasonNone.
 func (v *View) refusal(m *Message) Reason {
 	switch {
 	case m.Epoch != v.Epoch:
@@ -36,8 +36,8 @@ func (v *View) refusal(m *Message) Reason {
 	return ReasonNone
 }
 
-// Serve takes a request other than MsgEnd. Do's Load or Apply go on with Loaded and Applied; the request
-// is done with the Do that sends.
+// Serve starts handling any request except MsgEnd. Follow a Do.Load with Loaded and a Do.Apply with
+// Applied. A Do.Send completes the request.
 func Serve(v View, m *Message) (*Serving, Do) {
 	s := &Serving{req: m}
 	s.reply = Message{Kind: m.Kind + 1, Exchange: m.Exchange, Step: m.Step, Epoch: v.Epoch, Generation: v.Generation, Thorough: m.Thorough}
@@ -69,7 +69,7 @@ func Serve(v View, m *Message) (*Serving, Do) {
 	return s, s.refuse(ReasonGarbled)
 }
 
-// rising checks a list of leaves.
+// rising reports whether leaves is non-empty, in range and strictly ascending.
 func rising(leaves []uint16) bool {
 	for i, leaf := range leaves {
 		if leaf >= Leaves || i > 0 && leaves[i-1] >= leaf {
@@ -118,7 +118,7 @@ func (s *Serving) digests(t *Tree) Do {
 	return s.answer()
 }
 
-// Loaded goes on with rows that were asked for, under the view of now.
+// Loaded delivers the result of Do.Load, along with the current view.
 func (s *Serving) Loaded(v View, l *Loaded) Do {
 	if why := v.refusal(s.req); why != ReasonNone {
 		return s.refuse(why)
@@ -140,7 +140,7 @@ func (s *Serving) Loaded(v View, l *Loaded) Do {
 	return s.refuse(ReasonGarbled)
 }
 
-// Applied: what was pushed is merged and durable, or was refused.
+// Applied must be called when the pushed rows are merged and durable, or were refused.
 func (s *Serving) Applied(why Reason) Do {
 	if why != ReasonNone {
 		return s.refuse(why)
@@ -148,7 +148,7 @@ func (s *Serving) Applied(why Reason) Do {
 	return s.answer()
 }
 
-// compare tells of the keys that differ, as far as was read.
+// compare replies with the differing keys in the range that was read.
 func (s *Serving) compare(l *Loaded) Do {
 	for i := range l.Rows {
 		s.Read += l.Rows[i].LeafRowSize()
@@ -171,7 +171,7 @@ func (s *Serving) compare(l *Loaded) Do {
 	return s.answer()
 }
 
-// look decides by clocks who lacks what (E12).
+// look compares clocks to find which objects each end lacks (E12).
 func (s *Serving) look(l *Loaded) Do {
 	if len(l.Rows) == 0 || len(l.Rows) > len(s.req.Rows) {
 		return s.refuse(ReasonRead)
@@ -196,7 +196,7 @@ func (s *Serving) look(l *Loaded) Do {
 	return s.answer()
 }
 
-// fetch goes from the leaf rows to their objects.
+// fetch loads the objects for a slice of leaf rows.
 func (s *Serving) fetch(t *Tree, l *Loaded) Do {
 	for i := range l.Rows {
 		s.Read += l.Rows[i].LeafRowSize()
@@ -232,7 +232,7 @@ func (s *Serving) ship(l *Loaded) Do {
 	return s.answer()
 }
 
-// movedLeaf has the leaf compared key by key.
+// movedLeaf tells the leading end to compare the leaf key by key.
 func (s *Serving) movedLeaf(leaf uint16) {
 	for i, n := range s.req.Nodes {
 		if n == leaf && (len(s.reply.Moving) == 0 || s.reply.Moving[len(s.reply.Moving)-1] != uint16(i)) {

@@ -2,5 +2,5 @@ package antientropy
 
 import "time"
 
-// Duration is a time as an argument: monotonic, since some fixed point.
+// Duration is a monotonic time, measured from an arbitrary origin.
 type Duration = time.Duration

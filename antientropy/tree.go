@@ -9,16 +9,16 @@ import (
 	"github.com/quoratedb/quorate/internal/assert"
 )
 
-// The shape of a tree: root, 16, 256, 4,096 leaves. Three steps down keep the digests
-// that are sent for a few differing leaves in the hundreds of bytes.
+// A tree's levels have 1, 16, 256 and 4,096 nodes. Locating a few differing leaves takes some hundred
+// bytes of digests.
 const (
 	fanout   = 16
 	chunks   = Leaves / fanout
 	LeafTier = 3 // the level of the leaves; the root is level 0
 )
 
-// Digest stands for all keys under a node: the sum of their entry hashes and how many
-// they are. Two replicas hold the same there if their digests are equal.
+// Digest summarizes the keys under a node: their count and the sum of their entry hashes. Replicas with
+// equal digests are in sync under that node.
 type Digest struct {
 	Sum  uint64
 	Keys uint32
@@ -28,17 +28,17 @@ func (d *Digest) add(entry uint64) { d.Sum, d.Keys = d.Sum+entry, d.Keys+1 }
 
 func (d *Digest) drop(entry uint64) {
 	if d.Keys == 0 {
-		assert.Fail("D5", "a leaf without keys cannot lose one")
+		assert.Fail("D5", "key removed from an empty leaf")
 	}
 	d.Sum, d.Keys = d.Sum-entry, d.Keys-1
 }
 
-// Tree is the hash tree of one replica's keys of one partition, for the buckets of
-// one n. It is kept beside the records: every staged change is Put. A full tree takes
-// 55 KiB, one of a few keys 7: 16 leaves are one chunk, made when it is first needed.
+// Tree is the hash tree over a replica's keys in one partition, for the buckets with one n. The caller
+// passes every staged change to Put. Leaves are allocated on demand in chunks of 16, so a tree takes
+// between 7 and 55 KiB.
 //
-// A new tree is unknown: it must be read from the leaf rows (Next, Absorb) while
-// writes go on, and has no digests until then.
+// A new tree is "unknown": it has no digests until it has been built from the leaf rows with Next and
+// Absorb. Writes may continue meanwhile.
 type Tree struct {
 	nodes  [1 + fanout + chunks]Digest // root, level 1, level 2
 	leaves [chunks]*chunk
@@ -51,24 +51,23 @@ type chunk struct {
 	keys [fanout]uint32
 }
 
-// NewTree is an unknown tree that waits to be read.
+// NewTree returns an unknown tree.
 func NewTree() *Tree { return &Tree{scan: newScan()} }
 
-// EmptyTree is the known tree of a partition that is known to hold nothing.
+// EmptyTree returns the known tree of an empty partition.
 func EmptyTree() *Tree { return &Tree{known: true} }
 
-// Known tells whether the tree has digests.
+// Known reports whether the tree has digests.
 func (t *Tree) Known() bool { return t.known }
 
-// Put follows a change of one key, staged in batch seq: its version hash was old and
-// is now (0: absent). It takes the same time whatever the tree holds, and allocates
-// only at a chunk's first key and while a scan is under way.
+// Put records that batch seq changes a key's version hash from old to now (0: absent). It takes constant
+// time, and allocates only for a chunk's first key and during a scan.
 func (t *Tree) Put(b hashring.BucketID, hash, old, now, seq uint64) {
 	leaf := LeafOf(hash)
 	if t.scan != nil && t.scan.wants(leaf) {
 		t.scan.note(leaf, fresh{b, hash, now, seq})
 		if !t.known {
-			return // what it was is not in the sums yet
+			return // the old version is not in the sums yet
 		}
 	}
 	t.change(leaf, EntryHash(b, hash, old), EntryHash(b, hash, now), old != 0, now != 0)
@@ -110,10 +109,10 @@ func (t *Tree) fill(leaf uint16, d Digest) {
 	}
 }
 
-// Root stands for all keys.
+// Root returns the digest of all keys.
 func (t *Tree) Root() Digest { return t.nodes[0] }
 
-// Leaf is the digest of one leaf.
+// Leaf returns the digest of one leaf.
 func (t *Tree) Leaf(leaf uint16) Digest {
 	if c := t.leaves[leaf/fanout]; c != nil {
 		return Digest{c.sums[leaf%fanout], c.keys[leaf%fanout]}
@@ -121,7 +120,7 @@ func (t *Tree) Leaf(leaf uint16) Digest {
 	return Digest{}
 }
 
-// Node is the digest of a node: level 0 to LeafTier, node counted from the left.
+// Node returns the digest of a node. Levels run from 0 to LeafTier, and nodes are numbered from the left.
 func (t *Tree) Node(level int, node uint16) Digest {
 	switch level {
 	case 0:
@@ -134,7 +133,7 @@ func (t *Tree) Node(level int, node uint16) Digest {
 	return t.Leaf(node)
 }
 
-// width is the number of nodes of a level.
+// width returns the number of nodes in a level.
 func width(level int) int { return 1 << (4 * level) }
 
 // children lists the nodes below the given ones.
@@ -165,7 +164,7 @@ func Diff(a, b *Tree) []uint16 {
 	}
 }
 
-// String draws the first two levels: how many keys each sixteenth holds.
+// String shows the key counts of the root and its children.
 func (t *Tree) String() string {
 	if !t.known {
 		return fmt.Sprintf("unknown, read up to leaf %d", t.scan.from)
@@ -191,7 +190,7 @@ func (s *leafSet) len() (n int) {
 	return n
 }
 
-// next is the first leaf of the set from leaf on.
+// next returns the first member at or after leaf.
 func (s *leafSet) next(leaf uint16) (uint16, bool) {
 	for ; leaf < Leaves; leaf++ {
 		if w := s[leaf/64] >> (leaf % 64); w != 0 {

@@ -6,9 +6,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Get gathers R replies of one read and joins them. Full owners count with whatever
-// they hold, absence included; a fallback counts only for what it holds, since its
-// silence about a key says nothing (E6, F46). No other owners are asked.
+// Get collects R replies to a read and joins them. A full owner's reply always counts. A fallback's counts
+// only if it has the key, since it may never have been sent it (E6, F46). Owners that are not full are not
+// asked.
 type Get struct {
 	policy    Policy
 	after     version.Vector // what the answer must include
@@ -19,7 +19,7 @@ type Get struct {
 	asks      []Ask
 	object    *version.Object
 
-	// Room for three owners: one allocation instead of seven.
+	// Inline storage for three owners: one allocation instead of seven.
 	ownerRoom [inline]hashring.SID
 	replyRoom [inline]getReply
 	askRoom   [inline]Ask
@@ -33,10 +33,8 @@ type getReply struct {
 	object   *version.Object
 }
 
-// NewGet plans a read. owners, the full ones, come in the order they should be asked.
-// The answer must include after (a session's context; nil: anything will do); if an owner
-// is in it, as far as that is above the partition's purge clock, purged: what is not was
-// seen by every owner, and where an owner has it no more it was replaced or deleted.
+// NewGet plans a read. owners lists the full owners in the order to ask them. The result must cover after,
+// a session's context, which may be nil. purged is the partition's purge clock; see includesAfter.
 func NewGet(policy Policy, owners, fallbacks []hashring.SID, reachable func(hashring.SID) bool, after, purged version.Vector) *Get {
 	g := &Get{policy: policy, after: after, purged: purged, fallbacks: fallbacks}
 	g.owners, g.replies, g.asks = g.ownerRoom[:0], g.replyRoom[:0], g.askRoom[:0]
@@ -56,15 +54,15 @@ func NewGet(policy Policy, owners, fallbacks []hashring.SID, reachable func(hash
 	return g
 }
 
-// Take returns the stores to ask now and forgets them.
+// Take returns and clears the list of stores to ask now.
 func (g *Get) Take() []Ask {
 	a := g.asks
-	g.asks = nil // not the room: the caller is still going through it when more come
+	g.asks = nil // do not reuse the array: the caller may still be iterating over it
 	return a
 }
 
-// More asks one more store: a spare owner, or when there is none a fallback if
-// they count. It is called for every failure and for a late reply (hedge).
+// More asks one more store, after a failure or to hedge a late reply: a spare owner, or else a fallback if
+// the read is sloppy. It returns false if there is none.
 func (g *Get) More() bool {
 	switch {
 	case len(g.owners) > 0:
@@ -86,12 +84,12 @@ func (g *Get) ask(to hashring.SID, fallback bool) {
 	g.replies = append(g.replies, getReply{from: to, fallback: fallback, state: asked})
 	a := Ask{To: to}
 	if fallback {
-		a.Target = to // as a stand-in; whom for does not matter to a read
+		a.Target = to // any target will do for a read
 	}
 	g.asks = append(g.asks, a)
 }
 
-// Again asks those that have not answered once more, except one.
+// Again repeats the request to all stores that have not answered, except one.
 func (g *Get) Again(except hashring.SID) {
 	for i := range g.replies {
 		if r := &g.replies[i]; r.state == asked && r.from != except {
@@ -109,8 +107,7 @@ func (g *Get) allOwnersReplied() bool {
 	return owners == g.policy.N
 }
 
-// counted are the places that have answered, and the stand-ins. A place that two stores
-// share has when both have.
+// counted returns how many places and fallbacks have answered. A joint place needs both its stores.
 func (g *Get) counted() (owners, fallbacks int) {
 	shared := 0
 	for i := range g.replies {
@@ -129,13 +126,13 @@ func (g *Get) counted() (owners, fallbacks int) {
 	return owners, fallbacks
 }
 
-// enough tells whether R places have answered.
+// enough reports whether there are R replies that count.
 func (g *Get) enough() bool {
 	owners, fallbacks := g.counted()
 	return owners+fallbacks >= g.policy.Need
 }
 
-// Reply: from holds o (nil: nothing).
+// Reply records that from holds o, which is nil if the key is absent.
 func (g *Get) Reply(from hashring.SID, o *version.Object) {
 	r := g.find(from)
 	if r == nil || r.state != asked {
@@ -153,10 +150,9 @@ func (g *Get) Reply(from hashring.SID, o *version.Object) {
 	}
 }
 
-// uncertain tells that a fallback's object says nothing that an answer may rest on: it
-// is none, or has siblings that every owner has held (E6). Those may have been deleted
-// since. They cannot be left out by themselves either: the rest would come with a context
-// that covers what its reader was not shown.
+// uncertain reports whether a fallback's object is unusable: it is absent, or has siblings at or below the
+// purge clock, which may have been deleted since (E6). Dropping just those siblings would be wrong,
+// because the context would cover values that the reader never saw.
 func (g *Get) uncertain(o *version.Object) bool {
 	if o == nil {
 		return true
@@ -169,7 +165,7 @@ func (g *Get) uncertain(o *version.Object) bool {
 	return false
 }
 
-// above is what of v lies above the clock.
+// above returns the dots of v that clock does not cover.
 func above(v, clock version.Vector) version.Vector {
 	if len(clock) == 0 || len(v) == 0 {
 		return v
@@ -183,7 +179,7 @@ func above(v, clock version.Vector) version.Vector {
 	return out
 }
 
-// Fail: from gave no reply that counts; the next store is asked.
+// Fail records that from gave no usable reply, and asks the next store.
 func (g *Get) Fail(from hashring.SID, why Reason) {
 	if r := g.find(from); r != nil && r.state == asked {
 		r.state, r.reason = failed, why
@@ -200,9 +196,9 @@ func (g *Get) find(from hashring.SID) *getReply {
 	return nil
 }
 
-// includesAfter tells whether the answer is not behind the session. What the session has
-// seen at or below the purge clock is gone where an owner does not have it; that a
-// stand-in does not have it says nothing: the clock rises over what lives as well.
+// includesAfter reports whether the result covers the session's context. Once an owner has replied, dots
+// at or below the purge clock are exempt: if the owner lacks them, they were deleted. A fallback's reply
+// proves no such thing, because the clock also covers live values.
 func (g *Get) includesAfter() bool {
 	switch {
 	case len(g.after) == 0 || plant.Is(plant.SessionIgnored):
@@ -225,7 +221,7 @@ func (g *Get) ownerReplied() bool {
 	return false
 }
 
-// Verdict: won with Need replies that together include the session's context.
+// Verdict returns Won once there are Need replies that together cover the session's context.
 func (g *Get) Verdict() Verdict {
 	if g.enough() && g.includesAfter() {
 		return Won
@@ -238,16 +234,16 @@ func (g *Get) Verdict() Verdict {
 	return Lost
 }
 
-// Stale tells that a lost read had replies enough and still missed the session's context.
+// Stale reports whether there are enough replies but they do not cover the session's context.
 func (g *Get) Stale() bool { return g.enough() && !g.includesAfter() }
 
-// Object is the join of the replies so far; nil when all were absent.
+// Object returns the join of the replies so far, or nil if none had the key.
 func (g *Get) Object() *version.Object { return g.object }
 
 // Waiting lists the stores that have been asked and have not answered.
 func (g *Get) Waiting() []hashring.SID { return g.AppendWaiting(nil) }
 
-// AppendWaiting appends them to dst.
+// AppendWaiting is like Waiting but appends to dst.
 func (g *Get) AppendWaiting(dst []hashring.SID) []hashring.SID {
 	for i := range g.replies {
 		if g.replies[i].state == asked {
@@ -267,7 +263,7 @@ func (g *Get) Behind(object *version.Object) (out []hashring.SID) {
 	return out
 }
 
-// Abreast lists the owners that replied with just the object.
+// UpToDate lists the owners that replied with exactly this version.
 func (g *Get) Abreast(object *version.Object) (out []hashring.SID) {
 	for i := range g.replies {
 		if r := &g.replies[i]; r.state == acked && !r.fallback && version.Same(r.object, object) {

@@ -1,44 +1,41 @@
-// Package quorum is the arithmetic of a request: which stores to ask, what counts,
-// when it is enough and when it can no longer be. The machines are opaque values
-// that are told what happened and are asked four things: whom to ask next, the
-// verdict, the receipt, and who failed. They know neither network nor time, so
-// their tests are tables of answers in some order.
+// Package quorum decides which stores an eventual request asks, which replies count, and when the request
+// has succeeded or failed. Put and Get are pure state machines without network or clock. The caller feeds
+// them replies and reads back the stores to ask next, the verdict, the receipt and the failures.
 package quorum
 
 import "github.com/quoratedb/quorate/hashring"
 
-// Policy is what one request needs.
+// Policy is the quorum that a request needs.
 type Policy struct {
 	N      int  // full owners the key has
 	Need   int  // W or R: distinct stores that must count
-	PW     int  // writes: at least so many of them owners
+	PW     int  // writes: how many of them must be owners
 	Sloppy bool // fallbacks count
 	Joint  Joint
-	// Leaving is an owner whose place is being given up: writes count it, and need so many of
-	// the other owners as well that a majority of those has, or W if that is less.
+	// Leaving is an owner whose place is being removed. Its ack counts, but a write also needs as many
+	// other acks as make a majority of the remaining owners, or W if that is less.
 	Leaving hashring.SID
 }
 
-// Joint are two stores that share one of the places while it moves from one to the other:
-// it acks and answers only with both. Zero: no place moves like that.
+// Joint names the two stores that share a place while it moves. The place counts only when both have
+// answered. The zero value means that no place is joint.
 type Joint struct{ From, To hashring.SID }
 
 func (j *Joint) has(s hashring.SID) bool { return !j.From.IsZero() && (s == j.From || s == j.To) }
 
-// Verdict has three values: a bool would have to guess while it is open.
+// Verdict says whether a request has reached its quorum.
 type Verdict uint8
 
-// Verdicts of a machine.
 const (
 	Pending Verdict = iota // not known yet
-	Won                    // enough stores counted
-	Lost                   // enough stores can no longer count
+	Won                    // the quorum is reached
+	Lost                   // the quorum can no longer be reached
 )
 
 func (v Verdict) String() string { return [...]string{"pending", "won", "lost"}[v] }
 
-// Ask is one store to ask next. Target is zero when the store is asked as an owner;
-// else it is asked to stand in for the owner Target.
+// Ask names a store to ask. Target is zero if it is asked as an owner. Otherwise it is asked as a fallback
+// for the owner Target.
 type Ask struct {
 	To     hashring.SID
 	Target hashring.SID

@@ -7,28 +7,27 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Put counts the acks of one write (E2, E4): every owner has a slot; a slot whose owner
-// cannot be had is given to a stand-in that keeps a hint. An ack means synced. A store
-// counts once, whatever it stands in for. Only slots of full owners count: a store that
-// is being built is asked and waited for like the others and adds nothing, nor does a
-// stand-in of it; one that is out is not asked, a stand-in keeps a hint for it. A place that
-// two stores share is one owner, and only when both have acked.
+// Put counts the acks of one write (E2, E4). An ack means that the write is synced.
+//
+// Each owner has a slot. If the owner is unavailable, the slot goes to a fallback, which keeps a hint and
+// counts once however many slots it has. Only the slots of full owners count. A building owner is still
+// asked and waited for; an owner that is out only gets a hint. A joint place counts as one owner once both
+// its stores have acked.
 type Put struct {
 	policy Policy
 	slots  []putSlot
 	spare  []hashring.SID // fallbacks not used yet, nearest first
-	used   []hashring.SID // stand-ins in use, for slots that find no spare one
+	used   []hashring.SID // fallbacks in use, shared when no spare is left
 	next   int            // round robin over used
 	asks   []Ask
-	joint  int // the slot of policy.Joint.To, 1 more than its index; 0: none
+	joint  int // 1 + the index of the slot of policy.Joint.To; 0: none
 
-	// Room for the slots and first asks of a write on three owners: one allocation
-	// instead of five.
+	// Inline storage for three owners: one allocation instead of five.
 	slotRoom [inline]putSlot
 	askRoom  [inline]Ask
 }
 
-// inline is how many owners a machine has room for; more are allocated.
+// inline is the number of owners that fit without a further allocation.
 const inline = 3
 
 type putSlot struct {
@@ -41,12 +40,12 @@ type putSlot struct {
 	standAnswer answer
 	standReason Reason
 
-	forsaken bool // Forsaken has named the owner
+	forsaken bool // Unhinted has returned the owner
 }
 
-// NewPut plans a write on owners, those of the partition's list that the bucket has,
-// with their roles (nil: all are full; policy.N is how many are) and the live fallbacks
-// in clockwise order. The first asks are ready to be taken.
+// NewPut plans a write to the bucket's owners in a partition. roles may be nil if all are full; policy.N
+// counts the full ones. fallbacks lists the live fallbacks in clockwise order. Take returns the first
+// stores to ask.
 func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbacks []hashring.SID, reachable func(hashring.SID) bool) *Put {
 	p := &Put{policy: policy, spare: fallbacks}
 	p.asks = p.askRoom[:0]
@@ -72,14 +71,14 @@ func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbac
 			s.own, s.reason = failed, ReasonUnreachable
 		}
 	}
-	p.standInAll(true) // those that count choose first
+	p.standInAll(true) // slots that count choose first
 	if roles != nil {
 		p.standInAll(false)
 	}
 	return p
 }
 
-// standInAll finds stand-ins for the slots whose owner cannot be had from the start.
+// assignFallbacks finds fallbacks for the owners that are unavailable from the start.
 func (p *Put) standInAll(full bool) {
 	for i := range p.slots {
 		if s := &p.slots[i]; s.own == failed && s.full() == full {
@@ -88,19 +87,20 @@ func (p *Put) standInAll(full bool) {
 	}
 }
 
-// full tells whether the slot counts.
+// full reports whether the slot counts.
 func (s *putSlot) full() bool {
 	return s.role == hashring.Full || plant.Is(plant.BuildingCounts) && s.role == hashring.Building
 }
 
-// Take returns the stores to ask now and forgets them.
+// Take returns and clears the list of stores to ask now.
 func (p *Put) Take() []Ask {
 	a := p.asks
-	p.asks = nil // not the room: the caller is still going through it when more come
+	p.asks = nil // do not reuse the array: the caller may still be iterating over it
 	return a
 }
 
-// Ack: from has synced the object, as an owner (target zero) or for target.
+// Ack records that from has synced the object: as an owner if target is zero, otherwise as a hint for
+// target.
 func (p *Put) Ack(from, target hashring.SID) {
 	if s := p.slot(from, target); s != nil {
 		if plant.Is(plant.AckTwice) && target.IsZero() && s.own == acked {
@@ -114,8 +114,7 @@ func (p *Put) Ack(from, target hashring.SID) {
 	}
 }
 
-// Fail: from did not take the object. An owner's slot goes to a stand-in, a
-// stand-in's to the next one.
+// Fail records that from did not store the object, and passes its slot to the next fallback.
 func (p *Put) Fail(from, target hashring.SID, why Reason) {
 	s := p.slot(from, target)
 	switch {
@@ -131,8 +130,7 @@ func (p *Put) Fail(from, target hashring.SID, why Reason) {
 	}
 }
 
-// Late: from has been asked as an owner and is overdue. A stand-in is asked beside
-// it; the owner's ack still counts if it comes.
+// Late asks a fallback in addition to an overdue owner. The owner's ack still counts if it arrives.
 func (p *Put) Late(from hashring.SID) {
 	if s := p.slot(from, hashring.SID{}); s != nil && s.own == asked && s.standAnswer == idle {
 		s.reason = ReasonTimeout
@@ -150,9 +148,8 @@ func (p *Put) Waiting() (owners []hashring.SID) {
 	return owners
 }
 
-// Forsaken lists the owners that have not taken the object and for which no store keeps
-// it: they have failed, and nobody stands in for them. With over set, no more answers
-// are waited for: who has not answered has failed. Each is named once.
+// Unhinted returns the owners that failed and for which no fallback keeps a hint. If over is set, stores
+// that have not answered count as failed. Each owner is returned only once.
 func (p *Put) Forsaken(over bool) (owners []hashring.SID) {
 	for i := range p.slots {
 		s := &p.slots[i]
@@ -166,7 +163,7 @@ func (p *Put) Forsaken(over bool) (owners []hashring.SID) {
 	return owners
 }
 
-// Done tells that nothing is outstanding any more.
+// Done reports whether no request is outstanding.
 func (p *Put) Done() bool {
 	for i := range p.slots {
 		if p.slots[i].own == asked || p.slots[i].standAnswer == asked {
@@ -186,15 +183,15 @@ func (p *Put) slot(from, target hashring.SID) *putSlot {
 	return nil
 }
 
-// standIn gives the slot to the next fallback; when all are in use one of them
-// keeps a second hint, which helps convergence and counts for nothing (F47).
+// assignFallback gives the slot to the next fallback. If all are in use, one of them keeps a second hint,
+// which helps convergence but does not count (F47).
 func (p *Put) standIn(s *putSlot) {
 	switch {
 	case len(p.spare) > 0:
 		s.stand, p.spare = p.spare[0], p.spare[1:]
 		p.used = append(p.used, s.stand)
 	case s.standAnswer == failed || len(p.used) == 0:
-		return // its last chance has failed, or there is nobody
+		return // no fallback is left to try
 	default:
 		s.stand = p.again(s)
 	}
@@ -202,8 +199,8 @@ func (p *Put) standIn(s *putSlot) {
 	p.asks = append(p.asks, Ask{To: s.stand, Target: s.owner})
 }
 
-// again chooses among the stand-ins in use: for a slot that counts first one that does
-// not count yet, else one after the other.
+// reuseFallback picks a fallback that is already in use. For a slot that counts it prefers one that does
+// not count yet. Otherwise it goes round robin.
 func (p *Put) again(s *putSlot) hashring.SID {
 	for _, u := range p.used {
 		if s.full() && !slices.ContainsFunc(p.slots, func(t putSlot) bool { return t.full() && t.stand == u }) {
@@ -214,7 +211,7 @@ func (p *Put) again(s *putSlot) hashring.SID {
 	return p.used[(p.next-1)%len(p.used)]
 }
 
-// count is how many distinct stores count if every answer in the given set does.
+// count returns the number of distinct owners and fallbacks whose answers satisfy the predicates.
 func (p *Put) count(own, stand func(answer) bool) (owners, fallbacks int) {
 	for i := range p.slots {
 		s := &p.slots[i]
@@ -232,8 +229,8 @@ func (p *Put) count(own, stand func(answer) bool) (owners, fallbacks int) {
 	return owners, fallbacks
 }
 
-// has tells whether the place of slot i has acked, or which stand-in has for it. A stand-in
-// is never half of a place that two stores share: it counts as one.
+// has reports whether the place of slot i has acked, and returns the fallback that acked for it, if any. A
+// fallback never completes half of a joint place; it counts as a fallback.
 func (p *Put) has(i int, own, stand func(answer) bool) (has bool, by hashring.SID) {
 	s := &p.slots[i]
 	has = own(s.own)
@@ -250,7 +247,7 @@ func (p *Put) has(i int, own, stand func(answer) bool) (has bool, by hashring.SI
 	return has && own(to.own), by
 }
 
-// counted tells whether a stand-in has been counted for a slot before slot i.
+// counted reports whether a fallback has already been counted for a slot before i.
 func (p *Put) counted(i int, by hashring.SID, own, stand func(answer) bool) bool {
 	if plant.Is(plant.StandInTwice) {
 		return false
@@ -269,7 +266,7 @@ func (p *Put) counted(i int, by hashring.SID, own, stand func(answer) bool) bool
 func isAcked(a answer) bool { return a == acked }
 func isOpen(a answer) bool  { return a == acked || a == asked }
 
-// Verdict: won with Need distinct stores, PW of them full owners.
+// Verdict returns Won once Need distinct stores have acked, PW of them full owners.
 func (p *Put) Verdict() Verdict {
 	owners, fallbacks := p.count(isAcked, isAcked)
 	if p.enough(owners, fallbacks, isAcked) {
@@ -291,7 +288,7 @@ func (p *Put) enough(owners, fallbacks int, own func(answer) bool) bool {
 	return owners+fallbacks >= p.policy.Need && (owners >= p.policy.PW || plant.Is(plant.PrimaryWritesWaived))
 }
 
-// leaver is 1 when the owner whose place is being given up counts.
+// leaver returns 1 if the leaving owner is among those counted, and otherwise 0.
 func (p *Put) leaver(own func(answer) bool) int {
 	for i := range p.slots {
 		if s := &p.slots[i]; s.owner == p.policy.Leaving && own(s.own) && !plant.Is(plant.LeavingSuffices) {
@@ -301,8 +298,7 @@ func (p *Put) leaver(own func(answer) bool) int {
 	return 0
 }
 
-// Receipt counts what has been acked so far. In a strict write fallbacks are shown
-// and do not count as acks.
+// Receipt counts the acks so far. In a strict write, fallbacks are listed but not included in Acks.
 func (p *Put) Receipt() Receipt {
 	owners, fallbacks := p.count(isAcked, isAcked)
 	r := Receipt{N: p.policy.N, Need: p.policy.Need, Acks: owners, Owners: owners, Fallbacks: fallbacks, Synced: owners + fallbacks}
@@ -312,7 +308,7 @@ func (p *Put) Receipt() Receipt {
 	return r
 }
 
-// Failures lists the owners that have not acked, and stand-ins that refused.
+// Failures lists the owners that have not acked and the fallbacks that failed.
 func (p *Put) Failures() (out []Failure) {
 	for i := range p.slots {
 		s := &p.slots[i]

@@ -6,17 +6,17 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Receipt is what really happened to a request, counted by store.
+// Receipt counts the stores that took part in a request.
 type Receipt struct {
 	N         int // full owners the key has
 	Need      int // W or R that was asked for
 	Acks      int // distinct stores that counted
 	Owners    int // of which owners
-	Fallbacks int // of which stand-ins holding a hint
+	Fallbacks int // of which fallbacks holding a hint
 	Synced    int // writes: stores that had fsynced before they acked
 }
 
-// Append appends the receipt as its header shows it.
+// Append appends the receipt in the format of its HTTP header.
 func (r Receipt) Append(b []byte) []byte {
 	for i, f := range [...]struct {
 		name string
@@ -40,7 +40,7 @@ type Failure struct {
 	Reason Reason
 }
 
-// Reason is why a replica did not count; closed, so that it can be a metric label.
+// Reason says why a replica did not count. The set is closed, so it can be a metric label.
 type Reason uint8
 
 const (
@@ -54,12 +54,12 @@ const (
 	ReasonCorrupt            // its record is quarantined (D4)
 	ReasonNoSpace            // below its reserve of free space (D3)
 	ReasonOverloaded         // a bound was reached
-	ReasonHintBudget         // it holds no more hints
+	ReasonHintBudget         // it has no space for more hints
 	ReasonSiblings           // the key is at its cap of siblings (E15)
 	ReasonTooLarge           // the object with all siblings is at its cap
-	ReasonLate               // the forward may be older than its sender's patience (E16)
-	ReasonBuilding           // it is being built: what it has is not all there is (E6b, E13)
-	ReasonSuspect            // its store is suspect or retired: nothing it says counts (D2)
+	ReasonLate               // the sender may already have given up on the forwarded write (E16)
+	ReasonBuilding           // it is building, so its data is incomplete (E6b, E13)
+	ReasonSuspect            // its store is suspect or retired (D2)
 	ReasonClockSkew          // the write's stamp is too far ahead of its wall clock (E9)
 	reasonCount
 )

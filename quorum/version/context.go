@@ -17,25 +17,25 @@ type Context struct {
 	Seen    Vector
 }
 
-// IsZero tells that there is no context. One that has seen nothing is not that: it names
-// its key, and a write that carries it replaces nobody.
+// IsZero reports whether there is no context at all. An empty context is different: it names its key, and
+// a write that carries it replaces no sibling.
 func (c Context) IsZero() bool {
 	return c.Bucket == 0 && c.KeyHash == 0 && c.HLC == 0 && len(c.Seen) == 0
 }
 
-// ErrContext is any token that this package did not make, or that was cut or changed.
+// ErrContext is returned for a token that is truncated, altered or not from this package.
 var ErrContext = errors.New("the context token is damaged or was not made by quorate")
 
 const (
 	contextVersion = 1
-	// MaxContextActors bounds a token: a key written through more process starts
-	// than this keeps working, but its contexts are refused as input.
+	// MaxContextActors bounds the size of a token. A key with more actors keeps working, but its contexts
+	// are refused as input.
 	MaxContextActors = 1024
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// tokenText is strict: the unused bits of the last digit are part of the check.
+// tokenText is strict, so that the unused bits of the last digit are checked too.
 var tokenText = base64.RawURLEncoding.Strict()
 
 // AppendToken appends the token's text: base64url of version, fields and CRC-32C.
@@ -54,13 +54,13 @@ func (c Context) AppendToken(dst []byte) []byte {
 	return tokenText.AppendEncode(dst, b)
 }
 
-// Token is AppendToken as a string.
+// Token returns the token as a string.
 func (c Context) Token() string { return string(c.AppendToken(nil)) }
 
-// ParseContext reads a token; every error is ErrContext.
+// ParseContext parses a token. Its only error is ErrContext.
 func ParseContext(token string) (c Context, err error) {
 	b, err := tokenText.DecodeString(token)
-	if err != nil || tokenText.EncodedLen(len(b)) != len(token) || len(b) < 5 || b[0] != contextVersion { // line breaks are skipped silently
+	if err != nil || tokenText.EncodedLen(len(b)) != len(token) || len(b) < 5 || b[0] != contextVersion { // the decoder silently skips line breaks
 		return c, ErrContext
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])

@@ -5,15 +5,14 @@ package version
 // last-write-wins buckets; safety never rests on it (E9).
 type HLC uint64
 
-// HLCFromMS is the least stamp of a wall-clock millisecond.
+// HLCFromMS returns the lowest stamp in a wall-clock millisecond.
 func HLCFromMS(ms int64) HLC { return HLC(ms) << 16 }
 
-// MS is the stamp's wall-clock part in unix milliseconds.
+// MS returns the stamp's wall-clock part in Unix milliseconds.
 func (h HLC) MS() int64 { return int64(h >> 16) }
 
-// Clock issues stamps that never go back, not even over a restart with an older
-// wall clock: every stamp stays below Bound, which the caller makes durable
-// before it lets out a stamp above the previous one.
+// Clock issues increasing stamps, even across a restart with an earlier wall clock. Every stamp is below
+// Bound. The caller must make a new bound durable before it reveals a stamp above the old one.
 type Clock struct {
 	last  HLC
 	bound HLC
@@ -24,12 +23,11 @@ type Clock struct {
 // restart stays well within the skew that last-write-wins buckets allow (500 ms).
 const ReserveMS = 250
 
-// NewClock continues behind the durable bound of the last run.
+// NewClock returns a clock that continues after the previous run's durable bound.
 func NewClock(bound HLC) Clock { return Clock{last: bound, bound: bound} }
 
-// Next is a stamp above everything issued here and above seen (the stamps of what
-// the write replaces). reserve is true when Bound has grown and must go into the
-// batch that carries the stamp.
+// Next returns a stamp above all earlier ones and above seen, the newest stamp that the write replaces. If
+// reserve is true, Bound has grown and must be written in the same batch as the stamp.
 func (c *Clock) Next(wallMS int64, seen HLC) (h HLC, reserve bool) {
 	c.last = max(c.last+1, seen+1, HLCFromMS(wallMS))
 	if c.last >= c.bound {
@@ -39,5 +37,5 @@ func (c *Clock) Next(wallMS int64, seen HLC) (h HLC, reserve bool) {
 	return c.last, reserve
 }
 
-// Bound is what must be durable.
+// Bound returns the upper bound that the caller must keep durable.
 func (c *Clock) Bound() HLC { return c.bound }

@@ -2,9 +2,8 @@ package version
 
 import "slices"
 
-// Median is the lower median of clocks, which it sorts; there is at least one. As long as
-// most of them are right, it lies between two right ones, or, of an even number, at most
-// below them: one wrong clock moves it nowhere.
+// Median sorts clocks, which must not be empty, and returns the lower median. If most clocks are correct,
+// the result lies between two correct ones. If exactly half are, it may be behind them but not ahead.
 func Median(clocks []int64) int64 {
 	slices.Sort(clocks)
 	return clocks[(len(clocks)-1)/2]

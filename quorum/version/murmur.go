@@ -5,10 +5,9 @@ import (
 	"math/bits"
 )
 
-// sum64 is the first half of murmur3's 128-bit hash with seed 0, as the library that
-// places keys computes it. That one parks its argument in a struct, which moves the
-// caller's buffer to the heap: half a kilobyte for every object that is stored or
-// shown. A test holds both together.
+// sum64 returns the first half of the 128-bit murmur3 hash with seed 0. The library used for placement
+// gives the same result (a test checks that), but makes its argument escape to the heap, which would cost
+// half a kilobyte per object.
 func sum64(b []byte) uint64 {
 	const c1, c2 = 0x87c37b91114253d5, 0x4cf5ad432745937f
 	size := uint64(len(b))

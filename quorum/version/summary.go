@@ -2,8 +2,8 @@ package version
 
 import "slices"
 
-// Summary is o with the lengths of its values in place of the values. It has the Size and the
-// Hash of o. A store can read it without the values; it is never sent or stored as a record.
+// Summary returns o with each value replaced by its length. It has the same Size and Hash as o. A store
+// can read a summary without the values, but never sends one or stores it as a record.
 func (o *Object) Summary() *Object {
 	out := o.Brief()
 	for i := range out.Siblings {

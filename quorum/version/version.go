@@ -1,6 +1,6 @@
-// Package version is causality: dots, version vectors, siblings and their join
-// (dotted version vector sets, Preguiça et al. 2012), the hybrid logical clock,
-// and the opaque context that clients carry. Pure.
+// Package version tracks causality. It has dots, version vectors, siblings and their join (dotted version
+// vector sets, Preguiça et al. 2012), the hybrid logical clock, and the opaque context that clients carry.
+// It is pure.
 package version
 
 import (
@@ -37,7 +37,7 @@ func (d Dot) Compare(o Dot) int {
 // no function changes one in place.
 type Vector []Dot
 
-// Get is the highest counter seen of a, 0 if none.
+// Get returns the highest counter seen from a, or 0.
 func (v Vector) Get(a Actor) uint64 {
 	if i, ok := v.find(a); ok {
 		return v[i].Counter
@@ -55,10 +55,10 @@ func (v Vector) find(a Actor) (int, bool) {
 	return len(v), false
 }
 
-// Covers tells whether d has been seen.
+// Covers reports whether v has seen d.
 func (v Vector) Covers(d Dot) bool { return d.Counter <= v.Get(d.Actor) }
 
-// Dominates tells whether v has seen everything o has.
+// Dominates reports whether v has seen everything that o has.
 func (v Vector) Dominates(o Vector) bool {
 	for _, d := range o {
 		if !v.Covers(d) {
@@ -68,7 +68,7 @@ func (v Vector) Dominates(o Vector) bool {
 	return true
 }
 
-// Join is the least vector that dominates both.
+// Join returns the least vector that dominates both.
 func (v Vector) Join(o Vector) Vector {
 	if v.Dominates(o) {
 		return v
@@ -92,10 +92,10 @@ func (v Vector) Join(o Vector) Vector {
 	return append(append(out, v[i:]...), o[j:]...)
 }
 
-// With is Join with the single dot d.
+// With returns v joined with the single dot d.
 func (v Vector) With(d Dot) Vector { return v.appendWith(nil, d) }
 
-// appendWith is With in room, if that is large enough.
+// appendWith is like With but uses buf if it is large enough.
 func (v Vector) appendWith(room Vector, d Dot) Vector {
 	i, ok := v.find(d.Actor)
 	if ok && v[i].Counter >= d.Counter {
@@ -113,11 +113,11 @@ func (v Vector) appendWith(room Vector, d Dot) Vector {
 	return out[:len(out):len(out)]
 }
 
-// Equal tells whether both have seen the same.
+// Equal reports whether the vectors are identical.
 func (v Vector) Equal(o Vector) bool { return slices.Equal(v, o) }
 
-// Valid tells whether v is sorted by actor, without repeats and zero counters:
-// what every decoder must check before it hands a vector on.
+// Valid reports whether v is sorted by actor and has no duplicates or zero counters. Every decoder must
+// check this.
 func (v Vector) Valid() bool {
 	for i, d := range v {
 		if d.Counter == 0 || i > 0 && v[i-1].Actor >= d.Actor {
@@ -135,12 +135,12 @@ func (v Vector) String() string {
 	return "[" + strings.Join(s, " ") + "]"
 }
 
-// RequestID names one client write across re-sends (E16). Zero: none.
+// RequestID identifies a client's write across retries (E16).
 type RequestID [16]byte
 
 func (r RequestID) String() string { return hex.EncodeToString(r[:]) }
 
-// IsZero tells whether there is no id.
+// IsZero reports whether there is no id.
 func (r RequestID) IsZero() bool { return r == RequestID{} }
 
 // Sibling is one value, or one deletion, that nothing has overwritten yet.
@@ -159,9 +159,9 @@ type Sibling struct {
 	Omitted uint32
 }
 
-// Object is what a replica holds of a key: everything it has seen (Context) and
-// the siblings that are left of it, sorted by dot. Context covers every sibling's
-// dot. Objects are values: functions return new ones and share what did not change.
+// Object is a replica's state for one key: all writes that it has seen (Context) and the surviving
+// siblings, sorted by dot. Context covers every sibling's dot. Objects are immutable; functions return new
+// ones that share unchanged parts.
 type Object struct {
 	Context  Vector
 	Siblings []Sibling
@@ -216,9 +216,8 @@ func Join(a, b *Object) *Object {
 	return out
 }
 
-// covers tells that joining old into o gives o: o's context has seen all of old's,
-// so that siblings of old are left only if o holds them, and o holds none that old
-// has seen and lost. What a replica mostly meets: the next version of a key.
+// covers reports whether joining old into o yields o: o's context dominates old's, and o has no sibling
+// that old has seen replaced. This is the common case, in which o is the key's next version.
 func covers(o, old *Object) bool {
 	if !o.Context.Dominates(old.Context) || plant.Is(plant.JoinKeepsCovered) {
 		return false
@@ -232,16 +231,16 @@ func covers(o, old *Object) bool {
 	return true
 }
 
-// small is an object with room for what most objects hold: a few process starts of
-// three owners and one sibling. One allocation instead of three.
+// small is an object with inline storage for a few actors and one sibling, which suits most keys: one
+// allocation instead of three.
 type small struct {
 	object  Object
 	context [4]Dot
 	sibling [1]Sibling
 }
 
-// Write is the object after a client that has seen exactly seen wrote s on top of
-// o: siblings that seen covers are gone, s is there, concurrent ones stay.
+// Write returns o after a client with context seen has written s. Siblings that seen covers are replaced,
+// and concurrent ones stay.
 func Write(o *Object, seen Vector, s Sibling) *Object {
 	room := new(small)
 	out := &room.object
@@ -261,7 +260,7 @@ func Write(o *Object, seen Vector, s Sibling) *Object {
 	return out
 }
 
-// Brief is the object without its values: what the answer to a write shows of it.
+// Brief returns o without its values, for the reply to a write.
 func (o *Object) Brief() *Object {
 	room := new(small)
 	out := &room.object
@@ -272,8 +271,8 @@ func (o *Object) Brief() *Object {
 	return out
 }
 
-// ReduceLWW keeps only the newest sibling: the merge order of a last-write-wins
-// bucket (E10: HLC, then dot). dropped counts the siblings that were lost by it.
+// ReduceLWW keeps only the newest sibling, as a last-write-wins bucket does (E10). It also returns the
+// number of siblings dropped.
 func ReduceLWW(o *Object) (out *Object, dropped int) {
 	if o == nil || len(o.Siblings) < 2 {
 		return o, 0
@@ -281,7 +280,7 @@ func ReduceLWW(o *Object) (out *Object, dropped int) {
 	return &Object{Context: o.Context, Siblings: []Sibling{*o.Newest()}}, len(o.Siblings) - 1
 }
 
-// Newest is the sibling with the greatest (HLC, dot), nil if there is none.
+// Newest returns the sibling with the greatest (HLC, dot), or nil if there is none.
 func (o *Object) Newest() *Sibling {
 	var best *Sibling
 	if o == nil {
@@ -296,7 +295,7 @@ func (o *Object) Newest() *Sibling {
 	return best
 }
 
-// MaxHLC is the greatest stamp among the siblings.
+// MaxHLC returns the greatest stamp among the siblings.
 func (o *Object) MaxHLC() (h HLC) {
 	if s := o.Newest(); s != nil {
 		h = s.HLC
@@ -304,8 +303,8 @@ func (o *Object) MaxHLC() (h HLC) {
 	return h
 }
 
-// Same tells whether both objects are the same version: equal contexts and dots.
-// Values need no comparison, a dot names one value.
+// Same reports whether the objects have equal contexts and dots. A dot identifies its value, so values are
+// not compared.
 func Same(a, b *Object) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -313,7 +312,7 @@ func Same(a, b *Object) bool {
 	return a.Context.Equal(b.Context) && slices.EqualFunc(a.Siblings, b.Siblings, func(x, y Sibling) bool { return x.Dot == y.Dot })
 }
 
-// Size is about the bytes o takes when encoded.
+// Size returns the approximate encoded size in bytes.
 func (o *Object) Size() int {
 	if o == nil {
 		return 0
@@ -325,8 +324,8 @@ func (o *Object) Size() int {
 	return n
 }
 
-// Valid checks what every decoder must check: a valid context, siblings sorted by
-// dot without repeats, each covered by the context.
+// Valid reports whether the context is valid and the siblings are sorted by dot, unique, and covered by
+// the context. Every decoder must check this.
 func (o *Object) Valid() bool {
 	if !o.Context.Valid() {
 		return false
@@ -339,7 +338,7 @@ func (o *Object) Valid() bool {
 	return true
 }
 
-// String draws the object: context, then siblings, tombstones with a cross.
+// String shows the context and the siblings, with x for a tombstone.
 func (o *Object) String() string {
 	if o == nil {
 		return "absent"

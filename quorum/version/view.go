@@ -7,10 +7,9 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Live is what a reader at wall time nowMS is shown: neither tombstones nor
-// expired siblings, and of siblings with one request id only the newest (E16:
-// a re-sent write may have been minted twice; the stored join keeps both).
-// The result is sorted newest first and shares o's siblings.
+// Live returns pointers to the siblings that a reader sees at wall time nowMS, newest first. It omits
+// tombstones and expired siblings. A retried write may be stored twice, so of the siblings with one
+// request id it returns only the newest (E16).
 func (o *Object) Live(nowMS int64) []*Sibling {
 	if o == nil {
 		return nil
@@ -41,7 +40,7 @@ next:
 	return out
 }
 
-// IsLive tells whether a reader at wall time nowMS is shown anything.
+// IsLive reports whether Live would return any sibling.
 func (o *Object) IsLive(nowMS int64) bool {
 	if o == nil {
 		return false
@@ -59,9 +58,8 @@ func newer(a, b *Sibling) bool {
 	return a.HLC > b.HLC || a.HLC == b.HLC && a.Dot.Compare(b.Dot) > 0
 }
 
-// Hash is a 64-bit hash of the object's version, context and dots: equal versions
-// hash alike on every replica. 0 is kept for an absent object. It is what leaf
-// rows hold (D5) and what an ETag shows.
+// Hash returns a hash of the object's context and dots, which is the same on every replica. 0 is reserved
+// for an absent object. Leaf rows (D5) and ETags hold this hash.
 func (o *Object) Hash() uint64 {
 	if o == nil {
 		return 0
