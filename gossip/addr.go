@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Unspecified tells whether bind listens on all addresses of the machine (0.0.0.0, ::, or
-// no host), so that it names none under which others reach it.
+// Unspecified reports whether bind listens on all interfaces (0.0.0.0, ::, or no host), and so cannot be
+// advertised.
 func Unspecified(bind string) bool {
 	host, _, err := net.SplitHostPort(bind)
 	if err != nil {
@@ -19,8 +19,8 @@ func Unspecified(bind string) bool {
 	return host == "" || err == nil && ip.IsUnspecified()
 }
 
-// AdvertiseAddr gives the host:port under which others reach a listener bound to bind: an
-// address that names an interface as it is, else host with its port.
+// AdvertiseAddr returns the address to advertise for a listener: bind itself, or host with bind's port if
+// bind is unspecified.
 func AdvertiseAddr(bind, host string) (string, error) {
 	_, port, err := net.SplitHostPort(bind)
 	if err != nil {
@@ -32,14 +32,14 @@ func AdvertiseAddr(bind, host string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// OwnHost finds the address under which others reach this machine, and says how: the one
-// from which the join addresses are reached, else the one of the default route. A machine
-// has many addresses, and those of container bridges, which others cannot reach, look like
-// the right ones. Only then the first private address counts, the first global one, loopback.
+// OwnHost guesses the address at which other nodes can reach this machine, and describes how it chose. It
+// prefers the source address of the route to the join addresses, then that of the default route. The
+// interface list is the last resort, because an unreachable container bridge looks like any other private
+// address.
 func OwnHost(ctx context.Context, join []string) (host, how string, err error) {
 	var to []netip.AddrPort
 	for _, addr := range join {
-		if ips, err := resolve(ctx, addr); err == nil { // who cannot be found now is joined later
+		if ips, err := resolve(ctx, addr); err == nil { // the join loop retries the others
 			to = append(to, ips...)
 		}
 	}
@@ -56,12 +56,12 @@ func OwnHost(ctx context.Context, join []string) (host, how string, err error) {
 	return ip.String(), "it is the first of this machine's", nil
 }
 
-// anywhere are addresses for documentation (RFC 5737, RFC 3849): no machine has them, so
-// that the way to them is the default route.
+// anywhere holds addresses reserved for documentation (RFC 5737, RFC 3849). No machine has them, so they
+// select the default route.
 var anywhere = []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
 
-// sourceOf is the address from which most of the others are reached; the first of equals.
-// Loopback does not count: a machine reaches itself by it, and its own name often leads there.
+// sourceOf returns the source address that reaches the most destinations, or the first in a tie. It
+// ignores loopback, to which a machine's own name often resolves.
 func sourceOf(to []netip.AddrPort, route func(netip.AddrPort) (netip.Addr, error)) (best netip.Addr, ok bool) {
 	count := map[netip.Addr]int{}
 	for _, a := range to {
@@ -76,7 +76,7 @@ func sourceOf(to []netip.AddrPort, route func(netip.AddrPort) (netip.Addr, error
 	return best, ok
 }
 
-// route asks the system which of its addresses a packet to a would come from. None is sent.
+// route returns the source address that the system would use for a. It sends no packet.
 func route(a netip.AddrPort) (netip.Addr, error) {
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(a))
 	if err != nil {
@@ -132,8 +132,7 @@ func addrRank(ip netip.Addr) int {
 	return r
 }
 
-// resolve turns host:port into ip:port addresses; cancellable, unlike the look-up
-// that memberlist does by itself.
+// resolve turns host:port into ip:port addresses. Unlike memberlist's own lookup, it can be cancelled.
 func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -160,7 +159,7 @@ func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
 	return out, nil
 }
 
-// isOwn tells whether a resolved address is this node's own listener.
+// isOwn reports whether a resolved address is this node's own listener.
 func (g *Gossip) isOwn(a netip.AddrPort) bool {
 	if a == g.advertised || a == g.bound {
 		return true
@@ -168,7 +167,7 @@ func (g *Gossip) isOwn(a netip.AddrPort) bool {
 	if a.Port() != g.bound.Port() || !g.bound.Addr().IsUnspecified() {
 		return false
 	}
-	if a.Addr().IsLoopback() { // all of 127.0.0.0/8, where a host's own name often leads
+	if a.Addr().IsLoopback() { // a host's own name often resolves to 127.0.0.0/8
 		return true
 	}
 	addrs, err := net.InterfaceAddrs()

@@ -9,14 +9,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// seed is one --join address and what it led to.
+// seed is one --join address and what was found there.
 type seed struct {
 	addr string
-	led  bool // a member answered there, or this node; of joinRound alone
+	led  bool // a member or this node answered; used only by joinRound
 
 	mu  sync.Mutex
 	at  []netip.AddrPort // what addr last resolved to
-	who hashring.SID     // who answers there under an address that it does not advertise
+	who hashring.SID     // the store that answers there, if it advertises another address
 }
 
 func newSeeds(addrs []string) []*seed {
@@ -27,9 +27,9 @@ func newSeeds(addrs []string) []*seed {
 	return out
 }
 
-// Founders are this node and the members at its --join addresses (PROTOCOLS.md, B2): how
-// many there are, and the store ids of those that are found. An address that leads to
-// nobody yet counts as one, a name that leads to several members as so many.
+// Founders returns the number of this node's founders (B2), which are itself and the members at its --join
+// addresses, and the store ids found so far. An address with no known member counts as one founder, and a
+// name that resolves to several members counts as that many.
 func (g *Gossip) Founders() (count int, found []hashring.SID) {
 	count, found = 1, []hashring.SID{g.table.self}
 	v := g.View()
@@ -48,7 +48,7 @@ func (g *Gossip) Founders() (count int, found []hashring.SID) {
 	return count, found
 }
 
-// members are those at one --join address.
+// members returns the stores at one --join address.
 func (g *Gossip) members(v *View, s *seed) (out []hashring.SID) {
 	s.mu.Lock()
 	at, who := s.at, s.who
@@ -69,8 +69,8 @@ func (g *Gossip) members(v *View, s *seed) (out []hashring.SID) {
 	return out
 }
 
-// ownName tells that an address at which nobody answers is what this host's own name
-// resolves to on many systems (127.0.1.1), while the node listens elsewhere.
+// ownName reports whether an unanswered address is probably this host's own name, which many systems
+// resolve to 127.0.1.1 although the node listens elsewhere.
 func (g *Gossip) ownName(a netip.AddrPort) bool {
 	return a.Addr().IsLoopback() && a.Port() == g.bound.Port() && !g.bound.Addr().IsLoopback()
 }
@@ -78,9 +78,9 @@ func (g *Gossip) ownName(a netip.AddrPort) bool {
 // identifyMax bounds the members that are tried for one address.
 const identifyMax = 8
 
-// identify finds out who answers at an address that no member advertises: a second
-// interface, a forwarded port, this node's own under another form. A ping is answered
-// by the store alone that it names. Only founders need it, before there is a cluster.
+// identify finds the store at an address that no member advertises, such as a second interface or a
+// forwarded port. It pings the candidates by name, since only the named store answers. This is needed only
+// before a cluster exists.
 func (g *Gossip) identify(s *seed) {
 	v := g.rebuild()
 	if len(g.members(v, s)) > 0 || g.table.hasCluster() {
@@ -104,7 +104,7 @@ func (g *Gossip) identify(s *seed) {
 	}
 }
 
-// candidates are live members, those on that port first.
+// candidates returns live members, starting with those on the given port.
 func candidates(v *View, port uint16) (out []hashring.SID) {
 	for _, same := range []bool{true, false} {
 		for i := range v.Members {

@@ -1,8 +1,8 @@
-// Package gossip says who is there. It wraps memberlist and gives an immutable
-// View; it carries liveness and "I know ring version v", never ownership.
+// Package gossip tracks which nodes are alive. It wraps memberlist and publishes an immutable View. It
+// carries liveness and each node's ring version, never ownership.
 //
-// The name of a member is its store id, not its node name: two nodes that were
-// given one name are both visible, and the node above decides who has to go.
+// Members are identified by store id, not node name. Two nodes with the same name are both visible, and
+// the caller resolves the conflict.
 package gossip
 
 import (
@@ -22,29 +22,29 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 )
 
-// Config of Start. Meta and Log are required.
+// Config configures Start. Meta and Log are required.
 type Config struct {
 	Bind      string   // host:port for TCP and UDP; port 0: any
-	Advertise string   // host:port told to others; empty: Bind, or where that names none, see OwnHost
-	Join      []string // gossip addresses, retried for ever; one's own is ignored
+	Advertise string   // host:port; empty: Bind, or OwnHost if Bind is unspecified
+	Join      []string // gossip addresses, retried forever; this node's own is ignored
 
-	Meta     func() Meta     // what this node says of itself; quick, called at Start and Refresh
-	OnChange func(*View)     // on a goroutine of its own, always the newest view; may block
+	Meta     func() Meta     // this node's metadata; called by Start and Refresh, must be quick
+	OnChange func(*View)     // called with the newest view on a separate goroutine; may block
 	Ring     func() []string // gossip addresses of the ring's members, for the rejoin loop
 
-	// Foreign hears of each member of another cluster that is refused, and where it
-	// gossips. Quick, and calls nothing here; nil: nobody does.
+	// Foreign, if set, is called with each refused member of another cluster and its gossip address. It
+	// must be quick and must not call into this package.
 	Foreign func(m Meta, addr string)
 
 	Transport memberlist.Transport // tests; nil: TCP and UDP at Bind
-	// Via, for tests, gives the address to dial or send to in place of one; nil: itself.
+	// Via, if set, rewrites destination addresses. For tests.
 	Via  func(addr string) string
 	Log  *slog.Logger
 	Fast bool // shorter intervals, for tests
 }
 
-// Gossip is one running member. Its goroutines: publish (views), update (own
-// metadata), join, rejoin; all end with Close. memberlist has its own.
+// Gossip is one running member. Besides memberlist's goroutines it runs publish, update, join and rejoin,
+// which all end with Close.
 type Gossip struct {
 	cfg        Config
 	log        *slog.Logger
@@ -56,7 +56,7 @@ type Gossip struct {
 	advertised netip.AddrPort
 
 	view    atomic.Pointer[View]
-	viewMu  sync.Mutex    // builds are in order
+	viewMu  sync.Mutex    // serializes rebuild
 	changed chan struct{} // table changed
 	refresh chan struct{} // own metadata changed
 	tried   chan struct{} // closed after the first round over Join
@@ -68,26 +68,25 @@ type Gossip struct {
 	closed bool
 }
 
-// pace is every interval in one place.
+// intervals holds the timing of the background loops.
 type pace struct {
-	updateEvery time.Duration // least time between two updates of own metadata
+	updateEvery time.Duration // minimum time between two metadata updates
 	joinFirst   time.Duration // back-off of the join loop
 	joinMost    time.Duration
 	rejoinEvery time.Duration
 }
 
-// label stands before every packet and stream: what does not carry it is dropped
-// before it is parsed.
+// label prefixes every packet and stream. Anything without it is dropped before parsing.
 const label = "quorate-gossip-1"
 
-// config tunes failure detection. A killed node: about half a probe interval until
-// somebody probes it, one interval for the probe to fail, then the suspicion, which
-// is SuspicionMult intervals when somebody else confirms it and
-// SuspicionMaxTimeoutMult times that when nobody does: 2.3 s on average. A probe
-// that failed over UDP is tried over TCP and by two others before it counts, and a
-// node that hears that it is suspected has 1.5 s to answer, which a loaded machine
-// manages. ProbeTimeout is below half the interval, so that the negative answers of
-// the others still arrive within it.
+// config tunes failure detection to notice a killed node in 2.3 s on average: about half a probe interval
+// until it is probed, one interval for the probe to fail, and then the suspicion period. That lasts
+// SuspicionMult intervals if another node confirms it, and otherwise SuspicionMaxTimeoutMult times as
+// long.
+//
+// A failed UDP probe is retried over TCP and through two other nodes. A suspected node has 1.5 s to
+// refute, which is enough even under load. ProbeTimeout is below half the interval so that the other
+// nodes' nacks arrive in time.
 func (g *Gossip) config() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.table.self.String()
@@ -116,9 +115,8 @@ func (g *Gossip) config() *memberlist.Config {
 	return c
 }
 
-// Start opens the port, tells about this node and begins to join. It fails for a
-// port that cannot be opened and for metadata that cannot be sent (*FieldError),
-// never for want of peers.
+// Start opens the port, announces this node and starts joining. It fails if the port cannot be opened or
+// the metadata is invalid (*FieldError), but not if peers are unreachable.
 func Start(cfg Config) (*Gossip, error) {
 	meta := cfg.Meta()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -206,25 +204,25 @@ func (g *Gossip) setAdvertise(c *memberlist.Config) error {
 	return nil
 }
 
-// View is the newest picture; never nil.
+// View returns the newest view, which is never nil.
 func (g *Gossip) View() *View { return g.view.Load() }
 
-// Addr is the address told to others.
+// Addr returns the advertised address.
 func (g *Gossip) Addr() string { return g.advertised.String() }
 
-// JoinTried is closed once every --join address has been tried, and View shows who
-// was found: until then "no cluster is seen" says nothing.
+// JoinTried returns a channel that is closed once every --join address has been tried and View shows the
+// result. Until then, a view without a cluster proves nothing.
 func (g *Gossip) JoinTried() <-chan struct{} { return g.tried }
 
-// Copies are peer addresses that go with this node's store id and are not this node's: a
-// copy of the data directory may run there, or the store did before it moved.
+// Copies returns other peer addresses that were recently gossiped with this node's store id. Each is
+// either a running copy of the data directory or this store's former address.
 func (g *Gossip) Copies() []string { return g.table.copiesNow() }
 
-// Port is the port of both sockets.
+// Port returns the TCP and UDP port.
 func (g *Gossip) Port() int { return int(g.bound.Port()) }
 
-// Refresh asks Meta again and tells the others when it changed; many calls in a
-// short time are one update. The cluster id takes effect here at once.
+// Refresh calls Config.Meta and announces any change. Calls in quick succession are coalesced. A new
+// cluster id takes effect locally at once.
 func (g *Gossip) Refresh() {
 	changed, err := g.table.setOwn(g.cfg.Meta())
 	if err != nil {
@@ -232,7 +230,7 @@ func (g *Gossip) Refresh() {
 		return
 	}
 	if changed {
-		g.table.poke() // another cluster id hides members
+		g.table.poke() // a new cluster id may hide members
 		select {
 		case g.refresh <- struct{}{}:
 		default:
@@ -240,7 +238,7 @@ func (g *Gossip) Refresh() {
 	}
 }
 
-// publish builds views and hands the newest one out.
+// publish rebuilds the view after each change and calls OnChange.
 func (g *Gossip) publish() {
 	for {
 		select {
@@ -263,7 +261,7 @@ func (g *Gossip) rebuild() *View {
 	return v
 }
 
-// update sends own metadata, at most once per updateEvery.
+// update broadcasts this node's metadata, at most once per updateEvery.
 func (g *Gossip) update() {
 	for {
 		select {
@@ -280,7 +278,7 @@ func (g *Gossip) update() {
 	}
 }
 
-// wait is false when the node stops first.
+// wait sleeps for d. It returns false if the node stops first.
 func (g *Gossip) wait(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -292,15 +290,14 @@ func (g *Gossip) wait(d time.Duration) bool {
 	}
 }
 
-// Leave tells the others that this node stops on purpose, waiting at most about
-// timeout for the word to go out.
+// Leave announces a planned stop and waits up to about timeout for the broadcast.
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.stopMu.Lock()
 	defer g.stopMu.Unlock()
 	if g.closed {
 		return nil
 	}
-	g.cancel() // no update and no join may follow the farewell
+	g.cancel() // no update or join may follow the announcement
 	g.wg.Wait()
 	if err := g.table.setLeaving(); err != nil {
 		return err
@@ -311,7 +308,7 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	return g.list.Leave(timeout / 2)
 }
 
-// Close stops everything. The others find this node dead, unless Leave came first.
+// Close stops gossiping. Unless Leave was called first, the other nodes will see this one as dead.
 func (g *Gossip) Close() error {
 	g.stopMu.Lock()
 	defer g.stopMu.Unlock()

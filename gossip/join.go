@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// join tries the --join addresses for ever: an address is left alone while a live
-// member has it, or while it once led to members that are still there.
+// join retries the --join addresses forever. It skips an address that belongs to a live member, or that
+// was joined before while other members are still alive.
 func (g *Gossip) join() {
 	if len(g.seeds) == 0 {
 		close(g.tried)
@@ -65,7 +65,7 @@ func (g *Gossip) joinRound() (tried int, failed []string) {
 	return tried, failed
 }
 
-// joinSeed is joinOne for a --join address; it remembers where that leads.
+// joinSeed is joinOne for a --join address. It also records what it finds there.
 func (g *Gossip) joinSeed(s *seed) (bool, error) {
 	addrs, err := resolve(g.ctx, s.addr)
 	if err != nil {
@@ -81,8 +81,8 @@ func (g *Gossip) joinSeed(s *seed) (bool, error) {
 	return done, err
 }
 
-// joinOne is true when the address needs no more trying: it is this node's own, a
-// live member has it, or a member there answered.
+// joinOne tries to join addr. It returns true if a member answered, or if the address belongs to this node
+// or a live member.
 func (g *Gossip) joinOne(addr string) (bool, error) {
 	addrs, err := resolve(g.ctx, addr)
 	if err != nil {
@@ -107,19 +107,18 @@ func (g *Gossip) joinAt(addr string, addrs []netip.AddrPort) (bool, error) {
 	return false, oneLine(err)
 }
 
-// oneLine keeps memberlist's bulleted error lists out of the log's lines.
+// oneLine flattens memberlist's multi-line errors for the log.
 func oneLine(err error) error { return errors.New(strings.Join(strings.Fields(err.Error()), " ")) }
 
-// rejoin heals long partitions: memberlist forgets the dead, so two halves that
-// parted for long never look for each other again. Now and then it joins one ring
-// member that is not seen alive.
+// rejoin periodically joins one ring member that is not seen alive. memberlist forgets dead members, so
+// without this a long network partition would never heal.
 func (g *Gossip) rejoin() {
 	if g.cfg.Ring == nil {
 		return
 	}
-	// Soon at first: a restart without --join addresses finds the others by this alone.
+	// Start soon: a node restarted without --join has no other way to find the cluster.
 	for wait := g.pace.joinFirst; g.wait(jitter(wait)); wait = min(2*wait, g.pace.rejoinEvery) {
-		g.table.poke() // lets views forget who is long gone
+		g.table.poke() // expire members that have been gone for long
 		var absent []string
 		for _, addr := range g.cfg.Ring() {
 			if ap, err := netip.ParseAddrPort(addr); err == nil && g.isOwn(ap) {
@@ -141,7 +140,7 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// jitter spreads d by a fifth either way, so that nodes started together part.
+// jitter varies d by up to 20%, so that nodes started together do not stay in lockstep.
 func jitter(d time.Duration) time.Duration {
 	return d - d/5 + rand.N(2*d/5)
 }

@@ -10,9 +10,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// logWriter turns memberlist's lines ("[WARN] memberlist: text") into slog records.
-// The library reports every malformed packet: lines are limited, so that garbage on
-// the port cannot fill a disk with logs.
+// logWriter turns memberlist's lines ("[WARN] memberlist: text") into slog records. It is rate-limited,
+// because memberlist logs every malformed packet and could fill the disk.
 type logWriter struct {
 	log     *slog.Logger
 	limit   *rate.Limiter
@@ -31,7 +30,7 @@ func newLogger(l *slog.Logger) *log.Logger {
 
 var (
 	logPrefix = []byte("memberlist: ")
-	// quiet lines repeat what gossip has logged itself, with names.
+	// quiet lists messages that are demoted to debug level, because this package logs better ones.
 	quiet = [][]byte{[]byte("ignoring alive message"), []byte(ErrForeign.Error()), []byte("Conflicting address"), []byte("Refuting"), []byte("ping for unexpected node")}
 )
 

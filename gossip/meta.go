@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Meta is what a node says of itself in gossip: who it is, where it answers, and
-// which ring version it has seen. Ownership is never here (PROTOCOLS.md, 1).
+// Meta is what a node gossips about itself: its identity, addresses and ring version. It never includes
+// ownership (PROTOCOLS.md, 1).
 type Meta struct {
 	Cluster     hashring.ClusterID // zero: no cluster yet
 	SID         hashring.SID
@@ -25,9 +25,8 @@ type Meta struct {
 	Expect      uint8  // its --bootstrap-expect
 }
 
-// Bounds of the text fields, in bytes. memberlist carries at most 512 bytes; the
-// fixed part and all bounds together stay below that, so no field can crowd out
-// another.
+// Maximum sizes of the text fields, in bytes. Even with all at their maximum, the metadata fits in
+// memberlist's 512 bytes.
 const (
 	MaxNode    = 64
 	MaxAddr    = 100
@@ -37,14 +36,14 @@ const (
 	metaVersion  = 1
 	metaFixed    = 1 + 1 + 16 + 16 + 8 + 8 + 2 + 1
 	metaMax      = metaFixed + 5 + MaxNode + 2*MaxAddr + MaxZone + MaxVersion
-	flagLeaving  = 1 // said just before a planned stop
+	flagLeaving  = 1 // set just before a planned stop
 	flagsDefined = flagLeaving
 )
 
-// ErrMeta is metadata that this version cannot read.
+// ErrMeta is returned for metadata that this version cannot decode.
 var ErrMeta = errors.New("gossip metadata is malformed")
 
-// FieldError names the field of the metadata that cannot be sent.
+// FieldError identifies an invalid metadata field.
 type FieldError struct {
 	Field      string
 	Bytes, Max int
@@ -75,7 +74,7 @@ func (m *Meta) texts() [5]textField {
 	}
 }
 
-// Check tells which field keeps the metadata from being sent: a *FieldError.
+// Check returns a *FieldError if the metadata cannot be sent.
 func (m *Meta) Check() error {
 	if m.SID.IsZero() {
 		return &FieldError{Field: "store id", Reason: "is zero"}
@@ -91,8 +90,8 @@ func (m *Meta) Check() error {
 	return nil
 }
 
-// encode gives: version, flags, cluster, sid, boot, ring version, feature, expect,
-// then each text with one length byte; big-endian.
+// encode returns version, flags, cluster, sid, boot, ring version, feature and expect in big-endian order,
+// followed by each text field with a length byte.
 func (m *Meta) encode(leaving bool) ([]byte, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
@@ -116,8 +115,7 @@ func (m *Meta) encode(leaving bool) ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta is the strict inverse: every byte is accounted for, and what it
-// accepts encodes to the same bytes.
+// decodeMeta is the strict inverse of encode: whatever it accepts encodes to the same bytes.
 func decodeMeta(b []byte) (m Meta, leaving bool, err error) {
 	if len(b) < metaFixed {
 		return m, false, fmt.Errorf("%w: %d bytes", ErrMeta, len(b))

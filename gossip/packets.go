@@ -49,7 +49,7 @@ func (ps *packets) pass(p *memberlist.Packet) {
 	}
 }
 
-// stop ends the goroutine. Nobody may send to it any more.
+// stop ends the goroutine. The sender must have stopped already.
 func (ps *packets) stop() {
 	close(ps.done)
 	ps.wg.Wait()

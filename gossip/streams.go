@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	// maxStreams bounds the streams that others have opened. Each is over in milliseconds,
-	// so that one more ends the oldest: a stranger who sits on the port.
+	// maxStreams bounds inbound streams. At the limit the oldest is closed: a real one lasts only
+	// milliseconds.
 	maxStreams = 64
-	// statesMax bounds the members that a stream may announce, the dead included.
-	// memberlist makes room for them before they come.
+	// statesMax bounds the members, including dead ones, that a stream may announce. memberlist allocates
+	// for them in advance.
 	statesMax = 4 * membersMax
-	// headerMax bounds what stands before the members: some forty bytes.
+	// headerMax bounds the header before the members, normally about 40 bytes.
 	headerMax = 128
 	// streamMax bounds a whole stream: a member takes about 120 bytes besides its metadata.
 	streamMax = statesMax * (memberlist.MetaMaxSize + 128)
 )
 
-// Types of memberlist's messages on streams. All others carry user data, compression or
-// encryption, which no node of ours sends.
+// Types of memberlist's stream messages. The others are for user data, compression and encryption, which
+// quorate does not use.
 const (
 	streamPing     = 0
 	streamAck      = 2
@@ -38,9 +38,8 @@ const (
 
 var errStream = errors.New("no message of a quorate node")
 
-// guarded is a stream whose beginning is checked before memberlist sees it. memberlist
-// itself makes up to 100 MiB of room for members and 20 MiB for user data on the word
-// of a header.
+// guarded is a stream whose header is checked before memberlist reads it. memberlist would trust the
+// header and allocate up to 100 MiB for members and 20 MiB for user data.
 type guarded struct {
 	net.Conn
 	r       *bufio.Reader // nil before the first read
@@ -69,7 +68,7 @@ func (g *guarded) Close() error {
 	return g.Conn.Close()
 }
 
-// check looks at the first message without taking it.
+// check validates the first message without consuming it.
 func (g *guarded) check() error {
 	b, err := g.r.Peek(1)
 	at := 0
@@ -92,7 +91,7 @@ func (g *guarded) check() error {
 	}
 }
 
-// checkHeader reads the header at an offset, whose length nothing tells.
+// checkHeader validates the header at the given offset. Its length is unknown until it decodes.
 func (g *guarded) checkHeader(at int) error {
 	var header struct {
 		Nodes, UserStateLen int
@@ -116,7 +115,7 @@ func (g *guarded) checkHeader(at int) error {
 	return nil
 }
 
-// streams hands the streams that others open on to memberlist.
+// streams passes inbound streams on to memberlist.
 type streams struct {
 	out  chan net.Conn
 	done chan struct{}
@@ -150,7 +149,7 @@ func (s *streams) hand(c net.Conn) {
 	}
 }
 
-// keep ends the oldest stream when there are too many.
+// keep tracks a new stream, and closes the oldest if there are too many.
 func (s *streams) keep(c net.Conn) *guarded {
 	g := &guarded{Conn: c}
 	g.closed = func() {
@@ -171,8 +170,7 @@ func (s *streams) keep(c net.Conn) *guarded {
 	return g
 }
 
-// stop ends the goroutine, and the streams on which others have yet to say something. Nobody
-// may send to it any more.
+// stop ends the goroutine and closes the open streams. The sender must have stopped already.
 func (s *streams) stop() {
 	close(s.done)
 	s.wg.Wait()

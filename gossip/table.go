@@ -14,19 +14,17 @@ import (
 )
 
 const (
-	// membersMax bounds the table, so that a forged stream of names cannot fill
-	// the memory. Clusters are a handful of nodes.
+	// membersMax bounds the table, so that forged members cannot exhaust memory.
 	membersMax = 1024
 	// goneKept is how long a dead or departed member stays in the view.
 	goneKept = time.Hour
 )
 
-// ErrForeign is a member of another cluster.
+// ErrForeign is returned for a member of another cluster.
 var ErrForeign = errors.New("member of another cluster")
 
-// table is the truth that memberlist's callbacks write and views are built from.
-// memberlist calls them under its own lock, so nothing here blocks or calls out:
-// the mutex is held for map operations only.
+// table holds the members. memberlist's callbacks update it, and views are built from it. The callbacks
+// run under memberlist's lock, so they must not block.
 type table struct {
 	self    hashring.SID
 	log     *limitlog.Logger
@@ -38,7 +36,7 @@ type table struct {
 	encoded []byte // of own
 	leaving bool
 	members map[hashring.SID]Member
-	copies  map[string]time.Time // peer addresses at which this store was seen beside this process
+	copies  map[string]time.Time // other peer addresses seen with this store's id
 }
 
 func (t *table) setOwn(m Meta) (changed bool, err error) {
@@ -76,7 +74,7 @@ func (t *table) poke() {
 	}
 }
 
-// view builds the immutable picture and forgets who is long gone.
+// view builds a View and drops the members that have been gone for goneKept.
 func (t *table) view(now time.Time) *View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,7 +85,7 @@ func (t *table) view(now time.Time) *View {
 			continue
 		}
 		if foreign(t.own.Cluster, m.Cluster) {
-			continue // taken in while this node had no cluster yet
+			continue // admitted before this node had a cluster
 		}
 		members = append(members, m)
 	}
@@ -98,8 +96,7 @@ func foreign(own, other hashring.ClusterID) bool {
 	return !own.IsZero() && !other.IsZero() && own != other
 }
 
-// NodeMeta, NotifyMsg, GetBroadcasts, LocalState and MergeRemoteState are
-// memberlist.Delegate: only the metadata is used.
+// NodeMeta and the next four methods implement memberlist.Delegate. Only the metadata is used.
 func (t *table) NodeMeta(int) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,7 +107,7 @@ func (t *table) GetBroadcasts(int, int) [][]byte { return nil }
 func (t *table) LocalState(bool) []byte          { return nil }
 func (t *table) MergeRemoteState([]byte, bool)   {}
 
-// NotifyAlive is memberlist.AliveDelegate: it keeps out what is not ours.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects malformed and foreign members.
 func (t *table) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := decodeMeta(n.Meta)
 	if err != nil {
@@ -130,8 +127,8 @@ func (t *table) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyMerge is memberlist.MergeDelegate: a whole foreign cluster is turned away
-// before any of it is taken in. A mixed list is sifted by NotifyAlive.
+// NotifyMerge implements memberlist.MergeDelegate. It rejects a list that has only foreign members.
+// NotifyAlive filters a mixed one.
 func (t *table) NotifyMerge(peers []*memberlist.Node) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +149,7 @@ func (t *table) NotifyMerge(peers []*memberlist.Node) error {
 	return refused
 }
 
-// refuse names both clusters in the log. mu is held.
+// refuse logs a member of another cluster and returns the error for it. mu must be held.
 func (t *table) refuse(m Meta, addr string) error {
 	if t.foreign != nil {
 		t.foreign(m, addr)
@@ -162,7 +159,7 @@ func (t *table) refuse(m Meta, addr string) error {
 	return fmt.Errorf("%w: own %s, theirs %s", ErrForeign, t.own.Cluster, m.Cluster)
 }
 
-// NotifyJoin, NotifyUpdate and NotifyLeave are memberlist.EventDelegate.
+// NotifyJoin, NotifyUpdate and NotifyLeave implement memberlist.EventDelegate.
 func (t *table) NotifyJoin(n *memberlist.Node)   { t.put(n, Alive) }
 func (t *table) NotifyUpdate(n *memberlist.Node) { t.put(n, Alive) }
 func (t *table) NotifyLeave(n *memberlist.Node)  { t.put(n, Dead) }
@@ -170,7 +167,7 @@ func (t *table) NotifyLeave(n *memberlist.Node)  { t.put(n, Dead) }
 func (t *table) put(n *memberlist.Node, s State) {
 	m, leaving, err := decodeMeta(n.Meta)
 	if err != nil {
-		return // NotifyAlive let nothing through that does not decode
+		return // NotifyAlive has already rejected it
 	}
 	if s == Dead && leaving {
 		s = Left
@@ -185,7 +182,7 @@ func (t *table) put(n *memberlist.Node, s State) {
 	t.poke()
 }
 
-// NotifyConflict is memberlist.ConflictDelegate: one store id at two addresses.
+// NotifyConflict implements memberlist.ConflictDelegate. It handles one store id at two addresses.
 func (t *table) NotifyConflict(existing, other *memberlist.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -197,14 +194,13 @@ func (t *table) NotifyConflict(existing, other *memberlist.Node) {
 }
 
 const (
-	// copiesMax bounds the memory of where this store was seen.
+	// copiesMax bounds table.copies.
 	copiesMax = 16
-	// copiesKept is how long it lasts: members tell each other all they know every 10 s.
+	// copiesKept is how long an entry lasts. A live copy is seen again at each full sync, every 10 s.
 	copiesKept = time.Minute
 )
 
-// copied remembers that somebody gossips this node's store id elsewhere: another process
-// that runs a copy of the store, or what is left of its former address. mu is held.
+// copied records that this node's store id was gossiped with another address. mu must be held.
 func (t *table) copied(peer string) {
 	if _, known := t.copies[peer]; known || len(t.copies) < copiesMax {
 		t.copies[peer] = time.Now()

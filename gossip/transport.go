@@ -12,9 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport is memberlist's own network transport with dials and streams that end when
-// the node stops, so that a silent --join address cannot hold up a stop, and with
-// streams and packets that are bounded and checked.
+// transport wraps memberlist's network transport. It bounds and checks streams and packets, and cancels
+// dials and streams on shutdown, so that an unresponsive address cannot delay a stop.
 type transport struct {
 	*memberlist.NetTransport
 	ctx      context.Context
@@ -24,13 +23,13 @@ type transport struct {
 	stopped  sync.Once
 }
 
-// StreamCh gives the streams that others have opened.
+// StreamCh returns the inbound streams.
 func (t *transport) StreamCh() <-chan net.Conn { return t.accepted.out }
 
 // PacketCh returns the datagrams that memberlist may see.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.received.out }
 
-// Shutdown may be called again.
+// Shutdown is idempotent.
 func (t *transport) Shutdown() error {
 	err := t.NetTransport.Shutdown()
 	t.stopped.Do(func() {
@@ -40,8 +39,7 @@ func (t *transport) Shutdown() error {
 	return err
 }
 
-// portTries: UDP and TCP must get the same port; with port 0 the kernel's choice
-// for one may be taken for the other.
+// portTries bounds the attempts to bind port 0. The kernel's choice for TCP may be taken for UDP.
 const portTries = 10
 
 // listen opens both sockets and returns the address they are bound to.

@@ -7,14 +7,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// State of a member as gossip sees it. memberlist keeps its own suspicion to
-// itself: a member under suspicion is still Alive here, for a second or two.
+// State is a member's liveness. memberlist does not expose suspicion, so a suspected member stays Alive
+// for a second or two.
 type State uint8
 
 const (
 	Alive State = iota + 1
 	Dead        // stopped answering
-	Left        // said that it stops
+	Left        // announced a planned stop
 )
 
 func (s State) String() string {
@@ -32,13 +32,13 @@ func (s State) String() string {
 // Member is one node of the view.
 type Member struct {
 	Meta
-	Gossip string // host:port of its gossip
+	Gossip string // its gossip host:port
 	State  State
-	Since  time.Time // Dead and Left: when that was found
+	Since  time.Time // when it became Dead or Left
 }
 
-// View is who is there, as this node sees it: itself included, members of another
-// cluster left out. Immutable. A nil view is empty.
+// View is an immutable list of the members that this node knows, including itself but not those of other
+// clusters. A nil View is empty.
 type View struct {
 	Self    hashring.SID
 	Members []Member // sorted by SID
@@ -58,13 +58,13 @@ func (v *View) Member(sid hashring.SID) (Member, bool) {
 	return v.Members[i], true
 }
 
-// Alive tells whether sid answers as far as gossip knows.
+// Alive reports whether gossip considers sid alive.
 func (v *View) Alive(sid hashring.SID) bool {
 	m, ok := v.Member(sid)
 	return ok && m.State == Alive
 }
 
-// aliveAt is the live member other than this node that has the gossip address.
+// aliveAt returns the live member with the given gossip address, unless it is this node.
 func (v *View) aliveAt(addr string) (sid hashring.SID, ok bool) {
 	if v == nil {
 		return sid, false
@@ -77,7 +77,7 @@ func (v *View) aliveAt(addr string) (sid hashring.SID, ok bool) {
 	return sid, false
 }
 
-// Others is the number of live members beside this node.
+// Others returns the number of live members other than this node.
 func (v *View) Others() int {
 	n := 0
 	if v != nil {

@@ -9,23 +9,21 @@ import (
 )
 
 const (
-	// maxPending bounds the connections that have not finished their hello, or the
-	// request of a control call. One more ends the oldest: a peer needs milliseconds, so
-	// the oldest are strangers who sit on the port.
+	// maxPending bounds the connections that have not yet sent their hello or control request. At the
+	// limit the oldest is closed: a real peer needs only milliseconds.
 	maxPending = 256
-	// acceptPause is after an accept that failed (no file descriptors, mostly).
+	// acceptPause is the delay after a failed accept, usually for lack of file descriptors.
 	acceptPause = 50 * time.Millisecond
 )
 
-// pendingSet holds the connections that have not said what they want, oldest first.
+// pendingSet holds the connections that count toward maxPending, oldest first.
 type pendingSet struct {
 	mu       sync.Mutex
 	conns    []net.Conn
 	isClosed bool
 }
 
-// add returns the connection that has to go, if any: the oldest, or c itself when
-// the set is closed.
+// add adds c and returns the connection to close, if any: the oldest, or c itself if the set is closed.
 func (s *pendingSet) add(c net.Conn) (evicted net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +38,7 @@ func (s *pendingSet) add(c net.Conn) (evicted net.Conn) {
 	return evicted
 }
 
-// remove tells whether c was still there; else it has been evicted and closed.
+// remove removes c. It returns false if c has already been evicted and closed.
 func (s *pendingSet) remove(c net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,12 +84,12 @@ func (t *Transport) acceptLoop() {
 	}
 }
 
-// welcome reads the hello of a connection and serves it.
+// serveConn reads a connection's hello and serves it.
 func (t *Transport) welcome(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer t.pending.remove(raw)
 	c, p, err := t.readHello(raw)
-	isCall := err == nil && kind(p.code) == kindControl // until its request is there
+	isCall := err == nil && kind(p.code) == kindControl // stays pending until its request arrives
 	if !isCall && !t.pending.remove(raw) {              // evicted, or closed by Close
 		_ = c.Close()
 		return
@@ -105,12 +103,12 @@ func (t *Transport) welcome(raw net.Conn) {
 	k, mine := kind(p.code), t.cfg.Self()
 	no, here := t.judge(k, mine, p.hello), mine.SID
 	if k == kindControl && no != nil && no.Code == RefusedCheck {
-		no = nil // who is refused may ask why, and Control judges what else it calls for
+		no = nil // a refused node may ask why; Config.Control decides what else it may call
 	}
 	if k == kindRaft {
 		here = t.cfg.Voter()
 	}
-	// A new store that looks for the one before it finds itself: that is no copy.
+	// A replacement store that dials its predecessor reaches itself. That is not a cloned store.
 	_, self := t.dialling.Load(raw.RemoteAddr().String())
 	if (no == nil || self) && !p.target.IsZero() && p.target != here {
 		no = &RefusedError{Code: RefusedTarget, Remote: p.hello, Reason: "store " + p.target.String() + " was expected, " + mine.Node + " has " + mine.SID.String()}
@@ -142,7 +140,7 @@ func (t *Transport) readHello(raw net.Conn) (net.Conn, preface, error) {
 	return c, p, err
 }
 
-// refuse says no to the far side, which also logs it, and closes.
+// refuse sends a refusal, which both sides log, and closes the connection.
 func (t *Transport) refuse(c net.Conn, mine Hello, no *RefusedError) {
 	t.count.refused.Add(1)
 	t.meet(no, c.RemoteAddr().String())
@@ -153,7 +151,7 @@ func (t *Transport) refuse(c net.Conn, mine Hello, no *RefusedError) {
 	_ = c.Close()
 }
 
-// accept says yes, and takes the handshake's deadline off.
+// accept completes the handshake and clears its deadline.
 func (t *Transport) accept(c net.Conn, mine Hello) bool {
 	answer := preface{hello: mine}
 	if _, err := c.Write(answer.append(nil)); err != nil {
@@ -164,7 +162,7 @@ func (t *Transport) accept(c net.Conn, mine Hello) bool {
 	return true
 }
 
-// servePeer is the reader of an accepted peer connection.
+// servePeer reads from an accepted peer connection until it ends.
 func (t *Transport) servePeer(nc net.Conn, k kind, mine, theirs Hello) {
 	p := t.peer(theirs.SID)
 	if p == nil {

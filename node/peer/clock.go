@@ -9,26 +9,25 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Hellos and pings say what the sender's wall clock shows, so that a node knows the clocks
-// of its peers. What is kept is how far such a clock is from this process's monotonic one:
-// the own wall clock may be the wrong one. A message can only be late, which makes the
-// sender's clock seem slow, so the greatest of the last few distances is the best. A peer
-// that sets its clock back is believed after as many pings.
+// Hellos and pings carry the sender's wall clock. The receiver keeps its offset from the local monotonic
+// clock, because the local wall clock may be wrong. Delay only makes the sender's clock look slow, so the
+// best estimate is the largest of the last few offsets. If a peer's clock is set back, the estimate
+// follows after that many pings.
 
 const (
 	clockLooks = 4
-	// clockTicks are the most between two pings, however much else is sent.
+	// clockTicks is the longest gap between pings, even on a busy connection.
 	clockTicks = 4
 )
 
-// farClock is the wall clock of a peer.
+// peerClock estimates a peer's wall clock.
 type farClock struct {
 	mu    sync.Mutex
 	looks [clockLooks]int64 // milliseconds ahead of the transport's monotonic clock
 	n     int
 }
 
-// shows: the peer's clock has just shown wallMS; 0: its build does not say.
+// observe records a reading of the peer's clock. Older builds send none, and wallMS is 0.
 func (f *farClock) shows(wallMS int64, since time.Duration) {
 	if wallMS <= 0 {
 		return
@@ -48,9 +47,8 @@ func (f *farClock) now(since time.Duration) (wallMS int64, known bool) {
 	return slices.Max(f.looks[:min(f.n, clockLooks)]) + since.Milliseconds(), true
 }
 
-// ClockMS gives what the wall clock of a store's machine shows now, in unix milliseconds;
-// false: the store has not been met, or its build does not say. The clock of a peer that
-// is down goes on.
+// ClockMS estimates a store's current wall clock in Unix milliseconds. It returns false if the store has
+// never sent its clock. The estimate keeps advancing while the peer is down.
 func (t *Transport) ClockMS(sid hashring.SID) (int64, bool) {
 	p := (*t.peers.Load())[sid]
 	if p == nil {
@@ -59,8 +57,7 @@ func (t *Transport) ClockMS(sid hashring.SID) (int64, bool) {
 	return p.clock.now(time.Since(t.began))
 }
 
-// pingFrame says that this node lives, and what its clock shows. Older builds send and
-// read it without payload.
+// pingFrame returns a ping that carries this node's clock. Older builds omit and ignore the payload.
 func pingFrame(wallMS int64) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, frameHead, frameHead+8), uint64(wallMS))
 	sealFrame(b, 0, framePing)

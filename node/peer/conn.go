@@ -17,12 +17,10 @@ import (
 
 const (
 	readBuffer = 32 << 10 // grows to one frame at most
-	// slabBytes is how much of one read shares an allocation: messages of one slab
-	// keep each other's bytes alive, so that a small key that is kept for long pins
-	// at most this.
+	// slabBytes bounds the allocation that the messages of one read share. It is the most memory that a
+	// small, long-lived key can pin.
 	slabBytes = 4 << 10
-	// pieceBytes is the most that goes into one write: a peer that takes that much
-	// within the stall limit is slow, one that does not is down.
+	// pieceBytes bounds one write. A peer that cannot receive this much within stuckTicks is down.
 	pieceBytes = 256 << 10
 )
 
@@ -30,24 +28,24 @@ const (
 type conn struct {
 	net.Conn
 	link      *link
-	hello     Hello // the far side's
+	hello     Hello // the remote side's
 	isDialled bool
 	born      time.Time
 	once      sync.Once
 
-	// What the janitor looks at instead of timers for every read and write.
+	// The janitor polls these, which saves a timer per read and write.
 	reads   atomic.Uint64 // grows with every read
 	writes  atomic.Uint64 // grows before and after every write: odd while one runs
 	pingDue atomic.Bool
 	watch   watch
-	pace    intake.Pace // of a large message that comes in
+	pace    intake.Pace // progress of the incoming large message
 }
 
 func newConn(c net.Conn, l *link, h Hello, isDialled bool) *conn {
 	return &conn{Conn: c, link: l, hello: h, isDialled: isDialled, born: time.Now()}
 }
 
-// fail ends the connection; only the first reason counts.
+// fail closes the connection. Only the first error is logged.
 func (c *conn) fail(err error) {
 	c.once.Do(func() {
 		_ = c.Close()
@@ -90,7 +88,7 @@ var (
 	longAgo    = time.Unix(1, 0)
 )
 
-// begin opens the account of a large message.
+// begin opens a memory account for an incoming large message.
 func (c *conn) begin() *intake.Account {
 	c.pace.Begin(time.Since(c.born))
 	return c.link.p.t.cfg.Unfinished.Open(func() { _ = c.Conn.SetReadDeadline(longAgo) })
@@ -131,9 +129,8 @@ func (c *conn) read() {
 	}
 }
 
-// frames takes all whole frames off the front of b: used bytes; need is the size
-// of the frame that is not whole yet. Payloads are copied, many into one slab, so
-// that messages own their bytes and the read buffer serves again.
+// frames handles all complete frames at the start of b. It returns the bytes used and the size needed for
+// the next frame. Payloads are copied into shared slabs, so that b can be reused.
 func (c *conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 	var slab []byte
 	received := uint64(0)
@@ -170,9 +167,8 @@ func (c *conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 	}
 }
 
-// deliver decodes and hands on one message, which owns b. A message that the codec
-// refuses inside a frame whose checksum is right is the other version's mistake:
-// it is dropped, and the connection goes on.
+// deliver decodes and delivers one message, which takes ownership of b. An undecodable message in an
+// intact frame is a bug in the sender; it is dropped and the connection stays open.
 func (c *conn) deliver(b []byte) {
 	t := c.link.p.t
 	m := new(core.Message)
@@ -186,7 +182,7 @@ func (c *conn) deliver(b []byte) {
 	t.cfg.Deliver(m)
 }
 
-// flush writes what has gathered in the outbox.
+// flush writes the contents of the outbox.
 func (l *link) flush(c *conn) {
 	if l.kind == kindBulk {
 		l.flushBulk(c)

@@ -19,48 +19,45 @@ const (
 	maxCall   = 16 << 20
 	maxMethod = 255
 	maxText   = 4096
-	// maxCalls served at once; one more is refused with RefusedBusy. A call takes its
-	// place when its request is there: until then it is one of the connections that
-	// give way to newer ones (maxPending).
+	// maxCalls bounds the calls served at once; more get RefusedBusy. Until its request has arrived, a
+	// call counts toward maxPending instead.
 	maxCalls = 64
 	// callTimeout is for callers whose context has no deadline; longer deadlines
 	// are cut to callMax.
 	callTimeout = 5 * time.Second
 	callMax     = time.Minute
-	// callRead bounds the arrival of a request after the hello, and the answer's
-	// departure: maxCall at 13 Mbit/s.
+	// callRead is the timeout for reading a request and for writing the answer: maxCall at 13 Mbit/s.
 	callRead = 10 * time.Second
 )
 
-// Codes of errors that the transport itself answers with.
+// Error codes that the transport itself returns.
 const (
 	CodeFailed   = "failed" // the handler's error had no code
-	CodeBusy     = "busy"   // nothing was done: too many calls, or bytes of them, at a time
+	CodeBusy     = "busy"   // not executed: too many calls or bytes at once
 	CodeTooLarge = "too_large"
 	CodeDeadline = "deadline" // the handler ran into the caller's deadline
 )
 
-// RemoteError is the far side's answer to a call when it was not a success. A
-// handler returns one to choose its code.
+// RemoteError is an error returned by the remote side of a call. A handler returns one to set the code.
 type RemoteError struct{ Code, Text string }
 
 func (e *RemoteError) Error() string { return e.Code + ": " + e.Text }
 
-// Is makes both ends of a deadline look alike: which of them sees it first is chance.
+// Is makes a remote timeout match context.DeadlineExceeded, since either side may notice it first.
 func (e *RemoteError) Is(target error) bool {
 	return target == context.DeadlineExceeded && e.Code == CodeDeadline
 }
 
 var errCall = errors.New("broken control call")
 
-// A call is one block each way, on a connection of its own: a cancelled caller
-// just closes it, a large ring state delays nobody, and no idle connection can
-// turn out dead at the next call. Calls are rare; one costs about 0.1 ms more.
+// A call is one block in each direction on a new connection. So cancelling is just closing, a large ring
+// state delays no other traffic, and there are no idle connections to go stale. The extra 0.1 ms does not
+// matter, since calls are rare.
 //
 //	length(4) CRC-32C(4) body: id(8) timeout in ns(8) name length(2) name payload
 
-// block is a request (name: the method) or an answer (name: the error's code,
-// empty for success; its text is the payload).
+// block is a request or an answer. In a request, name is the method. In an answer it is empty on success;
+// otherwise it is the error code, and the payload is the error text.
 type block struct {
 	id      uint64
 	timeout time.Duration
@@ -82,8 +79,8 @@ func (b *block) append(dst []byte) []byte {
 	return dst
 }
 
-// readBlock reads one block; memory grows with what arrives, not with what the
-// length promises. It is charged to a, where there is one.
+// readBlock reads one block. It allocates as bytes arrive rather than trusting the length, and charges the
+// memory to a, if set.
 func readBlock(r io.Reader, a *intake.Account) (b block, err error) {
 	var head [8]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {
@@ -109,7 +106,7 @@ func readBlock(r io.Reader, a *intake.Account) (b block, err error) {
 	return parseBlock(body, binary.BigEndian.Uint32(head[4:]))
 }
 
-// noEOF tells an end in the middle from one between two blocks.
+// noEOF turns io.EOF into io.ErrUnexpectedEOF.
 func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -134,9 +131,9 @@ func parseBlock(body []byte, sum uint32) (b block, err error) {
 	return b, nil
 }
 
-// Call asks the node at addr. The deadline of ctx travels with the request (none:
-// 5 s; at most a minute). Errors: *RemoteError when the far side answered so;
-// *RefusedError; else the network's or ctx's, and the call may have happened.
+// Call invokes a method on the node at addr. The request carries the deadline of ctx, by default 5 s and
+// at most a minute. After an error other than *RemoteError or *RefusedError, it is unknown whether the
+// call was executed.
 func (t *Transport) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
 	if len(method) > maxMethod || len(payload) > maxCall {
 		return nil, fmt.Errorf("call of %s with %d bytes: at most %d", method, len(payload), maxCall)
@@ -152,7 +149,7 @@ func (t *Transport) Call(ctx context.Context, addr, method string, payload []byt
 	answer, err := t.call(ctx, addr, block{id: t.callID.Add(1), name: method, payload: payload})
 	var unreached *UnreachedError
 	switch late := ctx.Err(); {
-	case late != nil && errors.As(err, &unreached): // an address that swallows what it is sent
+	case late != nil && errors.As(err, &unreached): // the address drops packets
 		err = &UnreachedError{late}
 	case late != nil && err != nil:
 		err = late
@@ -188,8 +185,7 @@ func (t *Transport) call(ctx context.Context, addr string, ask block) (answer bl
 	return answer, err
 }
 
-// serveCall answers the one call of an accepted connection, on its goroutine. Its
-// request is still one of the pending connections: raw is what they know it by.
+// serveCall serves the one call on an accepted connection. raw identifies it in the pending set.
 func (t *Transport) serveCall(raw, c net.Conn, mine, from Hello) {
 	defer c.Close()
 	defer context.AfterFunc(t.ctx, func() { _ = c.Close() })()
@@ -216,13 +212,13 @@ func (t *Transport) serveCall(raw, c net.Conn, mine, from Hello) {
 	reply := t.cfg.Unfinished.Open(giveWay)
 	defer reply.Close()
 	if reply.Grow(len(b)) != nil {
-		return // full of answers that are being taken faster
+		return // the memory budget is taken by faster transfers
 	}
 	_, _ = c.Write(b)
 	t.count.served.Add(1)
 }
 
-// serve runs the handler in one of the places for calls.
+// serve runs the handler if fewer than maxCalls are running.
 func (t *Transport) serve(c net.Conn, from Hello, ask block) block {
 	select {
 	case t.control <- struct{}{}:
@@ -236,13 +232,13 @@ func (t *Transport) serve(c net.Conn, from Hello, ask block) block {
 	return t.answer(ctx, cancel, c, from, ask)
 }
 
-// answer runs the handler; a caller that hangs up ends its ctx.
+// answer runs the handler and cancels ctx if the caller hangs up.
 func (t *Transport) answer(ctx context.Context, cancel context.CancelFunc, c net.Conn, from Hello, ask block) block {
 	hungUp := make(chan struct{})
 	go func() {
 		defer close(hungUp)
 		var one [1]byte
-		_, _ = c.Read(one[:]) // the caller sends nothing more: it hung up, or the deadline below
+		_, _ = c.Read(one[:]) // returns when the caller hangs up, or at the deadline set below
 		cancel()
 	}()
 	payload, err := t.cfg.Control(ctx, from, ask.name, ask.payload)

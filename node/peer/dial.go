@@ -25,13 +25,13 @@ func (t *Transport) dialPeer(ctx context.Context, l *link) (*conn, error) {
 	return newConn(nc, l, theirs, true), nil
 }
 
-// UnreachedError is a connection that could not be made: nobody was there to refuse it.
+// UnreachedError means that no connection could be established, as opposed to a refused hello.
 type UnreachedError struct{ error }
 
 func (e *UnreachedError) Unwrap() error { return e.error }
 
-// dial connects to addr and exchanges hellos. ctx bounds it all and must have a
-// deadline. Errors: *RefusedError, or those of the network.
+// dial connects to addr and exchanges hellos. ctx must have a deadline. It fails with a *RefusedError or a
+// network error.
 func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashring.SID) (net.Conn, Hello, error) {
 	t.count.dials.Add(1)
 	raw, err := t.cfg.Dial(ctx, addr)
@@ -92,7 +92,7 @@ func (t *Transport) greet(ctx context.Context, raw net.Conn, k kind, target hash
 	if no := t.judge(k, mine, answer.hello); no != nil {
 		return nil, Hello{}, no
 	}
-	if !target.IsZero() && answer.hello.SID != target && k != kindRaft { // see Config.Voter: the other side has compared them
+	if !target.IsZero() && answer.hello.SID != target && k != kindRaft { // for Raft the remote side checks this; see Config.Voter
 		return nil, Hello{}, &RefusedError{Code: RefusedTarget, Remote: answer.hello,
 			Reason: "store " + target.String() + " was expected, " + answer.hello.Node + " has " + answer.hello.SID.String()}
 	}

@@ -10,19 +10,18 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Every connection opens with one preface from the dialler and one answer from
-// the acceptor, of one shape:
+// Every connection starts with a preface in each direction, the dialler's first:
 //
 //	magic(4) version(1) kind or status(1) length(2) body(length) CRC-32C(4)
 //
-// The CRC covers all before it. The shape is for all time; the body may grow at
-// its end, and readers ignore what they do not know there.
-var magic = [4]byte{0xf1, 'q', 'r', 't'} // the first byte is in no text protocol
+// The CRC covers all preceding bytes. This layout never changes. New fields may be appended to the body,
+// and readers ignore those that they do not know.
+var magic = [4]byte{0xf1, 'q', 'r', 't'} // no text protocol starts with 0xf1
 
 const (
 	prefaceVersion = 1
 	prefaceHead    = 8
-	maxBody        = 2048 // of a preface, with room for what later versions add
+	maxBody        = 2048 // of a preface, with space for future fields
 	minBody        = 16 + 16 + 8 + 2 + 2 + 16 + 1 + 2
 	maxNode        = 255
 	maxReason      = 512
@@ -52,21 +51,21 @@ func (k kind) String() string {
 	return "unknown"
 }
 
-// Hello is how two nodes introduce themselves.
+// Hello identifies a node to its peer.
 type Hello struct {
-	Cluster  hashring.ClusterID // zero: in no cluster yet; then only control calls are possible
+	Cluster  hashring.ClusterID // zero: no cluster yet, so only control calls are allowed
 	SID      hashring.SID
 	Node     string // at most 255 bytes
 	Boot     uint64
 	Min, Max uint16 // protocol versions spoken
-	ClockMS  int64  // what the wall clock shows, unix milliseconds; 0: an older build
+	ClockMS  int64  // wall clock in Unix milliseconds; 0 from older builds
 }
 
-// preface is either side's opening.
+// preface is the first message from either side.
 type preface struct {
 	code   byte // kind from the dialler, Refusal from the acceptor
 	hello  Hello
-	target hashring.SID // the store the dialler means; zero: whoever is there
+	target hashring.SID // the store that the dialler expects; zero: any
 	reason string       // of a refusal
 }
 
@@ -90,8 +89,8 @@ func (p *preface) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[at:], castagnoli))
 }
 
-// readPreface takes exactly one preface from r and not a byte more, since a raw
-// stream may follow. Errors: errGarbage, or those of r.
+// readPreface reads exactly one preface and nothing more, since a raw stream may follow. It fails with
+// errGarbage or an error from r.
 func readPreface(r io.Reader) (p preface, err error) {
 	var buf [prefaceHead + maxBody + 4]byte
 	if _, err = io.ReadFull(r, buf[:prefaceHead]); err != nil {

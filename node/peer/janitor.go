@@ -7,16 +7,17 @@ import (
 
 const (
 	tick = 500 * time.Millisecond
-	// pingTicks without a write make a ping due, seen a tick later: one a second.
+	// pingTicks without a write trigger a ping. The ping counts as a write at the next tick, so an idle
+	// connection gets one per second.
 	pingTicks = 1
-	// silentTicks without a byte from the far side, which pings, end a connection:
-	// a link that is dead without a reset is noticed in about three seconds.
+	// silentTicks without input close a connection. Peers send pings, so a dead link is noticed in about
+	// three seconds even without a reset.
 	silentTicks = 6
-	// stuckTicks of one write that does not return end a connection.
+	// A write that blocks for stuckTicks closes the connection.
 	stuckTicks = 6
-	// fullTicks with an outbox that overflows in each end a connection.
+	// An outbox that overflows in fullTicks consecutive ticks closes the connection.
 	fullTicks = 8
-	// quietTicks without address, connection and messages end a peer.
+	// A peer that has no address, connection or messages for quietTicks is forgotten.
 	quietTicks = 8
 )
 
@@ -33,13 +34,11 @@ type watch struct {
 	unpinged              int
 }
 
-// janitor looks at every connection twice a second. Counters that it compares
-// with those of its last visit stand for a timer on every read and write, which
-// would cost more than they.
+// janitor checks every connection twice a second. Comparing counters is much cheaper than setting a timer
+// for each read and write.
 //
-// The janitors of all nodes look at the same moments, as far as their clocks agree, so that
-// the pings of all peers wake a node once; half a tick beside those at which heartbeats of
-// strong partitions leave, which spare the connection a ping.
+// Ticks are aligned to the wall clock, so that all peers' pings wake a node only once. They fall half a
+// tick away from the heartbeats of strong partitions, which make a ping unnecessary.
 func (t *Transport) janitor() {
 	select {
 	case <-t.ctx.Done():
@@ -122,13 +121,13 @@ func (c *conn) check() error {
 	return nil
 }
 
-// ping has the writer send a ping.
+// ping asks the writer to send a ping.
 func (c *conn) ping() {
 	c.watch.unpinged = 0
 	c.pingDue.Store(true)
 }
 
-// isUnused counts the ticks in which nobody needed p.
+// isUnused counts idle ticks and reports whether p has been idle for quietTicks.
 func (p *peer) isUnused() bool {
 	busy := false
 	for _, l := range p.links() {

@@ -12,51 +12,50 @@ import (
 )
 
 const (
-	// outboxBytes bounds the small messages that wait for one peer: some ten
-	// thousand, which a live peer takes within milliseconds.
+	// outboxBytes bounds the small messages queued for one peer. That is about ten thousand, which a live
+	// peer reads within milliseconds.
 	outboxBytes = 4 << 20
-	// bulkBytes bounds the large ones. A single message may be larger than that
-	// (wire.MaxMessage) and passes when none is waiting.
+	// bulkBytes bounds the queued large messages. An empty queue accepts one up to wire.MaxMessage.
 	bulkBytes = 16 << 20
-	// keepBytes is the largest buffer that is kept for the next round.
+	// keepBytes is the largest buffer that is reused.
 	keepBytes = 256 << 10
 
 	backoffMin = 10 * time.Millisecond
 	backoffMax = time.Second
-	// steady is how long a connection must have lived to start the back-off anew.
+	// steady is how long a connection must last to reset the backoff.
 	steady = time.Second
-	// courtesy is how long the larger store id leaves the dialling to the smaller
-	// one while it has nothing to say, so that one connection does for both.
+	// dialDelay is how long the store with the larger id waits for the other to dial, unless it has a
+	// message to send. This usually avoids a second connection.
 	courtesy = 250 * time.Millisecond
 )
 
-// link is one of the two roads to a peer: its outbox, its connections (mostly one)
-// and its writer goroutine, the only one that writes to them.
+// link carries either the small or the large messages to a peer. It has an outbox, usually one connection,
+// and a goroutine that does all the writing.
 type link struct {
 	p    *peer
 	kind kind
-	wake chan struct{} // holds one
+	wake chan struct{} // capacity 1
 
-	mu       sync.Mutex // held for memory work only
+	mu       sync.Mutex // never held during I/O
 	buf      []byte     // kindMessages: sealed frames
 	queue    [][][]byte // kindBulk: encoded messages, each in parts
 	queued   int        // bytes in queue
 	messages uint64     // ever put into the outbox
 	held     uint64     // of which in buf or queue
 	overflow uint64     // refused because the outbox was full
-	idle     bool       // the writer is about to wait, or waits
+	idle     bool       // the writer is waiting, or about to
 	closed   bool
 	dialled  *conn
 	accepted *conn
 	stopDial context.CancelFunc // while the writer dials
-	lived    time.Duration      // of the connection that was lost last
+	lived    time.Duration      // lifetime of the last lost connection
 
-	// Of the writer alone.
+	// Used only by the writer.
 	spare     []byte
 	backoff   time.Duration
 	notBefore time.Time
 
-	// Of the janitor alone.
+	// Used only by the janitor.
 	lastOverflow uint64
 	fullTicks    int
 }
@@ -66,18 +65,18 @@ func (l *link) init(p *peer, k kind) {
 	l.beCourteous()
 }
 
-// beCourteous gives the smaller store id the time to dial.
+// delayDial lets the store with the smaller id dial first.
 func (l *link) beCourteous() {
 	if t := time.Now().Add(courtesy); l.p.isSmaller && t.After(l.notBefore) {
 		l.notBefore = t
 	}
 }
 
-// verdict on a message for an outbox.
+// putResult is the result of queueing a message.
 type verdict byte
 
 const (
-	done    verdict = iota // taken, or dropped and counted
+	done    verdict = iota // queued, or dropped and counted
 	tooLong                // for one frame
 	gone                   // the link is closed
 )
@@ -97,7 +96,7 @@ func (l *link) put(m *core.Message) verdict {
 	}
 	l.messages++
 	l.held++
-	first := l.idle && l.held == 1 // with more the writer knows already
+	first := l.idle && l.held == 1 // otherwise the writer has been woken already
 	if first {
 		l.idle = false
 	}
@@ -108,7 +107,7 @@ func (l *link) put(m *core.Message) verdict {
 	return done
 }
 
-// mayPut is what put and putLarge ask first; l.mu is held.
+// mayPut reports whether the outbox accepts a message, and counts overflows. l.mu must be held.
 func (l *link) mayPut(isFull bool) (verdict, bool) {
 	if l.closed {
 		return gone, false
@@ -144,8 +143,7 @@ func (l *link) putLarge(m *core.Message) verdict {
 	return done
 }
 
-// wakeUp makes the writer look again. It never waits: when a token is there, the
-// writer has not looked yet.
+// wakeUp wakes the writer without blocking. One pending token is enough.
 func (l *link) wakeUp() {
 	select {
 	case l.wake <- struct{}{}:
@@ -153,7 +151,7 @@ func (l *link) wakeUp() {
 	}
 }
 
-// run is the writer: connect when there is a reason to, write what has gathered.
+// run is the writer goroutine. It connects when needed and flushes the outbox.
 func (l *link) run() {
 	had := false
 	for {
@@ -166,8 +164,8 @@ func (l *link) run() {
 		case closed:
 			return
 		case c != nil && hasWork:
-			// Let those who can run first send too: with 64 callers this takes the
-			// writes per call from 0.4 to 0.06 and halves the CPU; alone it costs nothing.
+			// Yield so that other senders can add to this write. With 64 callers this cuts writes per call
+			// from 0.4 to 0.06 and halves the CPU time. With one it costs nothing.
 			runtime.Gosched()
 			if c.pingDue.Load() {
 				l.ping()
@@ -188,7 +186,7 @@ func (l *link) run() {
 	}
 }
 
-// look is the writer's view: the connection to use, whether something waits.
+// poll marks the writer as awake and returns the link's state.
 func (l *link) look() (c *conn, hasWork, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -196,8 +194,7 @@ func (l *link) look() (c *conn, hasWork, closed bool) {
 	return l.best(), l.held > 0, l.closed
 }
 
-// best is the connection to send on. Both ends choose alike: the one that the
-// smaller store id dialled.
+// best returns the connection to send on. Both ends prefer the one dialled by the smaller store id.
 func (l *link) best() *conn {
 	if l.dialled == nil || l.accepted != nil && l.p.isSmaller {
 		return l.accepted
@@ -205,8 +202,8 @@ func (l *link) best() *conn {
 	return l.dialled
 }
 
-// wait sleeps until wakeUp, and at most d (0: for ever). sawWork is what look said:
-// a message that came since then is not slept over.
+// wait sleeps until wakeUp, or for at most d unless d is 0. sawWork is the result of the last poll; if the
+// outbox has filled since then, wait returns at once.
 func (l *link) wait(d time.Duration, sawWork bool) {
 	l.mu.Lock()
 	if l.held > 0 && !sawWork {
@@ -227,7 +224,7 @@ func (l *link) wait(d time.Duration, sawWork bool) {
 	}
 }
 
-// ping keeps quiet connections alive, the unused one of a pair too.
+// ping sends the pings that are due, including on an unused second connection.
 func (l *link) ping() {
 	l.mu.Lock()
 	both := [2]*conn{l.dialled, l.accepted}
@@ -239,7 +236,7 @@ func (l *link) ping() {
 	}
 }
 
-// connect dials once. What waited is dropped when it fails.
+// connect dials once. If that fails, it drops the queued messages.
 func (l *link) connect() {
 	ctx, cancel := context.WithTimeout(l.p.t.ctx, handshakeTimeout)
 	defer cancel()
@@ -264,7 +261,7 @@ func (l *link) connect() {
 		} else {
 			_ = c.Close()
 		}
-	case !connected && l.p.t.ctx.Err() == nil: // the peer did not come to us meanwhile
+	case !connected && l.p.t.ctx.Err() == nil: // and the peer has not dialled in meanwhile
 		dropped := l.dropAll()
 		l.p.t.count.dialFailures.Add(1)
 		l.p.unreachable(err, dropped > 0)
@@ -272,7 +269,7 @@ func (l *link) connect() {
 	}
 }
 
-// dropAll empties the outbox of what has no road.
+// dropAll empties the outbox and counts its messages as dropped.
 func (l *link) dropAll() (dropped uint64) {
 	l.mu.Lock()
 	dropped = l.held

@@ -6,24 +6,23 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// note is one Up or Down to come.
+// note is a pending call of Config.Up or Config.Down.
 type note struct {
 	sid   hashring.SID
 	up    bool
 	hello Hello // with up
 }
 
-// notifier hands notes on in the order in which the states changed, away from the
-// goroutines that hold locks or write to the network.
+// notifier delivers notes in order, on a goroutine that holds no locks and does no network I/O.
 type notifier struct {
 	mu     sync.Mutex
 	notes  []note
-	wake   chan struct{} // holds one
+	wake   chan struct{} // capacity 1
 	closed bool
 }
 
-// maxNotes bounds the queue: each peer adds at most one note every few
-// milliseconds (its back-off), and callbacks do not block. The oldest goes first.
+// maxNotes bounds the queue; beyond it the oldest note is dropped. Backoff limits each peer to one note
+// every few milliseconds, and callbacks do not block.
 const maxNotes = 4 * maxPeers
 
 func (n *notifier) init() { n.wake = make(chan struct{}, 1) }

@@ -29,13 +29,13 @@ type peer struct {
 	born      time.Time
 	clock     farClock
 
-	mu    sync.Mutex // before link.mu; never held over a call that may wait
+	mu    sync.Mutex // acquired before link.mu; never held while blocking
 	addr  string     // empty: not dialled
 	boot  uint64     // of the newest hello
-	down  bool       // the present incident has been reported
-	gone  bool       // reaped or closed; use no more
-	no    string     // why the peer refused this store when it was last dialled; "": it did not
-	quiet int        // janitor ticks without a use
+	down  bool       // the current outage has been reported
+	gone  bool       // reaped or closed; must not be used
+	no    string     // why the peer refused the last dial, if it did
+	quiet int        // janitor ticks spent idle
 }
 
 func newPeer(t *Transport, sid hashring.SID) *peer {
@@ -54,8 +54,7 @@ func (p *peer) link(k kind) *link {
 	return &p.small
 }
 
-// send puts m into the outbox of the road it belongs on; false when the peer is
-// gone and a new one has to be made.
+// send queues m on the link for its size. It returns false if p is gone and must be re-created.
 func (p *peer) send(m *core.Message) bool {
 	if wire.SizeHint(m) <= maxPayload {
 		if v := p.small.put(m); v != tooLong {
@@ -93,8 +92,8 @@ func (p *peer) setAddr(addr string) {
 	}
 }
 
-// add makes c one of the peer's connections; false when the peer is gone. A hello
-// of a later boot ends what the earlier process had: its requests died with it.
+// add adopts a connection, or returns false if p is gone. A higher boot count in the hello closes the
+// connections to the previous process, whose requests died with it.
 func (p *peer) add(c *conn) bool {
 	p.mu.Lock()
 	if p.gone {
@@ -117,7 +116,7 @@ func (p *peer) add(c *conn) bool {
 	if c.link.kind == kindMessages {
 		p.clock.shows(c.hello.ClockMS, time.Since(p.t.began))
 		p.down = false
-		if c.isDialled { // one that the far side dialled may be about to end: it judges last
+		if c.isDialled { // an inbound connection proves nothing, because the dialler checks the hello last
 			p.no = ""
 		}
 		p.t.notes.push(note{sid: p.sid, up: true, hello: c.hello})
@@ -142,8 +141,8 @@ func (p *peer) lost(c *conn) {
 	c.link.wakeUp()
 }
 
-// unreachable reports a dial that failed with err. A bulk connection that cannot be made
-// says nothing about a store whose small messages pass.
+// unreachable handles a failed dial. The peer is not reported down while its link for small messages
+// works.
 func (p *peer) unreachable(err error, hadSomething bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +159,7 @@ func (p *peer) unreachable(err error, hadSomething bool) {
 	}
 }
 
-// close ends the peer for good.
+// close shuts the peer down permanently.
 func (p *peer) close() {
 	p.mu.Lock()
 	p.gone = true

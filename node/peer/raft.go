@@ -15,19 +15,18 @@ const (
 	// maxStreams bounds raw streams that wait for Accept: a Raft group has at most
 	// five voters, each with a few streams.
 	maxStreams = 32
-	// maxStreamsOf bounds the accepted streams of one store, and of all stores together
-	// that are no members as far as this node knows. Raft needs half as many, and keeps
-	// some 300 KiB for each. One more ends the oldest.
+	// maxStreamsOf bounds the accepted streams per member, and for all non-members together. Raft needs
+	// half as many and keeps about 300 KiB for each. At the limit the oldest is closed.
 	maxStreamsOf = 8
-	// strangerBytes bounds a stream from a store that is not a known member. It fits a snapshot:
-	// a node that has no ring yet does not know the leader either.
+	// nonMemberBytes bounds a stream from a store that is not a known member. It must fit a snapshot,
+	// because a node without a ring does not know the leader yet.
 	strangerBytes = hashring.MaxStateBytes + 1<<20
 )
 
 var errLongStream = errors.New("too many bytes from a store that is not a member")
 
-// Layer gives raw streams on the transport's port, for Raft. It has the methods of
-// a net.Listener. What goes over a stream after the hello is not looked at.
+// Layer provides raw streams for Raft on the transport's port. It implements net.Listener and does not
+// interpret anything after the hello.
 type Layer struct {
 	t        *Transport
 	incoming chan net.Conn
@@ -35,10 +34,10 @@ type Layer struct {
 	once     sync.Once
 
 	mu       sync.Mutex
-	accepted []*stream // that are open, oldest first
+	accepted []*stream // open streams, oldest first
 }
 
-// stream is one that another store has opened.
+// stream is an inbound Raft connection.
 type stream struct {
 	net.Conn
 	l    *Layer
@@ -47,7 +46,7 @@ type stream struct {
 	read int64 // bytes
 }
 
-// Read fails once a stranger has sent too much: Raft sets no limit on the size of a message.
+// Read fails once a non-member has sent too much, because Raft does not limit message sizes.
 func (s *stream) Read(p []byte) (int, error) {
 	if s.read > strangerBytes && !s.l.t.cfg.Member(s.from) {
 		return 0, errLongStream
@@ -57,7 +56,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close may be called again.
+// Close is idempotent.
 func (s *stream) Close() error {
 	s.l.mu.Lock()
 	s.l.accepted = slices.DeleteFunc(s.l.accepted, func(o *stream) bool { return o == s })
@@ -65,7 +64,7 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// keep takes a new stream in, and ends the oldest of its kind when there are too many.
+// keep tracks a new stream and enforces maxStreamsOf.
 func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
 	s := &stream{Conn: c, l: l, from: from, born: time.Now()}
 	member := l.t.cfg.Member(from)
@@ -88,7 +87,7 @@ func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
 	return s
 }
 
-// endStrangers ends the streams of stores that have not turned out to be members.
+// closeNonMembers closes the streams of stores that are still not known members after nonMemberTime.
 func (l *Layer) endStrangers() {
 	var late []*stream
 	l.mu.Lock()
@@ -107,8 +106,7 @@ func newLayer(t *Transport) *Layer {
 	return &Layer{t: t, incoming: make(chan net.Conn, maxStreams), done: make(chan struct{})}
 }
 
-// Accept is the next stream that a peer of this cluster opened; net.ErrClosed at
-// the end.
+// Accept returns the next stream opened by a node of this cluster, or net.ErrClosed after Close.
 func (l *Layer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.incoming:
@@ -118,7 +116,7 @@ func (l *Layer) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept and the streams nobody has accepted; the transport goes on.
+// Close unblocks Accept and closes the streams not yet accepted. The transport keeps running.
 func (l *Layer) Close() error {
 	l.once.Do(func() { close(l.done) })
 	for {
@@ -131,12 +129,11 @@ func (l *Layer) Close() error {
 	}
 }
 
-// Addr is the transport's address.
+// Addr returns the transport's address.
 func (l *Layer) Addr() net.Addr { return l.t.Addr() }
 
-// Dial opens a stream to the store target at addr (zero: whichever is there); timeout (0: two
-// seconds) is for connecting and the hello. Both must be in the same cluster. Errors:
-// *RefusedError, or the network's.
+// Dial opens a stream to the store target (zero: any) at addr, which must be in the same cluster. timeout
+// (0: two seconds) covers connecting and the hello. It fails with a *RefusedError or a network error.
 func (l *Layer) Dial(addr string, target hashring.SID, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = handshakeTimeout
@@ -147,7 +144,7 @@ func (l *Layer) Dial(addr string, target hashring.SID, timeout time.Duration) (n
 	return c, err
 }
 
-// serveRaft hands an accepted stream over.
+// serveRaft passes an inbound stream to Accept.
 func (t *Transport) serveRaft(nc net.Conn, mine, from Hello) {
 	select {
 	case <-t.raft.done:

@@ -6,7 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Refusal is why a hello was refused. The numbers are the wire's.
+// Refusal says why a hello was refused. The values are part of the wire format.
 type Refusal byte
 
 const (
@@ -15,29 +15,28 @@ const (
 	RefusedCluster Refusal = 2 // another cluster, or none yet
 	RefusedTarget  Refusal = 3 // another store answers at that address
 	RefusedClone   Refusal = 4 // both sides have one store id: a copied data directory
-	RefusedCheck   Refusal = 5 // Config.Check said no
+	RefusedCheck   Refusal = 5 // Config.Check returned an error
 	RefusedKind    Refusal = 6 // a kind of connection this binary does not know
 	RefusedBusy    Refusal = 7 // too many peers or streams
 )
 
-// RefusedError is a hello that was refused, by the far side or by this one.
+// RefusedError means that either side refused a hello.
 type RefusedError struct {
 	Code   Refusal
-	Reason string // for a person, with both sides' values
+	Reason string // human-readable, with both sides' values
 	Remote Hello
-	own    bool // this side refused, not the far one
+	own    bool // this side refused
 }
 
 func (e *RefusedError) Error() string { return "peer refused: " + e.Reason }
 
-// ByPeer tells that the far side does not take this store, wherever it runs: not that it
-// is busy, or that another store was expected at the address.
+// ByPeer reports whether the remote side rejects this store itself, as opposed to being busy or not being
+// the expected store.
 func (e *RefusedError) ByPeer() bool {
 	return !e.own && (e.Code == RefusedVersion || e.Code == RefusedCluster || e.Code == RefusedClone || e.Code == RefusedCheck)
 }
 
-// judge decides on the far side's hello; both ends run it. target is the store
-// that was meant, and mine answers for it when this end accepted.
+// checkHello returns the reason to refuse the remote side's hello, or nil. Both ends run it.
 func (t *Transport) judge(k kind, mine, theirs Hello) *RefusedError {
 	refuse := func(code Refusal, format string, args ...any) *RefusedError {
 		return &RefusedError{Code: code, Reason: fmt.Sprintf(format, args...), Remote: theirs, own: true}
@@ -65,8 +64,8 @@ func (t *Transport) judge(k kind, mine, theirs Hello) *RefusedError {
 	return nil
 }
 
-// foreign tells that two cluster ids may not share a connection of kind k: a node
-// without a cluster yet may only call.
+// foreign reports whether two cluster ids must not share a connection of kind k. A node without a cluster
+// may only use control calls.
 func foreign(k kind, a, b hashring.ClusterID) bool {
 	if k == kindControl && (a.IsZero() || b.IsZero()) {
 		return false
@@ -74,7 +73,7 @@ func foreign(k kind, a, b hashring.ClusterID) bool {
 	return a != b || a.IsZero()
 }
 
-// meet passes a refusal on that was for another cluster.
+// reportForeign calls Config.Foreign if the refusal was due to another cluster.
 func (t *Transport) meet(no *RefusedError, addr string) {
 	if no.Code == RefusedCluster && !no.Remote.Cluster.IsZero() && t.cfg.Foreign != nil && !t.cfg.Self().Cluster.IsZero() {
 		t.cfg.Foreign(no.Remote, addr)

@@ -2,7 +2,7 @@ package peer
 
 import "time"
 
-// The connections of a link, as peer.go and the janitor see them.
+// A link has one slot for the connection that it dialled and one for the connection that it accepted.
 
 // set puts c into its slot and returns the one that was there.
 func (l *link) set(c *conn) (prev *conn) {
@@ -14,12 +14,12 @@ func (l *link) set(c *conn) (prev *conn) {
 	}
 	prev, *slot = *slot, c
 	if l.stopDial != nil {
-		l.stopDial() // no need any more
+		l.stopDial() // the dial is no longer needed
 	}
 	return prev
 }
 
-// unset takes c out; false when it was not in a slot any more.
+// unset removes c from its slot. It returns false if c was not in one.
 func (l *link) unset(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +68,7 @@ func (l *link) closeDialled() {
 	}
 }
 
-// close ends the writer and returns the connections to end.
+// close stops the writer and returns the connections that the caller must close.
 func (l *link) close() []*conn {
 	l.mu.Lock()
 	l.closed = true

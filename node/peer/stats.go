@@ -14,21 +14,21 @@ type counters struct {
 	goneSent, goneOverflow                             atomic.Uint64 // of peers that were forgotten
 }
 
-// Stats is a look at the transport. Counters are since New.
+// Stats is a snapshot of the transport's counters since New.
 type Stats struct {
 	Sent, Received    uint64 // messages put into outboxes; delivered
 	Writes, Reads     uint64 // system calls on peer connections
 	BytesOut, BytesIn uint64
 	Overflow          uint64 // messages dropped because an outbox was full
-	Dropped           uint64 // messages dropped for want of a connection
-	Malformed         uint64 // frames and messages that made no sense
+	Dropped           uint64 // messages dropped because there was no connection
+	Malformed         uint64 // invalid frames and messages
 	Dials, DialFailures, Accepted,
 	Evicted, Garbage, Refused uint64 // connections
 	Calls, Served uint64 // control calls made and served
 	Peers         []PeerStats
 }
 
-// PeerStats is one known store.
+// PeerStats holds the counters for one peer.
 type PeerStats struct {
 	SID         hashring.SID
 	Connected   bool

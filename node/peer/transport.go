@@ -1,23 +1,24 @@
-// Package peer is the transport between nodes: one port that carries peer
-// messages, control calls and raw Raft streams, told apart by the first bytes of
-// a connection.
+// Package peer is the transport between nodes. One port carries peer messages, control calls and raw Raft
+// streams; the first bytes of a connection say which.
 //
-// Connections. Two stores share one connection for small messages and, once
-// something large was sent, a second one for chunks, so that a 4 MiB value never
-// stands before an ack. Both carry frames both ways: an ack of TCP rides on the
-// answer, where one connection for each direction would send it by itself. Either
-// side dials when it has none. If both dialled at once, both keep the two
-// connections and send on the one that the smaller store id dialled.
+// # Connections
 //
-// Sending. Send encodes at once into the peer's outbox, a bounded byte buffer. The
-// peer's writer goroutine swaps the buffer for an empty one and writes all that
-// has gathered with one system call. There is no timer: while a write runs, the
-// next one gathers. Messages of one connection arrive in order; a message may be
-// lost when its connection is, and it is never sent twice.
+// Two stores share one connection for small messages. Large messages use a second one, opened on demand,
+// so that a 4 MiB value never delays an ack. Both are bidirectional, which lets TCP piggyback its acks on
+// replies. Either side dials if it has no connection. If both dial at once, they keep both connections and
+// send on the one dialled by the smaller store id.
 //
-// Goroutines, all joined by Close: one accept loop; one janitor; one notifier that
-// makes the Up and Down calls in order; two writers for each known peer, which
-// also dial; one reader for each connection; one for each control call served.
+// # Sending
+//
+// Send encodes a message into the peer's outbox, a bounded buffer. The writer goroutine swaps it for an
+// empty one and writes it with one system call. There is no timer: messages accumulate while the previous
+// write runs. Messages on one connection arrive in order. They may be lost with the connection, but are
+// never sent twice.
+//
+// # Goroutines
+//
+// There is an accept loop, a janitor, a notifier for Up and Down, two writers per peer (which also dial),
+// a reader per connection, and one goroutine per control call. Close waits for all.
 package peer
 
 import (
@@ -38,49 +39,46 @@ import (
 const (
 	// maxPeers bounds the table of stores.
 	maxPeers = 1024
-	// maxStrangers bounds the stores among them that are no members as far as this node
-	// knows: those that have just joined, and whatever somebody makes up. One more ends the
-	// one that has been here longest.
+	// maxNonMembers bounds the peers that are not known members: stores that have just joined, or forged
+	// ids. At the limit the oldest is closed.
 	maxStrangers = 64
-	// strangerTime is how long a store may stay connected before this node has heard that
-	// it is a member. The news takes a second; who comes too early dials again.
+	// nonMemberTime is how long a store may stay connected without being a known member. A new ring
+	// normally arrives within a second; otherwise the store dials again.
 	strangerTime = 10 * time.Second
-	// defaultUnfinished is the default of Config.Unfinished in bytes: seven messages of the
-	// largest size, or a usual one of each of a hundred peers.
+	// defaultUnfinished is the default size of Config.Unfinished. It fits seven messages of the maximum
+	// size, or a typical one from each of a hundred peers.
 	defaultUnfinished = 256 << 20
-	// handshakeTimeout is from connecting, or being connected to, to the end of the hello.
+	// handshakeTimeout covers connecting and exchanging hellos.
 	handshakeTimeout = 2 * time.Second
 )
 
 // Config is what a transport needs from its node. Self is required.
 type Config struct {
 	Self func() Hello
-	// Check refuses a hello with an error, whose text reaches the other side; not the hello of
-	// who makes a control call. The transport itself has compared versions, cluster and store ids before.
+	// Check may refuse a hello with an error, whose text is sent to the peer. It runs after the transport
+	// has compared versions, cluster ids and store ids. It cannot refuse inbound control calls.
 	Check func(Hello) error
-	// Deliver takes a message on its connection's goroutine and must not block. The
-	// message and its bytes belong to the receiver.
+	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
+	// message and its bytes.
 	Deliver func(*core.Message)
-	// Member tells whether this node knows a store as a member of the cluster. Others may
-	// connect too, few at a time and for a short time. nil: every store is one.
+	// Member reports whether a store is a known member of the cluster. Only a few others may connect, and
+	// only briefly. If nil, every store is a member.
 	Member func(hashring.SID) bool
-	// Unfinished bounds the bytes of large messages and control calls that are on their way
-	// in, and of answers to calls on their way out; nil: 256 MiB.
+	// Unfinished bounds the memory for large messages and control calls being received, and for answers
+	// being sent. If nil, the limit is 256 MiB.
 	Unfinished *intake.Budget
-	// Control serves a call; ctx ends with the caller's deadline or connection.
-	// An error reaches the caller as a *RemoteError: itself if it is one.
+	// Control serves a call. ctx ends at the caller's deadline or when it hangs up. The caller receives
+	// any error as a *RemoteError.
 	Control func(ctx context.Context, from Hello, method string, payload []byte) ([]byte, error)
-	// Down says that the connection to a store was lost or could not be made: once
-	// an incident, and again after each failed redial that had something to send.
-	// Up says that a store's hello was accepted both ways. Both come in order from
-	// one goroutine.
+	// Down is called when the connection to a store is lost or cannot be made: once per outage, and again
+	// whenever a failed dial drops messages. Up is called after a successful handshake. One goroutine
+	// makes these calls, in order.
 	Down func(hashring.SID)
 	Up   func(Hello)
-	// Foreign hears of a node of another cluster that connected or was dialled, and its
-	// address. Must not block; nil: nobody does.
+	// Foreign, if set, is called on contact with a node of another cluster. It must not block.
 	Foreign func(h Hello, addr string)
-	// Voter is whom Raft streams to this node must name; nil: the store of Self. Others see
-	// the node of a damaged store under another id, and it votes on.
+	// Voter returns the store id that inbound Raft streams must name; by default that of Self. A node with
+	// a damaged store presents a different id to its peers but keeps voting under the old one.
 	Voter func() hashring.SID
 	// Dial connects; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -102,19 +100,19 @@ type Transport struct {
 	notes notifier
 	count counters
 	self  hashring.SID // a store's id never changes
-	began time.Time    // of the monotonic clock that peers' clocks are measured by
+	began time.Time    // origin of the monotonic clock used for peers' clocks
 
 	callID atomic.Uint64
 
 	pending  pendingSet
-	dialling sync.Map      // the near ends of connections in their hello, by which a node knows itself
+	dialling sync.Map      // local addresses of outbound handshakes, to detect dialling oneself
 	control  chan struct{} // slots of served calls
 	mu       sync.Mutex
 	peers    atomic.Pointer[map[hashring.SID]*peer] // replaced under mu, never changed
 	isClosed bool
 }
 
-// New serves ln, which it closes at the end, and starts sending.
+// New starts a transport on ln. Close closes ln.
 func New(ln net.Listener, cfg Config) *Transport {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
@@ -144,14 +142,14 @@ func New(ln net.Listener, cfg Config) *Transport {
 	return t
 }
 
-// Addr is where the transport listens.
+// Addr returns the listen address.
 func (t *Transport) Addr() net.Addr { return t.ln.Addr() }
 
-// Raft is the layer for raw streams.
+// Raft returns the layer for raw streams.
 func (t *Transport) Raft() *Layer { return t.raft }
 
-// SetPeers replaces the addresses of the stores to stay connected with. A store
-// that is gone from the map is no longer dialled; connections it made stay.
+// SetPeers sets the addresses of the stores to stay connected to. Other stores are no longer dialled, but
+// their inbound connections stay open.
 func (t *Transport) SetPeers(addrs map[hashring.SID]string) {
 	for sid, addr := range addrs {
 		if sid == t.self {
@@ -168,8 +166,8 @@ func (t *Transport) SetPeers(addrs map[hashring.SID]string) {
 	}
 }
 
-// Reach tells whether messages pass between this node and a store now, and if they do
-// not, why the store's node refuses this one; "": it does not, as far as is known.
+// Reach reports whether this node is connected to a store. If not, it also returns that store's reason for
+// refusing this node, if any.
 func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 	p := (*t.peers.Load())[sid]
 	if p == nil {
@@ -179,17 +177,16 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 	defer p.mu.Unlock()
 	p.small.mu.Lock()
 	defer p.small.mu.Unlock()
-	// A peer that refuses this store dials it as well, and hangs up when it has read who answers.
+	// A peer that refuses this store still dials it, and hangs up right after the hello.
 	if c := p.small.best(); c != nil && (p.no == "" || time.Since(c.born) >= steady) {
 		return true, ""
 	}
 	return false, p.no
 }
 
-// Send encodes m into the outbox of the store m.To and returns. It never blocks on
-// the network. What does not fit, or cannot be delivered, is dropped and counted:
-// the asker's own deadline, or Down, deals with it. Large values are sent from where
-// they are, and must not change afterwards.
+// Send queues m for the store m.To and never blocks on the network. A message that does not fit or cannot
+// be delivered is dropped and counted; the caller finds out through its own deadline or Down. Large values
+// are not copied and must not be modified afterwards.
 func (t *Transport) Send(m *core.Message) {
 	if p := (*t.peers.Load())[m.To]; p != nil && p.send(m) {
 		return
@@ -199,8 +196,8 @@ func (t *Transport) Send(m *core.Message) {
 	}
 }
 
-// peer is the entry of a store, made when there is none; nil when the table is
-// full, the transport closed, or the store its own.
+// peer finds or creates the entry for a store. It returns nil if the table is full, the transport is
+// closed, or sid is this store.
 func (t *Transport) peer(sid hashring.SID) *peer {
 	p, evicted := t.find(sid)
 	if evicted != nil {
@@ -210,7 +207,7 @@ func (t *Transport) peer(sid hashring.SID) *peer {
 	return p
 }
 
-// find also returns the stranger that has to go for a new one, to be closed.
+// find is the locked part of peer. The caller must close the evicted non-member, if any.
 func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -239,7 +236,7 @@ func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 	return p, evicted
 }
 
-// oldestStranger is the one that has been here longest, nil while there is room.
+// oldestNonMember returns the non-member to evict, or nil if there are fewer than maxNonMembers.
 func (t *Transport) oldestStranger(peers map[hashring.SID]*peer) (oldest *peer) {
 	n := 0
 	for sid, p := range peers {
@@ -256,7 +253,7 @@ func (t *Transport) oldestStranger(peers map[hashring.SID]*peer) (oldest *peer) 
 	return oldest
 }
 
-// forget takes a peer that is gone out of the table.
+// forget removes a closed peer from the table.
 func (t *Transport) forget(p *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
