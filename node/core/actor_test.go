@@ -71,9 +71,8 @@ func TestContextsAreExactForManyWriters(t *testing.T) {
 	}
 }
 
-// A token vouches for all that stands behind its dots: the writer of s has not seen p,
-// so b, which learns of s's dot from that writer and has never heard of p, must not
-// answer a session that has seen p replace x.
+// A context implies everything that its dots replaced. b learns of s from a writer that has not seen p, so
+// b must not answer a session that has seen p replace x.
 func TestATokenCoversNoDotItsWriterHasNotSeen(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	zero := w.put("a", "sloppy", "k", "v0", wOf(3))

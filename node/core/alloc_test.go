@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The data path is counted in allocations: time depends on the machine, these do not.
-// A change that needs more must say why and raise the figure.
+// Allocation limits of the data path. Unlike timings, they do not depend on the machine. A change that
+// raises one must say why.
 const (
 	allocsPut   = 18 // a W=2 of 3 put at an owner: request, sync, one ack, the late ack
 	allocsGet1  = 2  // an R=1 get at an owner of a settled key
@@ -19,7 +19,7 @@ const (
 	allocsRead  = 2  // a replica's read of a settled key
 )
 
-// bare is one core with its peers played by hand.
+// bare is one core whose peers are played by the test.
 type bare struct {
 	core *Core
 	disk *disk

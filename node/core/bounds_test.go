@@ -109,8 +109,8 @@ func TestMaxSiblings(t *testing.T) {
 	w.expect("resolved", w.settle("strict", "k"), "all")
 }
 
-// Two sides of a split, each at its cap, join to more: nothing is dropped, and a
-// writer that resolves is let through.
+// Two sides of a network split, each at the sibling limit, merge to more than the limit. Nothing is
+// dropped, and a write that resolves them is accepted.
 func TestJoinsMayExceedTheCap(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, everybody, everybody)
@@ -165,7 +165,7 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// Timers of what is over are forgotten, those of what is not fire in order.
+// Timers of finished ops are dropped; the others fire in order.
 func TestTimersAreInOrder(t *testing.T) {
 	var q timers
 	for _, at := range []time.Duration{5, 3, 9, 3, 1} {

@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// formerBucket is a world in which only d knows that an eventual bucket was made again, and
-// a key that it has to forward writes of.
+// formerBucket returns a world in which only d knows that an eventual bucket was recreated, and a key that
+// d must forward.
 func formerBucket(t *testing.T) (w *strongWorld, key string) {
 	w = newStrongWorld(t, "abcd", 4)
 	w.active()
@@ -21,8 +21,8 @@ func formerBucket(t *testing.T) (w *strongWorld, key string) {
 	return w, w.keyAwayFrom("d")
 }
 
-// An owner whose ring still has a former bucket of the name mints in that one: its word is
-// none about the present one.
+// An owner with an old ring writes to the earlier bucket of that name. Its reply does not count for the
+// new bucket.
 func TestForwardToAFormerBucket(t *testing.T) {
 	w, key := formerBucket(t)
 	w.expect("put", w.show(w.put("d", "s", key, "v", in(500*time.Millisecond))), "quorum_unavailable not_applied")
@@ -34,7 +34,7 @@ func TestForwardToAFormerBucket(t *testing.T) {
 	w.expect("get again", w.show(w.get("d", "s", key)), "v")
 }
 
-// The owners hear of it when the write is minted, and not answered yet.
+// The owners learn of the new bucket between minting the write and answering it.
 func TestAFormerBucketEndsBeforeTheAnswer(t *testing.T) {
 	w, key := formerBucket(t)
 	owners := []*wnode{w.node("a"), w.node("b"), w.node("c")}

@@ -13,7 +13,7 @@ type leafRow struct {
 	version uint64
 }
 
-// loadRepair is the loads of repair.
+// loadRepair serves the loads that repair uses.
 func (d *disk) loadRepair(l Load) Loaded {
 	switch l.Kind {
 	case LoadLeafRows:
@@ -77,7 +77,7 @@ func (d *disk) wrong(p uint32, r Row) bool {
 	return d.corrupt[k] || d.records[k].Hash() != d.leaves[k].version
 }
 
-// loadWalk is the walks over all records: what a purge round concerns, and the scrub.
+// loadWalk serves the loads that scan all records, for purge rounds and the scrub.
 func (d *disk) loadWalk(l Load) (out Loaded) {
 	out.Token = l.Token
 	var rows []Row

@@ -25,8 +25,8 @@ type disk struct {
 	bound    version.HLC
 	corrupt  map[rowKey]bool // rows that cannot be trusted
 	strong   map[uint32]*strongDisk
-	// warm, if a test sets it, are the records that a load has read; cold counts what a step
-	// had to read from the disk by itself.
+	// warm, if a test sets it, holds the records that a load has read. cold counts the synchronous reads
+	// of all other records.
 	warm map[rowKey]bool
 	cold int
 }
@@ -186,7 +186,7 @@ func (d *disk) purgeable(l Load) Loaded {
 	return out
 }
 
-// count is what the counters must say.
+// count computes the expected counters.
 func (d *disk) count() map[uint32]Counters {
 	out := map[uint32]Counters{}
 	for k, o := range d.records {
@@ -216,7 +216,7 @@ func (d *disk) count() map[uint32]Counters {
 	return out
 }
 
-// checkCounters holds the counters, written with every batch, against a recount.
+// checkCounters compares the saved counters with a recount.
 func (d *disk) checkCounters(t testing.TB, name string) {
 	t.Helper()
 	want := d.count()
@@ -242,7 +242,7 @@ func (d *disk) checkCounters(t testing.TB, name string) {
 	}
 }
 
-// oldest is the wall clock in the least generation of the hints for a target.
+// oldest returns the time of the oldest hint for a target.
 func (d *disk) oldest(p uint32, target hashring.SID) int64 {
 	least := int64(math.MaxInt64)
 	for k, h := range d.hints {

@@ -24,8 +24,8 @@ type fillWorld struct {
 	steps    []string             // of moves, by who said them: "a gone"
 }
 
-// newFillWorld has partitions owned by the first five or fewer of names; "z" is a node
-// of no store yet.
+// newFillWorld returns a world whose partitions are owned by up to five of names. Node "z" has no store
+// yet.
 func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	w := &fillWorld{world: emptyWorld(t, names+"z", 1), apart: map[string]bool{}}
 	w.purgeEvery = 2 * time.Second
@@ -131,8 +131,8 @@ func (w *fillWorld) lacking(at, bucket string, keys []string) (n int) {
 	return n
 }
 
-// E13: a store that lost its disk is full again by itself, of more partitions than are
-// filled at a time, with all that was acked, though one of the survivors had missed some.
+// E13: a store that lost its disk is refilled automatically with every acked write, even with more than
+// maxFills partitions and a survivor that missed some writes.
 func TestAReplacedStoreIsFilled(t *testing.T) {
 	w := newFillWorld(t, "abc", 3*maxFills, 3)
 	var keys []string
@@ -236,8 +236,7 @@ func TestAStageBeginsTheFillAnew(t *testing.T) {
 	}
 }
 
-// What the ring state does not take is proposed again; what nobody knows of, too, and a
-// source that is gone is followed by the next one.
+// Refused and lost proposals are repeated, and the next owner takes over from a dead source.
 func TestProposalsAreMadeAgain(t *testing.T) {
 	for name, v := range map[string]verdict{"lost": lost, "unknown": unknown} {
 		w := newFillWorld(t, "abc", 1, 3)
@@ -291,7 +290,7 @@ func TestWhenNothingIsFilled(t *testing.T) {
 	w.until("full", w.settled)
 }
 
-// Buckets of fewer owners: who fills must have what those need.
+// The source must also own the buckets that have fewer owners.
 func TestTheSourceOwnsWhatItFills(t *testing.T) {
 	w := newFillWorld(t, "abcd", 1, 4)
 	s := *w.ring.State

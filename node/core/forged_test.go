@@ -7,8 +7,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// A context that a client made up harms nobody but its own key: it neither ends a node,
-// nor takes what is written later away, nor puts the stamps of other keys into the future.
+// A forged context affects only its own key. It cannot crash a node, remove later writes, or push other
+// keys' timestamps into the future.
 func TestForgedContexts(t *testing.T) {
 	for _, counter := range []uint64{2, 1 << 40, math.MaxUint64} {
 		w := newWorld(t, "abc", 1)
@@ -28,7 +28,7 @@ func TestForgedContexts(t *testing.T) {
 	}
 }
 
-// Contexts of made-up actors do not pile up in a key until nobody can pass its context back.
+// Forged actors cannot grow a key's context beyond what clients can send back.
 func TestForgedActorsAreFew(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	reply := w.put("a", "strict", "k", "0")

@@ -191,7 +191,7 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 	})
 }
 
-// Declines are definite: nothing happened there. With none else the write is not applied.
+// A declined forward has no effect. If all owners decline, the write is not applied.
 func TestDeclinesAreDefinite(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	for _, n := range "abc" {
@@ -313,7 +313,7 @@ func TestALateReplyToThePreviousProcessIsNobodys(t *testing.T) {
 	w.expect("get", w.show(w.wait(g)), "read_quorum_timeout")
 }
 
-// How old a forward may be, and for whom its echo is meant.
+// An owner checks a forward's age and which process its echo came from.
 func TestHowOldAForwardMayBe(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	c := w.node("a").core
@@ -344,7 +344,7 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	w.expect("never heard", forward(2*time.Second, Echo{}), "late")
 }
 
-// heard lets a node have heard of all others just now.
+// heard gives a node a current echo from every other node.
 func (w *world) heard(name string) {
 	at := w.node(name)
 	for _, n := range w.nodes {
@@ -373,7 +373,7 @@ func TestALateOwnerIsAskedTwice(t *testing.T) {
 	}
 }
 
-// Who forwards a delete has read what it deletes: an owner mints none without a context.
+// The forwarder reads what a delete covers, so an owner declines a delete without a context.
 func TestAForwardedDeleteHasAContext(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.put("a", "strict", "k", "v", wOf(3))

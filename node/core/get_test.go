@@ -60,7 +60,7 @@ func TestStrictReadsNeverGoBackwards(t *testing.T) {
 	}
 }
 
-// A write-back that finds no quorum is no answer, and none that lies.
+// A read whose write-back misses its quorum fails.
 func TestAWriteBackWithoutQuorum(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.onlyAt("a", "strict", "k", "v", "bc")
@@ -136,7 +136,7 @@ func TestAFallbacksSilenceIsNoAbsence(t *testing.T) {
 	w.expect("strict", w.show(w.get("e", "strict", "k")), "quorum_unavailable")
 }
 
-// A session's token asks on until the answer includes it, else says so (503).
+// A session read asks more replicas until the result covers its token, or fails with 503.
 func TestReadAfter(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	token := w.onlyAt("b", "sloppy", "k", "v", "acde")
@@ -188,9 +188,8 @@ func TestHedgeAndSuspicion(t *testing.T) {
 	w.expect("while suspected", w.show(w.get("a", "strict", "k")), "v")
 }
 
-// Clients that have read that there is nothing, and write with the context of that answer,
-// replace nobody: not each other, nor what was there before the purge of a deleted key. Where the last
-// write wins, it does.
+// A write with the context of a "not found" answer replaces nothing, not even after a purge.
+// Last-write-wins buckets still keep only the newest value.
 func TestFirstWritesAreAllKept(t *testing.T) {
 	for bucket, want := range map[string]string{"strict": "va vb vd", "sloppy": "va vb vd", "lww": "vd"} {
 		w := newWorld(t, "abcde", 1)

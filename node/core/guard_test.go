@@ -78,8 +78,7 @@ func (w *world) stored(at, bucket, key string) *version.Object {
 	return o
 }
 
-// E6: what was deleted and purged is refused for ever by every owner, by whatever road
-// it comes; the sender is told that it is done.
+// E6: every owner drops a purged value, by whatever path it arrives, and acks it.
 func TestPurgedStaysGone(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.put("a", "sloppy", "k", "v", wOf(3))
@@ -187,9 +186,8 @@ func TestAnOwnerKeepsWhatLivesBesideThePurged(t *testing.T) {
 	w.expect("in the end", w.settle("sloppy", "k"), "new")
 }
 
-// E6b: to a store that is being built, absence says nothing. A write that brings a
-// sibling from before the purge clock beside the new one must not be stripped there: its
-// context would take the old value, which lives, from its source's copy when that comes.
+// E6b: a building store must not strip a sibling below the purge clock. The remaining context would remove
+// that live value from the source's copy when it arrives.
 func TestABuildingStoreDoesNotStrip(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = noExchange // the stream is played by hand

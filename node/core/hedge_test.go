@@ -7,8 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A read waits as long as the store it asked mostly takes, and no longer: estimates
-// are kept by store.
+// The hedge delay follows the latency of the store that was asked.
 func TestHedgeFollowsTheStoreThatIsAsked(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
@@ -62,8 +61,7 @@ func TestHedgesAreBudgeted(t *testing.T) {
 	}
 }
 
-// A store that answers much later than another owner is asked after it, and in its
-// turn again once it is well.
+// A much slower store is asked last until it recovers.
 func TestSlowStoreIsAskedLast(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v", wOf(3))

@@ -252,8 +252,8 @@ func TestHintBudget(t *testing.T) {
 	w.expect("third", w.show(w.put("a", "sloppy", "k3", "", wOf(3), sized(2000))), "applied")
 }
 
-// A quarantined hint is amnesia: its holder must not mint for the key, and with no
-// owner in reach that is a definite refusal.
+// The holder of a damaged hint must not mint for the key. With no owner reachable, the write is refused as
+// not applied.
 func TestAFallbackWithACorruptHintDoesNotMint(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.view("", "de")
@@ -369,8 +369,7 @@ func TestADamagedHintGoesUnderAMark(t *testing.T) {
 	w.expect("c has", w.has("c", "sloppy", "k0"), "v")
 }
 
-// Both ends of a hand-off pay the pacer for it: the target may have no clients of its own
-// by which it could see what it does to the holder's.
+// Both sides of a hand-off are paced, since the target cannot see the effect on the holder's clients.
 func TestBothEndsPayForAHandOff(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.view("", "abd")
@@ -387,8 +386,8 @@ func TestBothEndsPayForAHandOff(t *testing.T) {
 	}
 }
 
-// A target can come back to a place that the hint's bucket does not use, once places move:
-// the hint goes to who owns the key now, and is not offered for ever.
+// A target can return to a place that the hint's bucket does not use. The hint then goes to the key's
+// current owners instead of being offered forever.
 func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
 	w := newFillWorld(t, "abcd", 1, 3)
 	order := func(names string) {

@@ -93,9 +93,8 @@ func TestNobodyStandsInSoAMark(t *testing.T) {
 	}
 }
 
-// The holder tells a full target that is there, with each tick, until the target says
-// that its exchanges are through. A miss after the telling renews the mark: the
-// exchange may be past its key.
+// The holder notifies a full, reachable target on every tick until it reports its exchanges complete. A
+// later miss renews the mark, since the exchange may be past its key.
 func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
 	w.view("", "ab")
@@ -135,7 +134,7 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	}
 }
 
-// Nobody is told of marks that it can do nothing about: the unreachable, the building.
+// Unreachable and building targets are not notified of marks.
 func TestWhoIsToldOfMarks(t *testing.T) {
 	for what, c := range map[string]struct {
 		alive string
@@ -250,8 +249,7 @@ func TestASilentOwnerIsMarked(t *testing.T) {
 	w.expect("it has not", w.marks(), "a>c")
 }
 
-// A node that was away where nobody could stand in: it comes back, and without any
-// read has what it missed; then no mark stands.
+// A node that was down without a fallback catches up without any read, and its marks are cleared.
 func TestMarksAreMetByExchanges(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
 	w.view("", "ab")

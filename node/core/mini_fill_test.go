@@ -144,7 +144,7 @@ func (w *miniFills) begin(names string, n int, m *mini) {
 	w.decide = func(Proposal) verdict { return verdict(w.rng.IntN(4)) }
 }
 
-// wipe takes a node's disk, if the rest bears it; its new store takes the old one's place.
+// wipe replaces a node's store with an empty one, if enough other copies remain.
 func (w *miniFills) wipe(m *mini) {
 	n := m.anyNode()
 	building := map[hashring.SID]bool{}

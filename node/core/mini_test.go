@@ -66,7 +66,7 @@ func TestMiniSim(t *testing.T) {
 	}
 }
 
-// The same seed tells the same story twice.
+// The same seed produces the same trace.
 func TestMiniSimReplays(t *testing.T) {
 	for seed := uint64(1); seed <= 30; seed++ {
 		a, errA := play(seed, false, true)
@@ -77,8 +77,7 @@ func TestMiniSimReplays(t *testing.T) {
 	}
 }
 
-// reached says what the random lives came across; a run that never gets somewhere
-// shows nothing about it.
+// reached counts the situations that the random runs covered.
 type reached struct {
 	Acked, Unknown, NotApplied, Reads, Siblings, Twice, Hints, Repairs, Crashes, Forwards, Gone, Fallback int
 }

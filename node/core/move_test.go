@@ -164,7 +164,7 @@ func TestASuccessorPullsTheHintsOfTheStoreBefore(t *testing.T) {
 	}
 }
 
-// Hints for the store before and for the one of now come in one pull, line after line.
+// One pull fetches the hints for both the replaced store and its successor.
 func TestAPullGoesOnIntoTheNextLine(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.crash(w.node("c"), false)

@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// moveStories are told in a world in which a, b and c own partition 0, and d and e nothing.
-// Each goes wrong with the bugs that it names.
+// moveStories run in a world in which a, b and c own partition 0, and d and e own nothing. Each fails with
+// the planted bugs that it lists.
 var moveStories = []struct {
 	name string
 	tell func(w *fillWorld)
@@ -90,7 +90,7 @@ func (w *fillWorld) place(kind hashring.PlaceKind, from, to string) {
 	}
 }
 
-// stays has a step refused until it is let go.
+// stays refuses a step until it is released.
 func (w *fillWorld) stays(before hashring.PlaceKind) {
 	w.decide = func(p Proposal) verdict {
 		if p.Place != nil && p.Place.Kind == before {
@@ -387,8 +387,8 @@ func onlyCopy(w *fillWorld) {
 	w.expect("one", w.show(w.get("b", "single", "one")), "v")
 }
 
-// onlyAway: the only copy is at a, whose place d has meanwhile. Nothing is said of its keys but
-// what was written since, to who allows a stand-in: as while a was down and had its place.
+// onlyAway: the only copy is at a, whose place d has taken. Only later writes are served, and only to
+// clients that allow a fallback, just as while a was down.
 func onlyAway(w *fillWorld) {
 	const strict, sloppy = "single", "loose"
 	w.edit(func(s *hashring.State) {

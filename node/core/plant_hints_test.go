@@ -21,7 +21,7 @@ func TestPlantedOrphans(t *testing.T) {
 	orphans(storyT{})
 }
 
-// Each breakage of E3's marks and drops falls to the random lives.
+// The random runs catch each planted bug in E3's marks and drops.
 func TestPlantedHints(t *testing.T) {
 	defer plant.Set(plant.None)
 	for _, b := range []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld, plant.MarkOldGeneration, plant.MarkNotRenewed} {

@@ -9,8 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// shows tries a small world with a planted bug and without it: it must go wrong with
-// the bug, and only then.
+// shows checks that a scenario fails with a planted bug and passes without it.
 func shows(t *testing.T, bug plant.Bug, wrong func(t *testing.T) bool) {
 	for _, b := range []plant.Bug{plant.None, bug} {
 		t.Run(fmt.Sprintf("%s/%v", bug, b != plant.None), func(t *testing.T) {

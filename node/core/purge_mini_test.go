@@ -122,7 +122,7 @@ func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 	return w, before, m.end()
 }
 
-// storm is a while in which most goes wrong.
+// storm runs a period with many faults.
 func (w *purgeWorld) storm(m *mini) {
 	for range w.rng.IntN(12) {
 		m.act()
@@ -143,7 +143,7 @@ func (w *purgeWorld) heal(m *mini) {
 	w.view("", everybody)
 }
 
-// calm is a while in which a round may get through, and something may come between.
+// calm runs a period with few faults, in which a round may complete.
 func (w *purgeWorld) calm(m *mini) {
 	r := w.rng
 	for range 5 + r.IntN(10) {

@@ -28,8 +28,7 @@ func TestPlantedPurgeLives(t *testing.T) {
 	plant.Set(plant.None)
 }
 
-// The other lines of the rounds are held by a test each, which fails without its line
-// and not with it.
+// Each of the other planted bugs in purge rounds makes one test fail.
 func TestPlantedPurge(t *testing.T) {
 	for bug, test := range map[plant.Bug]func(t testing.TB){
 		plant.PurgeSkipsHints:   purgeWaitsForHints,

@@ -279,8 +279,7 @@ func TestPurgeWalkAfterARestart(t *testing.T) {
 	}
 }
 
-// The ring state says it was applied before the word of it comes, or although the word
-// is that it was not: the walk goes by the state.
+// The walk follows the ring state, even if the proposal's result arrives later or says "not applied".
 func TestPurgeOfUnknownOutcome(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
 	w.put("a", "sloppy", "k", "v")
@@ -404,7 +403,7 @@ func reportsWaitForTheirSync(t testing.TB) {
 	}
 }
 
-// Who has heard of a newer ring than it knows answers under that one.
+// A store that has heard of a newer ring waits for it before answering.
 func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
 	b := w.node("b")

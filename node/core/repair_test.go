@@ -18,7 +18,7 @@ func repairState(names string, partitions int) *hashring.State {
 	return s
 }
 
-// newRepairWorld has the nodes of names on disks that fill has its way with first.
+// newRepairWorld starts the named nodes on disks that fill has prepared.
 func newRepairWorld(t testing.TB, names string, s *hashring.State, fill func(w *world)) *world {
 	w := emptyWorld(t, names, 1)
 	w.ring = hashring.NewRing(s)
@@ -89,7 +89,7 @@ func (w *world) converge(limit time.Duration) time.Duration {
 	return took
 }
 
-// checkTrees holds each known tree against the disk; nothing is on its way to it.
+// checkTrees compares each complete tree with the disk. No batch may be in flight.
 func (n *wnode) checkTrees(t testing.TB) {
 	t.Helper()
 	if n.core.durable != n.core.lastSeq {
@@ -261,7 +261,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 	}
 }
 
-// An end that dies takes nothing with it, and its exchange begins anew.
+// A crash on either side loses nothing, and the exchange restarts.
 func TestExchangeCrash(t *testing.T) {
 	for _, victim := range []string{"a", "c"} {
 		w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {

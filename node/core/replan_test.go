@@ -90,8 +90,7 @@ func TestAWriteBackIsPlannedAnew(t *testing.T) {
 	w.expect("b has it", w.has("b", "strict", "k"), "v2")
 }
 
-// A forward that an owner may have taken stays one when it is planned anew: nobody may say
-// not_applied of it any more (E16).
+// A forward that may have been applied never becomes not_applied by being planned again (E16).
 func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = cut(hold, "d", "a", MsgForward)

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Stories in which keys get more owners or fewer. TestMoveStories tells them.
+// Scenarios that change the number of owners. TestMoveStories runs them.
 
 func (w *fillWorld) mustApply(c hashring.Command) {
 	w.t.Helper()

@@ -51,7 +51,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	}
 }
 
-// Every kind of question is refused, each in its own words.
+// Every kind of request is refused, each with its own kind of reply.
 func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	object := w.put("a", "sloppy", "k", "v").Object
@@ -194,8 +194,7 @@ func TestStarting(t *testing.T) {
 	}
 }
 
-// D6: a store whose boot is not registered coordinates at once, and its own copy is
-// no owner's word: it counts for no write, answers no read, lists nothing.
+// D6: an unconfirmed store coordinates requests, but its own copy counts for no write, read or listing.
 func TestAnUnconfirmedStoreIsNoOwner(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.put("a", "strict", "k", "v", wOf(3))

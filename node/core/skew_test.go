@@ -48,7 +48,7 @@ func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
 	w.expect("an hour later", w.show(w.put("a", "lww", "k", "v2", having(far))), "applied")
 }
 
-// E9: a little ahead is what clocks are, and a refused write moves no clock.
+// E9: a small skew is accepted, and a refused write advances no clock.
 func TestHowFarAheadAStampMayBe(t *testing.T) {
 	for ms, want := range map[int64]string{0: "applied", 400: "applied", 700: "clock_skew not_applied"} {
 		w := skewWorld(t, "a")
@@ -98,7 +98,7 @@ func TestRepairIsNotRefusedForItsStamp(t *testing.T) {
 	w.expect("repaired", w.has("b", "lww", "k")+w.has("c", "lww", "k"), "farfar")
 }
 
-// Below the feature level nobody says what an older binary does not know.
+// Below the feature level, no store sends refusals that older builds do not understand.
 func TestClocksAreNotCheckedBelowTheLevel(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.node("a").skewMS = 10_000

@@ -11,8 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Short words for the scenarios: a request is made of options, and what comes back
-// is drawn as text.
+// Helpers for scenarios: requests are built from options, and replies are formatted as text.
 
 type opt func(*Request)
 
@@ -133,7 +132,7 @@ func (w *world) expect(what, got, want string) {
 	}
 }
 
-// cut drops (or holds) what fits: kinds of messages from some nodes to some.
+// cut drops or holds the messages that match the given kinds, senders and receivers.
 func cut(f fate, from, to string, kinds ...Kind) func(a, b *wnode, m *Message) fate {
 	return func(a, b *wnode, m *Message) fate {
 		if strings.Contains(from, a.name) && strings.Contains(to, b.name) && (len(kinds) == 0 || slices.Contains(kinds, m.Kind)) {
@@ -143,7 +142,7 @@ func cut(f fate, from, to string, kinds ...Kind) func(a, b *wnode, m *Message) f
 	}
 }
 
-// all of the filters, the first that does not deliver decides.
+// all combines filters. The first that does not deliver decides.
 func all(fs ...func(a, b *wnode, m *Message) fate) func(a, b *wnode, m *Message) fate {
 	return func(a, b *wnode, m *Message) fate {
 		for _, f := range fs {

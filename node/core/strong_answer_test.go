@@ -7,8 +7,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Every code of the machine, for every kind of outcome that it comes with: what a client
-// is told of a write, and of a read.
+// Every replica code and outcome maps to the right API reply, for writes and for reads.
 func TestStrongVerdicts(t *testing.T) {
 	w := newStrongWorld(t, "abc", 1)
 	w.active()
@@ -105,7 +104,7 @@ func TestStrongAnsweredOnce(t *testing.T) {
 	w.atRest()
 }
 
-// The same ring state in new memory moves nothing.
+// An equal copy of the ring state changes nothing.
 func TestStrongSameRingAgain(t *testing.T) {
 	w := newStrongWorld(t, "abc", 50)
 	w.active()

@@ -8,9 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// At rest two stores say one message to each other every so often, however many partitions
-// they share, and no partition calls its primary silent. Stores of older builds would not
-// understand it: below the feature level each partition speaks for itself.
+// Two idle stores exchange one message per interval, however many partitions they share, and no primary is
+// reported silent. Below the feature level each partition sends its own heartbeats.
 func TestStrongBeatsGoByPair(t *testing.T) {
 	const partitions, seconds = 60, 20
 	for _, level := range []uint16{hashring.FeatureMoves, hashring.FeatureMoves - 1} {

@@ -30,8 +30,8 @@ func (w *strongWorld) keyAwayFrom(name string) string {
 	return key
 }
 
-// A primary whose ring still has a former bucket of the name serves that one. Whoever has
-// forwarded a request for the present one does not take its word for it.
+// A primary with an old ring serves the earlier bucket of that name. The forwarder does not accept its
+// reply for the new bucket.
 func TestStrongBucketMadeAgain(t *testing.T) {
 	for _, what := range []string{"while the primary is deaf", "while it is under way"} {
 		t.Run(what, func(t *testing.T) {

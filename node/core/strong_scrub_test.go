@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A value that has changed by itself on one disk, whosever it is, is found by a scrub and
-// pulled anew; nobody else is disturbed (D5).
+// The scrub finds a silently changed value on any member and fetches it again, without disturbing the
+// others (D5).
 func TestStrongScrub(t *testing.T) {
 	for _, name := range []string{"primary", "follower"} {
 		t.Run(name, func(t *testing.T) {

@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Clients that are willing to wait for partitions without a majority hold few places and
-// little memory: those that have waited longest give way, whether the primary is gone or
-// only alone, and partitions that can serve go on.
+// Requests that wait for partitions without a majority hold bounded slots and memory. The oldest fail,
+// whether the primary is dead or isolated, and healthy partitions keep serving.
 func TestLongWaitsGiveWay(t *testing.T) {
 	for _, of := range []struct {
 		what        string

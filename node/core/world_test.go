@@ -29,7 +29,7 @@ type world struct {
 	seq   uint64
 	links map[[2]*wnode]time.Duration // last delivery, for the order
 
-	// fate decides over each message between two nodes; nil delivers.
+	// fate decides what happens to each message between two nodes; nil delivers all.
 	fate  func(from, to *wnode, m *Message) fate
 	held  []parcel
 	delay func() time.Duration // of one message or sync
@@ -409,7 +409,7 @@ func (w *world) ask(n *wnode, r *Request) *call {
 	return c
 }
 
-// one runs the next thing that happens up to limit; false: nothing does.
+// one runs the next event up to limit, and reports whether there was one.
 func (w *world) one(limit time.Duration) bool {
 	next, timer := limit+1, (*wnode)(nil)
 	for _, n := range w.nodes {
