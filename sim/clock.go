@@ -11,15 +11,15 @@ const epochMS = 1_700_000_000_000
 // clock models a machine's clocks. The monotonic clock runs at rate and stops while the machine is
 // suspended. The wall clock follows it at an offset that faults change.
 type clock struct {
-	rate    float64
-	true0   time.Duration // virtual time of the last change
-	mono0   time.Duration // monotonic time at true0
-	boot    time.Duration // monotonic time at virtual time 0
-	offMS   int64         // wall clock offset
-	aheadMS int64         // furthest that a wall clock reading has been ahead
-	halted  bool
-	stood   time.Duration // virtual time at which the last suspension ended
-	slept   time.Duration // total time suspended, which bootTime includes
+	rate      float64
+	true0     time.Duration // virtual time of the last change
+	mono0     time.Duration // monotonic time at true0
+	boot      time.Duration // monotonic time at virtual time 0
+	offMS     int64         // wall clock offset
+	aheadMS   int64         // furthest that a wall clock reading has been ahead
+	halted    bool
+	resumedAt time.Duration // virtual time at which the last suspension ended
+	slept     time.Duration // total time suspended, which bootTime includes
 }
 
 // newClock returns an accurate clock for a machine that booted ago before the run.
@@ -66,7 +66,7 @@ func (c *clock) setRate(now time.Duration, rate float64) {
 // setHalted stops or resumes the clocks, as suspending a machine does.
 func (c *clock) setHalted(now time.Duration, halted bool) {
 	if c.halted {
-		c.stood = now
+		c.resumedAt = now
 	}
 	c.slept = c.bootTime(now) - c.mono(now)
 	c.mono0, c.true0, c.halted = c.mono(now), now, halted

@@ -30,8 +30,8 @@ type farClock struct {
 func (n *node) clusterMS() int64 {
 	w := n.w
 	mono, truth := n.clock.mono(w.now).Milliseconds(), epochMS+w.now.Milliseconds()
-	var room [8]int64
-	clocks, right := append(room[:0], n.wall()), 0
+	var buf [8]int64
+	clocks, right := append(buf[:0], n.wall()), 0
 	for i, o := range w.nodes {
 		f := &n.far[i]
 		if o != n && (!f.known || w.now-f.at >= clockEvery) && o.running() && w.passes(o, n) {
@@ -50,7 +50,7 @@ func (n *node) clusterMS() int64 {
 		}
 	}
 	if 2*right <= len(clocks) {
-		w.misled = w.now
+		w.clocksWrong = w.now
 	}
 	return version.Median(clocks)
 }
@@ -64,7 +64,7 @@ func (t *truth) expiry(kt *keyTruth, c *call, o *version.Object, atMS int64) {
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
 		m := kt.mints[s.Dot]
-		if m == nil || m.by.ttl == 0 || m.by.deletes || m.born <= t.w.misled {
+		if m == nil || m.by.ttl == 0 || m.by.deletes || m.born <= t.w.clocksWrong {
 			continue
 		}
 		age, gone := t.w.now-m.born, s.Tombstone || s.ExpiryMS <= atMS

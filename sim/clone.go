@@ -12,7 +12,7 @@ var cloneFault = class{name: "clone", about: "a copy of a store starts instead o
 	f.nodes, f.For = some(r, d, 1), between(r, 5*time.Second, 30*time.Second)
 }, begin: func(w *World, f *Fault) {
 	n := w.nodes[f.nodes[0]]
-	if n.doubted || n.eng.boots == 0 {
+	if n.suspect || n.eng.boots == 0 {
 		return
 	}
 	n.kill(true)
@@ -30,7 +30,7 @@ var cloneFault = class{name: "clone", about: "a copy of a store starts instead o
 func (n *node) startCopy(copied *engine, store int) {
 	w := n.w
 	ring := w.auth.ringAt(w.auth.state.Version)
-	if st, known := ring.Store(n.sid); !known || n.doubted || n.original != nil || n.store != store || slices.Contains(copied.starts, st.Nonce) {
+	if st, known := ring.Store(n.sid); !known || n.suspect || n.original != nil || n.store != store || slices.Contains(copied.starts, st.Nonce) {
 		return
 	}
 	n.kill(true)

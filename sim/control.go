@@ -13,20 +13,20 @@ import (
 // authority models the Raft group. It commits ring commands while it has a quorum, and each node learns
 // the new states after a delay.
 type authority struct {
-	w       *World
-	state   *hashring.State
-	rings   map[uint64]*hashring.Ring
-	newest  *hashring.Ring
-	outage  int           // >0: no state is committed or distributed
-	moved   int           // number of epochs advanced by faults
-	late    []string      // buckets created during the run
-	staged  time.Duration // when an owner was last replaced or filled
-	leaders leaders
-	tame    bool               // failover controllers may only activate epochs
-	planned bool               // the planner has run
-	shaky   int                // >0: the leader may be lost when a stage of a move begins
-	gives   map[uint32]given   // by partition, for moves in the joint stage
-	purges  map[uint32]purgeOf // latest purge, by partition
+	w            *World
+	state        *hashring.State
+	rings        map[uint64]*hashring.Ring
+	newest       *hashring.Ring
+	outage       int           // >0: no state is committed or distributed
+	moved        int           // number of epochs advanced by faults
+	late         []string      // buckets created during the run
+	staged       time.Duration // when an owner was last replaced or filled
+	leaders      leaders
+	activateOnly bool                  // failover controllers may only activate epochs
+	planned      bool                  // the planner has run
+	leaderLoss   int                   // >0: the leader may be lost when a stage of a move begins
+	joints       map[uint32]jointStart // by partition, for moves in the joint stage
+	purges       map[uint32]purgeOf    // latest purge, by partition
 }
 
 // feature is the feature level of all nodes.
@@ -39,7 +39,7 @@ const (
 )
 
 func (a *authority) init(w *World) {
-	a.w, a.rings, a.purges, a.gives = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}, map[uint32]given{}
+	a.w, a.rings, a.purges, a.joints = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}, map[uint32]jointStart{}
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
 	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: feature}})
@@ -125,7 +125,7 @@ func (a *authority) ringAt(version uint64) *hashring.Ring {
 
 // serves reports whether the group has a quorum and n can reach it.
 func (a *authority) serves(n *node) bool {
-	if a.outage > 0 || n.deaf > 0 {
+	if a.outage > 0 || n.ringBlocked > 0 {
 		return false
 	}
 	return a.reachable(n)
@@ -133,7 +133,7 @@ func (a *authority) serves(n *node) bool {
 
 // reachable is like serves, for a machine that runs only its control plane.
 func (a *authority) reachable(n *node) bool {
-	if a.outage > 0 || n.deaf > 0 || n.gone || n.paused > 0 {
+	if a.outage > 0 || n.ringBlocked > 0 || n.gone || n.paused > 0 {
 		return false
 	}
 	reached := 1
@@ -248,7 +248,7 @@ func (n *node) register(st *hashring.Store) {
 			n.kill(false)
 			return
 		}
-		n.doubt("rolled back")
+		n.markSuspect("rolled back")
 	default:
 		if err := a.apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration(), Expects: st.Boot, ExpectsNonce: st.Nonce}}); err != nil {
 			w.violate(Violation{Check: "authority", Kind: "REGISTER", Detail: n.name + ": " + err.Error()})
@@ -338,8 +338,8 @@ func (n *node) gossip() {
 		changed = changed || !known || old != alive
 	}
 	if changed {
-		if w.telling() {
-			w.note("%s sees alive: %s", n.name, w.drawView(next))
+		if w.logging() {
+			w.note("%s sees alive: %s", n.name, w.formatView(next))
 		}
 		v.alive = next
 		n.tell(core.Event{View: &core.View{Alive: next}})

@@ -12,11 +12,11 @@ import (
 func (n *node) flip(r *rand.Rand) {
 	w := n.w
 	for _, o := range w.nodes {
-		if o.doubted || o.original != nil || o.eng.damaged() > 0 {
+		if o.suspect || o.original != nil || o.eng.damaged() > 0 {
 			return
 		}
 	}
-	if w.auth.whole() != "" {
+	if w.auth.unsettled() != "" {
 		return
 	}
 	p := r.IntN(len(n.eng.parts))
@@ -109,7 +109,7 @@ func (k recordKey) compare(o recordKey) int {
 
 // damaged counts the rows that fail their checksums, mismatch their leaf rows or have drifted.
 func (e *engine) damaged() (n int) {
-	if e.ill {
+	if e.irreparable {
 		n++
 	}
 	if e.drift.live() {

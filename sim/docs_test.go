@@ -38,8 +38,8 @@ func TestDocsNameEverything(t *testing.T) {
 	for _, b := range slices.Concat(plant.All(), plant.StrongTold()) {
 		want("planted bug", "| `"+string(b)+"` |")
 	}
-	for i := range stories {
-		if st := &stories[i]; !strings.HasPrefix(st.name, "F") && len(st.bugs) == 0 {
+	for i := range scripted {
+		if st := &scripted[i]; !strings.HasPrefix(st.name, "F") && len(st.bugs) == 0 {
 			want("script", st.name)
 		}
 	}

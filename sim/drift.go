@@ -77,7 +77,7 @@ func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 		n.kill(true)
 		w.do(between(r, 10*time.Millisecond, time.Second), n.start)
 	}
-	w.note("%s: %q of strong p%d silently becomes %s", n.name, key, p, drawValue(d.wrong))
+	w.note("%s: %q of strong p%d silently becomes %s", n.name, key, p, formatValue(d.wrong))
 	w.probe.hit(pDrifted)
 	values := rows.values()
 	if d.sums {
@@ -184,12 +184,12 @@ func (t *strongTruth) excused(c *call, v *strong.Value) bool {
 }
 
 // hiddenDrift reports whether a store has wrong values and a sum that matches them.
-func (t *strongTruth) unsound(p uint32) bool {
+func (t *strongTruth) hiddenDrift(p uint32) bool {
 	return slices.ContainsFunc(t.drifted, func(d *drift) bool { return d.p == p && d.sums && d.live() })
 }
 
 // driftDetected records that n has marked its values as diverged.
-func (t *strongTruth) foundOut(n *node, p uint32) {
+func (t *strongTruth) driftDetected(n *node, p uint32) {
 	for _, d := range t.drifted {
 		if d.n == n && d.p == p && d.found == 0 && d.live() {
 			d.found = t.w.now

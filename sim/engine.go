@@ -14,14 +14,14 @@ import (
 
 // engine holds a store's durable rows. Unsynced batches wait in the shards and may be lost in a crash.
 type engine struct {
-	parts  []rows
-	bound  version.HLC   // greatest durable clock bound of all shards (E9)
-	boots  uint64        // durable boot count (D6)
-	starts []uint64      // nonces of its starts
-	ring   uint64        // version of the last saved ring state
-	ill    bool          // irreparable damage was found: the store will be set aside (D4)
-	since  time.Duration // when it was formatted or rolled back
-	drift  *drift        // its most recent drift
+	parts       []rows
+	bound       version.HLC   // greatest durable clock bound of all shards (E9)
+	boots       uint64        // durable boot count (D6)
+	starts      []uint64      // nonces of its starts
+	ring        uint64        // version of the last saved ring state
+	irreparable bool          // irreparable damage was found: the store will be set aside (D4)
+	since       time.Duration // when it was formatted or rolled back
+	drift       *drift        // its most recent drift
 }
 
 // rows holds one partition's data.

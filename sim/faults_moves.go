@@ -15,7 +15,7 @@ var moveFaults = []class{
 		f.For, f.X = lasting(r, 20*time.Second, time.Minute), float64(1+r.IntN(10))
 	}, begin: func(w *World, f *Fault) {
 		r := f.rand()
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		var again func()
 		again = func() {
 			w.auth.movePlace(r, uint32(r.IntN(w.draw.Partitions)))
@@ -26,7 +26,7 @@ var moveFaults = []class{
 	{name: "rebalance", about: "idle stores get their share of places; usually a store is also drained and later returns", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 30*time.Second, 2*time.Minute), float64(r.IntN(4))
 	}, begin: func(w *World, f *Fault) {
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		if n := w.nodes[f.nodes[0]]; f.X > 0 {
 			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
 			f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
@@ -36,7 +36,7 @@ var moveFaults = []class{
 	{name: "replicas", about: "the number of replicas goes up or down", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
 	}, begin: func(w *World, f *Fault) {
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		if f.X < survivingSet && w.draw.Strong.On && w.damaged() { // the rule of canLoseStrong, when the damage comes first
 			return
 		}
@@ -48,7 +48,7 @@ var moveFaults = []class{
 	{name: "resize", about: "an eventual bucket's n changes, even during an earlier change", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.For = lasting(r, 30*time.Second, 2*time.Minute)
 	}, begin: func(w *World, f *Fault) {
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		r, s := f.rand(), w.auth.state
 		names, n := slices.Sorted(maps.Keys(s.Buckets)), 1+r.IntN(s.Replicas)
 		name := names[r.IntN(len(names))]
@@ -59,7 +59,7 @@ var moveFaults = []class{
 	{name: "remove", about: "a store is removed, with or without draining, and its machine joins with a new store", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), between(r, 30*time.Second, 2*time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		n := w.nodes[f.nodes[0]]
 		if f.X > 0 {
 			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
@@ -71,7 +71,7 @@ var moveFaults = []class{
 	{name: "silent", about: "a machine is down or cut off until others take its places, then returns with its data", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1), between(r, 10*time.Second, 2*time.Minute), float64(r.IntN(2))
 	}, begin: func(w *World, f *Fault) {
-		w.auth.shaken(f)
+		w.auth.loseLeaders(f)
 		n := w.nodes[f.nodes[0]]
 		if f.X == 0 {
 			n.kill(true)
@@ -84,17 +84,17 @@ var moveFaults = []class{
 }
 
 // loseLeaders enables maybeLoseLeader for the duration of f.
-func (a *authority) shaken(f *Fault) {
-	a.shaky++
-	f.undone(func() { a.shaky-- })
+func (a *authority) loseLeaders(f *Fault) {
+	a.leaderLoss++
+	f.undone(func() { a.leaderLoss-- })
 }
 
 // maybeLoseLeader sometimes deposes the Raft leader. It is called when a stage of a move begins.
-func (a *authority) shake() {
-	if a.shaky == 0 || a.w.ctlRand.IntN(5) > 0 {
+func (a *authority) maybeLoseLeader() {
+	if a.leaderLoss == 0 || a.w.ctlRand.IntN(5) > 0 {
 		return
 	}
-	a.w.probe.hit(pShaken)
+	a.w.probe.hit(pLeaderLostInMove)
 	a.depose()
 	a.outage++
 	a.w.do(between(a.w.ctlRand, 0, 5*time.Second), func() { a.outage-- })

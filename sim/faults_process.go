@@ -115,7 +115,7 @@ var processFaults = []class{
 		f.undone(func() {
 			w.load.boost /= f.X
 			for _, i := range f.nodes {
-				w.nodes[i].slow, w.nodes[i].calm = 1, w.now
+				w.nodes[i].slow, w.nodes[i].overloadEnd = 1, w.now
 			}
 		})
 	}},
@@ -226,8 +226,8 @@ var otherFaults = []class{
 	}, begin: func(w *World, f *Fault) {
 		for _, i := range f.nodes {
 			n := w.nodes[i]
-			n.deaf++
-			f.undone(func() { n.deaf-- })
+			n.ringBlocked++
+			f.undone(func() { n.ringBlocked-- })
 		}
 	}},
 	{name: "buckets", about: "buckets are created and changed during the run", draw: func(f *Fault, r *rand.Rand, d *Draw) {
@@ -280,13 +280,13 @@ var otherFaults = []class{
 func (n *node) rollBack(image *engine, store int) {
 	w := n.w
 	st, known := w.auth.ringAt(w.auth.state.Version).Store(n.sid)
-	if !known || n.doubted || n.store != store || slices.Contains(image.starts, st.Nonce) || !w.canLose(n) || !n.startKnown(st.Nonce) {
+	if !known || n.suspect || n.store != store || slices.Contains(image.starts, st.Nonce) || !w.canLose(n) || !n.startKnown(st.Nonce) {
 		return
 	}
 	n.kill(true)
 	w.note("%s is rolled back to boot %d", n.name, image.boots)
 	w.truth.lost(n, n.eng)
-	n.eng, n.back, image.since = image, true, w.now
+	n.eng, n.rolledBack, image.since = image, true, w.now
 	clear(w.truth.acked[n.idx])
 	w.truth.durable("rollback")
 	n.start()

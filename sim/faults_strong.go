@@ -117,7 +117,7 @@ func (a *authority) movePrimary(r *rand.Rand, p uint32) {
 func (a *authority) reconfigure(r *rand.Rand, p uint32) {
 	part := &a.state.Partitions[p]
 	c := part.Strong
-	if c == nil || a.outage > 0 || a.w.strong.unsound(p) {
+	if c == nil || a.outage > 0 || a.w.strong.hiddenDrift(p) {
 		return
 	}
 	step := hashring.StrongChange{Partition: p, Epoch: c.Epoch, Primary: part.Primary}
@@ -152,7 +152,7 @@ func (a *authority) otherSet(r *rand.Rand, c *hashring.StrongConfig) (out []hash
 	for _, i := range r.Perm(len(a.w.nodes)) {
 		n := a.w.nodes[i]
 		st, ok := a.ringAt(a.state.Version).Store(n.sid)
-		if ok && st.State == hashring.StoreUp && !n.doubted && !n.back && n.original == nil && n.eng.damaged() == 0 && len(out) < size {
+		if ok && st.State == hashring.StoreUp && !n.suspect && !n.rolledBack && n.original == nil && n.eng.damaged() == 0 && len(out) < size {
 			out = append(out, n.sid)
 		}
 	}
@@ -178,7 +178,7 @@ func (w *World) canLoseStrong(n *node) bool {
 		for _, set := range c.Sets {
 			living := 0
 			for _, sid := range set {
-				if o := w.holder(sid); o != nil && o != n && !o.doubted && !o.back {
+				if o := w.holder(sid); o != nil && o != n && !o.suspect && !o.rolledBack {
 					living++
 				}
 			}
@@ -190,7 +190,7 @@ func (w *World) canLoseStrong(n *node) bool {
 	return true
 }
 
-func (a *authority) drawConfig(p uint32) string {
+func (a *authority) formatConfig(p uint32) string {
 	part := &a.state.Partitions[p]
 	c := part.Strong
 	var sets []string

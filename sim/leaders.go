@@ -27,18 +27,18 @@ type leaders struct {
 }
 
 const (
-	judgeEvery  = 500 * time.Millisecond // interval between periodic evaluations
-	electMost   = 2 * time.Second        // longest time without a leader
-	lingerMost  = 2 * time.Second        // longest time until a leader learns that it was deposed
-	judgeGather = 3 * time.Millisecond
+	evaluateEvery = 500 * time.Millisecond // interval between periodic evaluations
+	electMost     = 2 * time.Second        // longest time without a leader
+	lingerMost    = 2 * time.Second        // longest time until a leader learns that it was deposed
+	evaluateDelay = 3 * time.Millisecond
 )
 
 // lead schedules periodic elections and evaluations.
 func (a *authority) lead() {
-	a.w.do(between(a.w.ctlRand, judgeEvery/2, judgeEvery), func() {
+	a.w.do(between(a.w.ctlRand, evaluateEvery/2, evaluateEvery), func() {
 		a.elect()
 		for _, l := range []*leadership{a.leaders.now, a.leaders.old} {
-			a.looks(l)
+			a.evaluate(l)
 		}
 		a.lead()
 	})
@@ -82,12 +82,12 @@ func (a *authority) depose() {
 }
 
 // sendReports delivers a shard's reports to the node that n believes is the leader.
-func (n *node) said(words []strong.Word) {
+func (n *node) sendReports(words []strong.Word) {
 	w, a := n.w, &n.w.auth
 	if len(words) == 0 {
 		return
 	}
-	if w.telling() {
+	if w.logging() {
 		for i := range words {
 			word := &words[i]
 			w.note("%s reports on p%d: %v in epoch %d, log ends at %v", n.name, word.Partition, word.Kind, word.Epoch, word.Last)
@@ -109,13 +109,13 @@ func (n *node) said(words []strong.Word) {
 		}
 		if !l.turn {
 			l.turn = true
-			w.do(between(w.ctlRand, judgeGather, 3*judgeGather), func() { a.looks(l) })
+			w.do(between(w.ctlRand, evaluateDelay, 3*evaluateDelay), func() { a.evaluate(l) })
 		}
 	})
 }
 
 // evaluate asks l's failover controller for changes and proposes them.
-func (a *authority) looks(l *leadership) {
+func (a *authority) evaluate(l *leadership) {
 	if l == nil || l != a.leaders.now && l != a.leaders.old { // it has learned that it was deposed
 		return
 	}
@@ -130,26 +130,26 @@ func (a *authority) looks(l *leadership) {
 	}
 	alive := func(sid hashring.SID) bool { return sid == l.n.sid || l.n.view.alive[sid] }
 	changes := l.judge.Changes(w.now-l.began, st, alive)
-	if a.tame { // the scenario makes all other changes
+	if a.activateOnly { // the scenario makes all other changes
 		changes = slices.DeleteFunc(changes, func(c hashring.StrongChange) bool { return c.Kind != hashring.StrongActivate })
 	}
 	if next := l.judge.Next(); next > 0 && !l.turn {
 		l.turn = true
-		w.do(max(next-(w.now-l.began), judgeGather), func() { a.looks(l) })
+		w.do(max(next-(w.now-l.began), evaluateDelay), func() { a.evaluate(l) })
 	}
 	if len(changes) == 0 {
 		return
 	}
-	w.do(between(w.ctlRand, time.Millisecond, 40*time.Millisecond), func() { a.judged(l, changes) })
+	w.do(between(w.ctlRand, time.Millisecond, 40*time.Millisecond), func() { a.commitChanges(l, changes) })
 }
 
 // commitChanges commits the changes if the leader has a quorum, or had one when it logged them.
-func (a *authority) judged(l *leadership, changes []hashring.StrongChange) {
+func (a *authority) commitChanges(l *leadership, changes []hashring.StrongChange) {
 	if a.outage > 0 || l.frozen != nil && a.w.ctlRand.IntN(2) == 0 {
 		a.w.probe.hit(pChangeLost)
 		return
 	}
-	a.w.probe.hitIf(l.frozen != nil, pTwoJudges)
+	a.w.probe.hitIf(l.frozen != nil, pTwoControllers)
 	a.change(changes)
 }
 
@@ -172,8 +172,8 @@ func (a *authority) change(changes []hashring.StrongChange) {
 		if a.state.Partitions[c.Partition].Strong == before.Partitions[c.Partition].Strong {
 			continue // its epoch was stale
 		}
-		if a.w.telling() {
-			a.w.note("p%d: %s at epoch %d: %s", c.Partition, c.Kind, c.Epoch, a.drawConfig(c.Partition))
+		if a.w.logging() {
+			a.w.note("p%d: %s at epoch %d: %s", c.Partition, c.Kind, c.Epoch, a.formatConfig(c.Partition))
 		}
 		switch c.Kind {
 		case hashring.StrongPrimary:

@@ -164,14 +164,14 @@ func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now, token: with}
 	if ok && len(req.Key) > 0 {
 		c.key = w.truth.key(b, req.Key, ring.PartitionOf(hashring.Hash(req.Bucket, req.Key)))
-		l.open1(w, c, b, ring)
+		l.openOp(w, c, b, ring)
 	}
 	l.send(w, c)
 	return c
 }
 
 // openOp records a single-key operation before it is sent.
-func (l *load) open1(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
+func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
 	req, kt, n := c.req, c.key, c.node
 	owners := ring.Counted(b, kt.partition)
 	rq, wq := ring.Quorum(kt.partition, owners)
@@ -271,7 +271,7 @@ func level(need, owners int, strict bool) check.Level {
 }
 
 // patience is how long a client waits beyond the request's deadline.
-const patience = 500 * time.Millisecond
+const replyGrace = 500 * time.Millisecond
 
 // send hands the request to the node's process. It may be lost on the way.
 func (l *load) send(w *World, c *call) {
@@ -283,14 +283,14 @@ func (l *load) send(w *World, c *call) {
 	c.tries++
 	n := c.node
 	c.ring = n.ring
-	if w.telling() {
-		w.note("client %d asks %s: %s", c.client.id, n.name, drawRequest(c))
+	if w.logging() {
+		w.note("client %d asks %s: %s", c.client.id, n.name, formatRequest(c))
 	}
 	wait := c.req.Timeout
 	if wait == 0 {
 		wait = core.DefaultDeadline
 	}
-	w.after(wait+patience, event{kind: evGiveUp, p: c})
+	w.after(wait+replyGrace, event{kind: evGiveUp, p: c})
 	if !n.up {
 		w.after(time.Millisecond, event{kind: evAnswer, p: c})
 		return
@@ -321,8 +321,8 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 			break
 		}
 	}
-	if w.telling() {
-		w.note("%s answers client %d: %s", n.name, c.client.id, drawReply(c, r, r.AtMS))
+	if w.logging() {
+		w.note("%s answers client %d: %s", n.name, c.client.id, formatReply(c, r, r.AtMS))
 	}
 	w.probe.reply(w, c, r)
 	if c.reply != nil {
@@ -395,8 +395,8 @@ func (l *load) giveUp(w *World, c *call) {
 // overdue reports a missed deadline, unless the node was recently slow, paused or stalled.
 func (l *load) overdue(w *World, c *call) {
 	n := c.node
-	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.calm < 10*time.Second && n.calm > 0 || w.now-n.woke < 2*patience+c.req.Timeout+core.DefaultDeadline || n.disk.stalled > c.began {
+	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+core.DefaultDeadline || n.disk.stalled > c.began {
 		return
 	}
-	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, drawRequest(c), c.began)})
+	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, formatRequest(c), c.began)})
 }

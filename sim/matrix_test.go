@@ -25,8 +25,8 @@ func TestMatrix(t *testing.T) {
 	planted := slices.DeleteFunc(slices.Concat(plant.All(), plant.Core(), plant.Strong()), func(b plant.Bug) bool { return !bugs.MatchString(string(b)) })
 	defer plant.Set(plant.None)
 	seen := map[plant.Bug][]string{}
-	for i := range stories {
-		st := &stories[i]
+	for i := range scripted {
+		st := &scripted[i]
 		if !names.MatchString(st.name) {
 			continue
 		}

@@ -138,8 +138,8 @@ func TestConnections(t *testing.T) {
 		cut  time.Duration
 		want string
 	}{{time.Second, "applied"}, {10 * time.Second, "applied"}} {
-		var story strings.Builder
-		s := newScript(quiet(), Options{Story: &story})
+		var scenario strings.Builder
+		s := newScript(quiet(), Options{Story: &scenario})
 		s.w.cutLink(s.a, s.b, 1)
 		call := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(core.All), within(30*time.Second))
 		s.run(c.cut)
@@ -149,8 +149,8 @@ func TestConnections(t *testing.T) {
 		if f := s.finding(); f != "" {
 			t.Errorf("cut for %v: %s", c.cut, f)
 		}
-		told := strings.Contains(story.String(), s.a.name+" loses its connection to "+s.b.name) &&
-			strings.Contains(story.String(), s.b.name+" loses its connection to "+s.a.name)
+		told := strings.Contains(scenario.String(), s.a.name+" loses its connection to "+s.b.name) &&
+			strings.Contains(scenario.String(), s.b.name+" loses its connection to "+s.a.name)
 		if want := c.cut > silentAfter; told != want {
 			t.Errorf("cut for %v: both ends told is %v", c.cut, told)
 		}
@@ -208,7 +208,7 @@ func TestScenarioList(t *testing.T) {
 			t.Errorf("%s stands there twice", sc.ID)
 		}
 		known[sc.ID] = true
-		told := slices.ContainsFunc(stories, func(st story) bool { return slices.Contains(strings.Fields(st.name), sc.ID) })
+		told := slices.ContainsFunc(scripted, func(st scenario) bool { return slices.Contains(strings.Fields(st.name), sc.ID) })
 		if reachable := sc.Later == ""; reachable != (len(sc.needs) > 0) || reachable && !told {
 			t.Errorf("%s: later %q, %d probes, a script %v", sc.ID, sc.Later, len(sc.needs), told)
 		}

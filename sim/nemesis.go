@@ -147,8 +147,8 @@ func (f *Fault) undone(do func()) { f.undo = append(f.undo, do) }
 // heal ends all faults and undoes their remaining effects.
 func (w *World) heal() {
 	w.note("HEAL")
-	for _, f := range w.storm.faults {
-		w.storm.end(w, f)
+	for _, f := range w.nemesis.faults {
+		w.nemesis.end(w, f)
 	}
 	w.wire = wireFaults{}
 	w.load.boost, w.load.requestLost, w.load.replyLost, w.load.hasty = 1, 0, 0, false
@@ -160,7 +160,7 @@ func (w *World) heal() {
 			n.clock.setHalted(w.now, false)
 		}
 		n.clock.setRate(w.now, 1)
-		n.slow, n.tiny, n.disk.stalled, n.disk.eio, n.disk.lateWord = 1, false, 0, false, 0
+		n.slow, n.tiny, n.disk.stalled, n.disk.eio, n.disk.noticeDelay = 1, false, 0, false, 0
 		n.view.lies = nil
 		n.start()
 	}

@@ -28,7 +28,7 @@ const (
 )
 
 // packet is an encoded message in flight.
-type parcel struct {
+type packet struct {
 	from  hashring.SID
 	pair  *pair
 	epoch uint32 // the connection's epoch; 0: the packet outlives the connection
@@ -90,10 +90,10 @@ func (w *World) send(n *node, m *core.Message) {
 	if w.onSend != nil {
 		switch w.onSend(n, to, m) {
 		case drop:
-			w.note("%s -> %s %s lost%s", n.name, to.name, m.Kind, drawStrong(m))
+			w.note("%s -> %s %s lost%s", n.name, to.name, m.Kind, formatStrong(m))
 			return
 		case hold:
-			w.note("%s -> %s %s held%s", n.name, to.name, m.Kind, drawStrong(m))
+			w.note("%s -> %s %s held%s", n.name, to.name, m.Kind, formatStrong(m))
 			return
 		}
 	}
@@ -102,8 +102,8 @@ func (w *World) send(n *node, m *core.Message) {
 	}
 	w.buf = wire.AppendMessage(w.buf[:0], m)
 	b := append(make([]byte, 0, len(w.buf)), w.buf...)
-	if w.telling() {
-		w.note("%s -> %s %s p%d #%x %v%s", n.name, to.name, m.Kind, m.Partition, m.ID&0xffff, m.Reason, drawObject(m.Object)+drawStrong(m))
+	if w.logging() {
+		w.note("%s -> %s %s p%d #%x %v%s", n.name, to.name, m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatObject(m.Object)+formatStrong(m))
 	}
 	p := w.link(n, to)
 	d := p.dir(n)
@@ -143,20 +143,20 @@ func (w *World) carry(p *pair, d int, b []byte) {
 		}
 		if chance(r, f.dup[i]) && !once(b) {
 			w.probe.hit(pMessageTwice)
-			w.queue.put(event{at: at + between(r, 0, 200*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, epoch, b}})
+			w.queue.put(event{at: at + between(r, 0, 200*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, epoch, b}})
 		}
 		if chance(r, f.ghost[i]) && !once(b) {
 			w.probe.hit(pGhost)
-			w.queue.put(event{at: at + between(r, 0, time.Minute), kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, 0, b}})
+			w.queue.put(event{at: at + between(r, 0, time.Minute), kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, 0, b}})
 		}
 		if chance(r, f.reorder[i]) { // later messages may overtake it
 			w.probe.hit(pMessageReordered)
-			w.queue.put(event{at: at + between(r, 0, 500*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, 0, b}})
+			w.queue.put(event{at: at + between(r, 0, 500*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, 0, b}})
 			return
 		}
 	}
 	p.last[d] = at
-	w.queue.put(event{at: at, kind: evArrive, n: to, inc: to.inc, p: &parcel{from.sid, p, epoch, b}})
+	w.queue.put(event{at: at, kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, epoch, b}})
 }
 
 // once reports whether a message must not be duplicated. Only forwards are not idempotent. TCP does not
@@ -164,7 +164,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 func once(b []byte) bool { return core.Kind(b[1]) == core.MsgForward }
 
 // arrive delivers a message to n, unless its connection broke in the meantime.
-func (w *World) arrive(n *node, c *parcel) {
+func (w *World) arrive(n *node, c *packet) {
 	if !n.up || c.epoch != 0 && c.epoch != c.pair.epoch && (w.wire.late == 0 || w.netRand.IntN(2) == 0) {
 		return
 	}

@@ -25,39 +25,39 @@ type node struct {
 	far      []farClock // peers' clocks, by node index
 	shards   []*shard
 
-	inc     uint32                      // incarnation; changes when a process starts or exits
-	gone    bool                        // the machine never returns
-	nonce   uint64                      // of this start
-	back    bool                        // the store is an older image
-	seen    map[hashring.SID]introduced // the latest start that each peer has announced
-	up      bool
-	doubted bool // the store is damaged or rolled back, and waits to be set aside (D6)
-	paused  int
-	stopped time.Duration // when it was last paused
-	busy    time.Duration // the CPU is busy until this time
-	slow    float64       // CPU cost multiplier
-	tiny    bool          // one event per step, one batch per commit
-	calls   []*call       // client calls that this process has not answered
+	inc        uint32                      // incarnation; changes when a process starts or exits
+	gone       bool                        // the machine never returns
+	nonce      uint64                      // of this start
+	rolledBack bool                        // the store is an older image
+	seen       map[hashring.SID]introduced // the latest start that each peer has announced
+	up         bool
+	suspect    bool // the store is damaged or rolled back, and waits to be set aside (D6)
+	paused     int
+	stopped    time.Duration // when it was last paused
+	busy       time.Duration // the CPU is busy until this time
+	slow       float64       // CPU cost multiplier
+	tiny       bool          // one event per step, one batch per commit
+	calls      []*call       // client calls that this process has not answered
 
-	ring       *hashring.Ring
-	deaf       int // >0: cut off from the ring authority
-	confirmed  bool
-	registered bool // this start is registered
-	view       viewOf
-	disk       diskFaults
-	lastDown   time.Duration
-	calm       time.Duration // when the last overload ended
-	lagged     time.Duration // when the last long step ended
-	born       time.Duration // when the process started
-	woke       time.Duration // when the process last started or resumed
+	ring        *hashring.Ring
+	ringBlocked int // >0: cut off from the ring authority
+	confirmed   bool
+	registered  bool // this start is registered
+	view        viewOf
+	disk        diskFaults
+	lastDown    time.Duration
+	overloadEnd time.Duration // when the last overload ended
+	lagged      time.Duration // when the last long step ended
+	born        time.Duration // when the process started
+	woke        time.Duration // when the process last started or resumed
 }
 
 // diskFaults holds the active faults of a disk.
 type diskFaults struct {
-	stalled  time.Duration // no commit completes before this time
-	eio      bool          // the next sync fails
-	full     int           // >0: below the reserve
-	lateWord time.Duration // longest delay until the process learns of a completed commit
+	stalled     time.Duration // no commit completes before this time
+	eio         bool          // the next sync fails
+	full        int           // >0: below the reserve
+	noticeDelay time.Duration // longest delay until the process learns of a completed commit
 }
 
 func (w *World) newNode(i int) *node {
@@ -80,7 +80,7 @@ const manyHints = 50
 // start runs a new process on the node's disk.
 func (n *node) start() {
 	w := n.w
-	if n.up || n.doubted || n.gone {
+	if n.up || n.suspect || n.gone {
 		return
 	}
 	n.inc++
@@ -201,7 +201,7 @@ func (n *node) pause(suspend bool) {
 	if suspend && n.paused == 1 {
 		n.clock.setHalted(n.w.now, true)
 	}
-	n.roads()
+	n.linksChanged()
 }
 
 func (n *node) resume() {
@@ -215,9 +215,9 @@ func (n *node) resume() {
 		return
 	}
 	n.w.note("%s resumes", n.name)
-	n.w.probe.wentOn(n)
+	n.w.probe.resumed(n)
 	n.woke = n.w.now
-	n.roads()
+	n.linksChanged()
 	n.later(evGossip, between(n.w.ctlRand, 0, time.Second))
 	if !n.registered {
 		n.later(evBoot, bootPoll)
@@ -235,7 +235,7 @@ func (n *node) resume() {
 	}
 }
 
-func (n *node) roads() {
+func (n *node) linksChanged() {
 	for _, o := range n.w.nodes {
 		if o != n {
 			n.w.changed(n.w.link(n, o))

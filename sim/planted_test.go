@@ -13,8 +13,8 @@ import (
 func TestPlantedBugsFallToTheirScenarios(t *testing.T) {
 	defer plant.Set(plant.None)
 	told := map[plant.Bug]bool{}
-	for i := range stories {
-		st := &stories[i]
+	for i := range scripted {
+		st := &scripted[i]
 		for _, b := range st.bugs {
 			told[b] = true
 			t.Run(string(b), func(t *testing.T) {

@@ -81,7 +81,7 @@ const (
 	pSparse
 	pTinyBatches
 	pHasty
-	pLateWord
+	pLateNotice
 	pCloned
 	pLateForward
 	pReplaced
@@ -104,7 +104,7 @@ const (
 	pOldExchange
 	pExchangeBusy
 	pGuarded
-	pMended
+	pRepaired
 	pFilledAfterPurge
 	pReadMidPurge
 	pLeafRot
@@ -124,7 +124,7 @@ const (
 	pStrongInOutage
 	pLocked
 	pLeaderChange
-	pTwoJudges
+	pTwoControllers
 	pChangeLost
 	pChangeStale
 	pChangeRefused
@@ -156,7 +156,7 @@ const (
 	pReturned
 	pDropped
 	pDrained
-	pShaken
+	pLeaderLostInMove
 	pGrown
 	pShortened
 	pResized
@@ -183,12 +183,12 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 
 // probes counts how often a run hit each probe.
 type probes struct {
-	n       [probeCount]uint64
-	lastAck time.Duration
-	stood   map[*node]map[uint32]int // fallback mints by node and partition: 1 minted, 2 handed off since
+	n             [probeCount]uint64
+	lastAck       time.Duration
+	fallbackMints map[*node]map[uint32]int // fallback mints by node and partition: 1 minted, 2 handed off since
 }
 
-func (p *probes) init() { p.stood = map[*node]map[uint32]int{} }
+func (p *probes) init() { p.fallbackMints = map[*node]map[uint32]int{} }
 
 func (p *probes) hit(x probe) { p.n[x]++ }
 
@@ -211,11 +211,11 @@ func (p *probes) minted(w *World, a *attempt, m *mint, o *version.Object, owner 
 	}
 	if !owner {
 		p.hit(pFallbackMint)
-		if p.stood[n] == nil {
-			p.stood[n] = map[uint32]int{}
+		if p.fallbackMints[n] == nil {
+			p.fallbackMints[n] = map[uint32]int{}
 		}
-		p.hitIf(p.stood[n][kt.partition] == 2, pFallbackMintsAgain)
-		p.stood[n][kt.partition] = 1
+		p.hitIf(p.fallbackMints[n][kt.partition] == 2, pFallbackMintsAgain)
+		p.fallbackMints[n][kt.partition] = 1
 		p.hitIf(a.deletes, pTombstoneHint)
 	}
 	if a.has && len(kt.open) > 1 {
@@ -226,8 +226,8 @@ func (p *probes) minted(w *World, a *attempt, m *mint, o *version.Object, owner 
 // handedOff records that n dropped hints of a partition.
 func (p *probes) handedOff(n *node, partition uint32) {
 	p.hit(pHintsHandedOff)
-	if p.stood[n] != nil && p.stood[n][partition] == 1 {
-		p.stood[n][partition] = 2
+	if p.fallbackMints[n] != nil && p.fallbackMints[n][partition] == 1 {
+		p.fallbackMints[n][partition] = 2
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 const longPause = 27 * time.Second
 
 // resumed updates the probes for a resumed process, which may wrongly believe it is a primary.
-func (p *probes) wentOn(n *node) {
+func (p *probes) resumed(n *node) {
 	p.hitIf(n.w.now-n.stopped > longPause, pLongPause)
 	if n.ring == nil {
 		return

@@ -38,7 +38,7 @@ func (w *World) play() {
 		n.start()
 	}
 	w.load.start(w)
-	w.storm.plan(w)
+	w.nemesis.plan(w)
 	w.runUntil(w.opt.Duration, nil)
 	if w.failed() {
 		return
@@ -153,17 +153,17 @@ func (w *World) verify() {
 	}
 	w.verifyStrong()
 	if !w.failed() {
-		w.judge(left)
+		w.checkHistory(left)
 	}
 }
 
 func (w *World) result() Result {
 	r := Result{Seed: w.opt.Seed, TraceHash: fmt.Sprintf("%016x", w.trace), VirtualSeconds: w.now.Seconds(), Operations: w.load.made,
-		Faults: w.storm.begun, Violations: w.violations, Options: w.draw, Outcomes: w.load.counts, Probes: map[string]uint64{}}
+		Faults: w.nemesis.begun, Violations: w.violations, Options: w.draw, Outcomes: w.load.counts, Probes: map[string]uint64{}}
 	if r.Violations == nil {
 		r.Violations = []Violation{}
 	}
-	for _, f := range w.storm.faults {
+	for _, f := range w.nemesis.faults {
 		if !w.opt.HasKeep || slices.Contains(w.opt.Keep, f.ID) {
 			r.FaultList = append(r.FaultList, *f)
 		}

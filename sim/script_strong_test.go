@@ -86,7 +86,7 @@ func (s *script) epoch() uint64 { return s.w.auth.state.Partitions[0].Strong.Epo
 func (s *script) served() {
 	s.w.runUntil(s.w.now+30*time.Second, func() bool { return s.w.auth.state.Partitions[0].Strong.Activated })
 	if !s.w.auth.state.Partitions[0].Strong.Activated {
-		s.fail("no active primary after 30 s: %s", s.w.auth.drawConfig(0))
+		s.fail("no active primary after 30 s: %s", s.w.auth.formatConfig(0))
 	}
 	s.run(100 * time.Millisecond)
 }
@@ -96,7 +96,7 @@ func (s *script) failsOver(from *node, within time.Duration) {
 	since := s.w.now
 	s.w.runUntil(s.w.now+within, func() bool { return s.lead() != from && s.w.auth.state.Partitions[0].Strong.Activated })
 	if s.lead() == from || !s.w.auth.state.Partitions[0].Strong.Activated {
-		s.fail("no other primary serves %v later: %s", s.w.now-since, s.w.auth.drawConfig(0))
+		s.fail("no other primary serves %v later: %s", s.w.now-since, s.w.auth.formatConfig(0))
 	}
 }
 
@@ -115,13 +115,13 @@ func (s *script) leaves(kind hashring.StrongKind, primary *node) {
 }
 
 // activateOnly stops the failover controllers from changing primaries and sets.
-func (s *script) tame() { s.w.auth.tame = true }
+func (s *script) activateOnly() { s.w.auth.activateOnly = true }
 
 // cutOff isolates nodes in both directions, and rejoin undoes that.
-func (s *script) cutOff(nodes ...*node) { s.apart(1, nodes) }
-func (s *script) mended(nodes ...*node) { s.apart(-1, nodes) }
+func (s *script) cutOff(nodes ...*node) { s.divergent(1, nodes) }
+func (s *script) rejoin(nodes ...*node) { s.divergent(-1, nodes) }
 
-func (s *script) apart(by int, nodes []*node) {
+func (s *script) divergent(by int, nodes []*node) {
 	for _, n := range nodes {
 		for _, o := range s.w.nodes {
 			if !slices.Contains(nodes, o) {
@@ -163,7 +163,7 @@ func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Mess
 
 // untold keeps a primary from learning that it was replaced: it receives only acks.
 func (s *script) untold(old *node) {
-	old.deaf++
+	old.ringBlocked++
 	s.strongEdited(func(_, b *node, m *strong.Message) *strong.Message {
 		if b == old && m.Kind != strong.MsgConfirmAck && m.Kind != strong.MsgAppendAck {
 			return nil

@@ -38,7 +38,7 @@ func quiet() Draw {
 func newScript(d Draw, o Options) *script {
 	o.Seed, o.Nodes = max(o.Seed, 1), d.Nodes
 	s := &script{w: newWorld(o, d)}
-	s.w.storm.plan(s.w)
+	s.w.nemesis.plan(s.w)
 	for _, n := range s.w.nodes {
 		n.start()
 	}
@@ -179,8 +179,8 @@ func (s *script) expect(r *core.Reply, want ...string) {
 }
 
 // cut severs all links between one node and the given others, and reconnect restores them.
-func (s *script) cut(n *node, from ...*node)  { s.sever(1, n, from) }
-func (s *script) mend(n *node, from ...*node) { s.sever(-1, n, from) }
+func (s *script) cut(n *node, from ...*node)       { s.sever(1, n, from) }
+func (s *script) reconnect(n *node, from ...*node) { s.sever(-1, n, from) }
 
 func (s *script) sever(by int, n *node, from []*node) {
 	for _, o := range from {
@@ -268,9 +268,9 @@ func (s *script) end() {
 				s.w.cutLink(n, o, -s.w.link(n, o).cut[s.w.link(n, o).dir(n)])
 			}
 		}
-		n.deaf = 0
+		n.ringBlocked = 0
 	}
-	s.w.auth.outage, s.w.auth.tame = 0, false
+	s.w.auth.outage, s.w.auth.activateOnly = 0, false
 	s.w.heal()
 	s.w.load.stopped = true
 	s.w.settle()

@@ -78,8 +78,8 @@ func TestOneSeedOneTrace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var story bytes.Buffer
-		o.Story = &story
+		var eventLog bytes.Buffer
+		o.Story = &eventLog
 		told, _ := Run(o)
 		if silent.TraceHash != told.TraceHash || silent.Operations != told.Operations {
 			t.Errorf("seed %d: %s silent, %s told", seed, silent.TraceHash, told.TraceHash)
@@ -88,8 +88,8 @@ func TestOneSeedOneTrace(t *testing.T) {
 			t.Errorf("seeds %d and %d leave one trace", seed, other)
 		}
 		seen[silent.TraceHash] = seed
-		if story.Len() < 10_000 {
-			t.Errorf("seed %d: a story of %d bytes", seed, story.Len())
+		if eventLog.Len() < 10_000 {
+			t.Errorf("seed %d: a story of %d bytes", seed, eventLog.Len())
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (s *shard) wake() {
 	}
 	cost := time.Duration(float64(n.w.draw.StepTime) * n.slow * float64(max(1, len(events))))
 	n.busy = n.w.now + cost
-	if cost > patience/5 {
+	if cost > replyGrace/5 {
 		n.lagged = n.busy
 	}
 	clear(events)
@@ -91,9 +91,9 @@ func (s *shard) step(events []core.Event) {
 	n, w := s.n, s.n.w
 	var r *core.Ready
 	now := n.time()
-	if w.telling() {
+	if w.logging() {
 		for i := range events {
-			w.tellEvent(n, &events[i])
+			w.logEvent(n, &events[i])
 		}
 	}
 	w.guard(n.name, func() { r = s.core.Step(now, events) })
@@ -102,11 +102,11 @@ func (s *shard) step(events []core.Event) {
 		return
 	}
 	if r.Damage != nil {
-		n.fallIll(r.Damage)
+		n.onDamage(r.Damage)
 	}
 	w.truth.stepped(s, r)
 	w.strong.stepped(n, s.core, r.Batch)
-	n.said(r.Words)
+	n.sendReports(r.Words)
 	if r.Batch != nil {
 		s.pending = append(s.pending, r.Batch)
 		s.lastSeq = r.Batch.Seq
@@ -214,9 +214,9 @@ func (s *shard) onSynced() {
 			n.eng.apply(b)
 			w.truth.synced(n, b)
 		}
-		if n.disk.lateWord > 0 {
+		if n.disk.noticeDelay > 0 {
 			s.onDisk = true
-			w.after(between(w.diskRand, 0, n.disk.lateWord), event{kind: evSynced, n: n, inc: n.inc, x: uint32(s.idx)})
+			w.after(between(w.diskRand, 0, n.disk.noticeDelay), event{kind: evSynced, n: n, inc: n.inc, x: uint32(s.idx)})
 			return
 		}
 	}

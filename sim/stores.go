@@ -18,8 +18,8 @@ const maxStores = 64
 func (w *World) newStore(n *node) {
 	binary.BigEndian.PutUint64(n.sid[:], w.coreRand.Uint64()|1)
 	binary.BigEndian.PutUint64(n.sid[8:], uint64(len(w.sids)+1))
-	n.eng, n.store, n.doubted = newEngine(w.draw.Partitions), len(w.sids), false
-	n.eng.since, n.back = w.now, false
+	n.eng, n.store, n.suspect = newEngine(w.draw.Partitions), len(w.sids), false
+	n.eng.since, n.rolledBack = w.now, false
 	n.nonce = w.ctlRand.Uint64() | 1 // of its first start
 	w.sids = append(w.sids, n.sid)
 	w.bySID[n.sid] = n
@@ -91,30 +91,30 @@ func (n *node) takePlace() {
 
 // markSuspect handles a damaged or rolled back store (D4, D6). The store is set aside and replaced once
 // the ring no longer needs it.
-func (n *node) doubt(why string) {
+func (n *node) markSuspect(why string) {
 	w := n.w
 	n.kill(false)
 	w.note("%s: the store %s is suspect: %s", n.name, n.sid.Short(), why)
-	n.doubted = true
+	n.suspect = true
 	w.do(between(w.ctlRand, 10*time.Millisecond, time.Second), n.setAside)
 }
 
 // onDamage handles damage that the core has found. The store is replaced after a short delay. Until then
 // it keeps running, but does not count in the damaged partitions.
-func (n *node) fallIll(why error) {
+func (n *node) onDamage(why error) {
 	w, store := n.w, n.store
 	w.note("%s: %v", n.name, why)
-	n.eng.ill = true
+	n.eng.irreparable = true
 	w.do(between(w.ctlRand, 0, 3*time.Second), func() {
-		if n.store == store && !n.doubted {
-			n.doubt("a strong log or promise is damaged")
+		if n.store == store && !n.suspect {
+			n.markSuspect("a strong log or promise is damaged")
 		}
 	})
 }
 
 func (n *node) setAside() {
 	w, a := n.w, &n.w.auth
-	if !n.doubted {
+	if !n.suspect {
 		return
 	}
 	again := func() { w.do(between(w.ctlRand, bootPoll, 4*bootPoll), n.setAside) }
@@ -145,18 +145,18 @@ func (w *World) canLose(n *node) bool {
 		return false
 	}
 	for _, o := range w.nodes {
-		if o.doubted || o.back || o.gone || o.original != nil || o.eng.damaged() > 0 {
+		if o.suspect || o.rolledBack || o.gone || o.original != nil || o.eng.damaged() > 0 {
 			return false
 		}
 		if st, ok := w.auth.ringAt(s.Version).Store(o.sid); !ok || st.State != hashring.StoreUp {
 			return false
 		}
 	}
-	return w.auth.whole() == "" && w.canLoseStrong(n)
+	return w.auth.unsettled() == "" && w.canLoseStrong(n)
 }
 
 // unsettled returns why some partition is unsettled, or "" if none is.
-func (a *authority) whole() string {
+func (a *authority) unsettled() string {
 	r := a.ringAt(a.state.Version)
 	for p := range a.state.Partitions {
 		if _, how := r.Unsettled(uint32(p)); how != "" {

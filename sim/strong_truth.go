@@ -88,7 +88,7 @@ func (t *strongTruth) published(s *hashring.State) {
 			sp.alone = sp.alone || slices.ContainsFunc(c.Sets, func(set []hashring.SID) bool { return len(set) == 1 })
 			sp.configs[c.Epoch] = &strongConfig{c, s.Partitions[p].Primary}
 		case old.primary != s.Partitions[p].Primary || !slices.EqualFunc(old.Sets, c.Sets, slices.Equal):
-			t.wrong(uint32(p), "S1", "epoch %d has two configurations: the first had primary %s, the second is %s", c.Epoch, t.w.name(old.primary), t.w.auth.drawConfig(uint32(p)))
+			t.wrong(uint32(p), "S1", "epoch %d has two configurations: the first had primary %s, the second is %s", c.Epoch, t.w.name(old.primary), t.w.auth.formatConfig(uint32(p)))
 		default:
 			old.StrongConfig = c
 		}
@@ -185,7 +185,7 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 				t.wrong(p, "S2", "%s promises %d after %d", n.name, w.Hard.Promised, v.hard.Promised)
 			}
 			if w.Hard.Diverged && !v.hard.Diverged {
-				t.foundOut(n, p)
+				t.driftDetected(n, p)
 				if t.w.probe.n[pValueRot]+t.w.probe.n[pStrongDamage]+t.w.probe.n[pDrifted] == 0 {
 					t.wrong(p, "D5", "%s reports diverged values, but no damage was injected", n.name)
 				}
@@ -288,7 +288,7 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 	if e.Kind == strong.Barrier {
 		t.w.probe.hitIf(len(sp.log) > 1, pFailover)
 	}
-	if t.w.telling() {
+	if t.w.logging() {
 		t.w.note("%s: p%d commits %v", n.name, p, e)
 	}
 	if !t.onMajority(p, e.At()) {

@@ -26,7 +26,7 @@ func (t *strongTruth) answered(c *call, r *core.Reply) {
 				c.reply = nil // treat the read as unanswered
 				return
 			}
-			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s", s.level, at, drawValue(r.Strong.Value), drawValue(want)))
+			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s", s.level, at, formatValue(r.Strong.Value), formatValue(want)))
 		}
 	case r.Outcome == core.NotApplied && s.copies == 1 && s.at != (strong.Position{}):
 		t.w.violate(t.about(s, "S14", "it returned %v but took effect at %v", r.Code, s.at))
@@ -63,7 +63,7 @@ func (t *strongTruth) about(s *strongTry, kind, format string, args ...any) Viol
 	return Violation{Check: "strong", Kind: kind, Bucket: strongBucket, Key: s.key, Detail: s.name + ": " + fmt.Sprintf(format, args...)}.by(s.op)
 }
 
-func drawValue(v *strong.Value) string {
+func formatValue(v *strong.Value) string {
 	switch {
 	case v == nil:
 		return "nothing"

@@ -39,13 +39,13 @@ type keyTruth struct {
 	attempts  []*attempt
 	mints     map[version.Dot]*mint
 	open      []*mint        // versions whose replication is still tracked
-	hurt      []*mint        // versions that a machine has lost and not regained
+	degraded  []*mint        // versions that a machine has lost and not regained
 	fixed     map[*mint]bool // versions below the purge clock that were already checked
 	expires   bool
 	strict    bool // all reads and writes so far were strict
 	ackedSeen version.Vector
 	readSeen  version.Vector
-	stood     map[*node]time.Duration // when each fallback last held a hint for the key
+	hintHeld  map[*node]time.Duration // when each fallback last held a hint for the key
 }
 
 // attempt is one client write, including its retries.
@@ -77,24 +77,24 @@ type attempt struct {
 
 // mint is one version (dot) minted for an attempt.
 type mint struct {
-	id     int
-	dot    version.Dot
-	hlc    version.HLC
-	by     *attempt
-	at     *node
-	store  int     // the store that minted it
-	covers []*mint // versions that it may replace
-	coverd []*mint // versions that may replace it
-	owners uint64  // mask of stores that have synced it, or a successor, in a record
-	stands uint64  // the same for hints
-	lost   uint64  // mask of machines that lost their copy
-	expiry int64   // unix ms; 0: never
-	born   time.Duration
-	ahead  bool // stamped far ahead of the cluster time, which does not advance the store's clock (E9)
-	acked  bool
-	copied bool // minted by a clone; see clone.go
-	mark   int  // id of the last search that visited it
-	good   int  // id of the last search that explained it
+	id        int
+	dot       version.Dot
+	hlc       version.HLC
+	by        *attempt
+	at        *node
+	store     int     // the store that minted it
+	covers    []*mint // versions that it may replace
+	coveredBy []*mint // versions that may replace it
+	owners    uint64  // mask of stores that have synced it, or a successor, in a record
+	fallbacks uint64  // the same for hints
+	lost      uint64  // mask of machines that lost their copy
+	expiry    int64   // unix ms; 0: never
+	born      time.Duration
+	ahead     bool // stamped far ahead of the cluster time, which does not advance the store's clock (E9)
+	acked     bool
+	copied    bool // minted by a clone; see clone.go
+	mark      int  // id of the last search that visited it
+	good      int  // id of the last search that explained it
 }
 
 type staleKey struct {
@@ -133,7 +133,7 @@ func (t *truth) died(n *node) {
 	for k, o := range t.vol[n.idx] { // order-free: a count
 		if !k.target.IsZero() {
 			t.w.probe.hitIf(o == nil, pHandOffCut)
-			t.keys[truthKey{k.bucket, k.key}].standsDown(n, t.w.now)
+			t.keys[truthKey{k.bucket, k.key}].noteHintHeld(n, t.w.now)
 		}
 	}
 	clear(t.vol[n.idx])
@@ -144,26 +144,26 @@ func (t *truth) died(n *node) {
 func (t *truth) handedOff(s *shard, kt *keyTruth, target hashring.SID) {
 	n := s.n
 	t.w.probe.handedOff(n, kt.partition)
-	kt.standsDown(n, t.w.now)
+	kt.noteHintHeld(n, t.w.now)
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
-	heir, _ := ring.Successor(target)
-	to, hint := t.w.holder(heir), t.row(n, kt, target)
-	if to == nil || to.back || hint == nil {
+	successor, _ := ring.Successor(target)
+	to, hint := t.w.holder(successor), t.row(n, kt, target)
+	if to == nil || to.rolledBack || hint == nil {
 		return // the target is lost and not yet replaced
 	}
 	record := t.row(to, kt, hashring.SID{})
 	t.w.probe.hitIf(record != nil && isTombstone(hint) && !isTombstone(record), pHintAfterRecreate)
 	onDisk := to.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}]
-	_, building := ring.Building(kt.partition, heir) // it may have become an owner while the hint was in flight to the owners
+	_, building := ring.Building(kt.partition, successor) // it may have become an owner while the hint was in flight to the owners
 	switch {
 	case t.w.auth.has(kt.partition, onDisk, hint):
 		t.w.probe.hitIf(onDisk == nil || !onDisk.Context.Dominates(hint.Context), pHintAfterPurge)
-	case s.marks(kt.partition, target) && t.keptByOthers(n, kt, heir, hint):
+	case s.marks(kt.partition, target) && t.keptByOthers(n, kt, successor, hint):
 		t.w.probe.hit(pHintDropped)
 		t.lostRow(n, kt, hint)
-	case heir != target && t.lostWith(kt, to, hint): // the target had it before it was lost
-	case (heir != target || building || !t.owns(ring, kt, heir)) && t.ownersHave(kt, ring, hint),
-		!t.owns(n.ring, kt, heir) && t.ownersHave(kt, n.ring, hint): // the holder does not know that the target is an owner again
+	case successor != target && t.lostWith(kt, to, hint): // the target had it before it was lost
+	case (successor != target || building || !t.owns(ring, kt, successor)) && t.ownersHave(kt, ring, hint),
+		!t.owns(n.ring, kt, successor) && t.ownersHave(kt, n.ring, hint): // the holder does not know that the target is an owner again
 		t.w.probe.hit(pOrphanMerged)
 	default:
 		t.w.violate(t.wrong(kt, "hints", "E3", "%s drops its hint %v for %s, which has %v on disk", n.name, hint.Context, to.name, onDisk))
@@ -184,7 +184,7 @@ func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *vers
 	}
 	others := 0
 	for _, s := range n.ring.Full(kt.partition, n.ring.Counted(bucket, kt.partition)) {
-		if o := t.w.holder(s); s != but && o != nil && !o.back {
+		if o := t.w.holder(s); s != but && o != nil && !o.rolledBack {
 			others++
 			if !t.w.auth.has(kt.partition, o.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}], hint) {
 				return false
@@ -195,11 +195,11 @@ func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *vers
 }
 
 // noteHintHeld records when n last held a hint for the key.
-func (kt *keyTruth) standsDown(n *node, now time.Duration) {
-	if kt.stood == nil {
-		kt.stood = map[*node]time.Duration{}
+func (kt *keyTruth) noteHintHeld(n *node, now time.Duration) {
+	if kt.hintHeld == nil {
+		kt.hintHeld = map[*node]time.Duration{}
 	}
-	kt.stood[n] = now
+	kt.hintHeld[n] = now
 }
 
 // stepped checks what a step staged and sent. Any unknown dot was minted in this step.
@@ -214,11 +214,11 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 		for i := range b.Records {
 			w := &b.Records[i]
 			if kt := t.keys[truthKey{w.Bucket, string(w.Key)}]; kt != nil {
-				if t.w.telling() {
+				if t.w.logging() {
 					t.w.note("%s stages %s/%s: %v", s.n.name, kt.name, kt.key, w.Object)
 				}
 				t.look(s, kt, w.Object, true)
-				t.raised(s.n, kt, w.Object)
+				t.checkResurrection(s.n, kt, w.Object)
 				t.dropped(s.n, kt, w.Object)
 				vol[hintKey{bucket: w.Bucket, key: kt.key}] = w.Object
 			}
@@ -290,7 +290,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 		}
 	}
 	for _, c := range m.covers {
-		c.coverd = append(c.coverd, m)
+		c.coveredBy = append(c.coveredBy, m)
 	}
 	kt.mints[sib.Dot] = m
 	kt.open = append(kt.open, m)
@@ -299,12 +299,12 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	if len(a.mints) > 1 && slices.ContainsFunc(held, func(old *mint) bool { return old.by == a }) {
 		w.violate(t.wrong(kt, "requests", "E16", "%s mints %s again as %v, although it already holds that write", n.name, a.value, m.dot).by(a.op))
 	}
-	if len(a.clock) > 0 && !m.copied && !n.back && n.eng.since <= a.asked { // a rolled back image has an old clock bound
+	if len(a.clock) > 0 && !m.copied && !n.rolledBack && n.eng.since <= a.asked { // a rolled back image has an old clock bound
 		if was := a.clock[n.idx*w.draw.Shards+s.idx]; sib.HLC <= was {
 			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, but had acked one with %d before this one was sent", n.name, sib.HLC, was).by(a.op))
 		}
 	}
-	if sib.ExpiryMS != 0 && w.telling() {
+	if sib.ExpiryMS != 0 && w.logging() {
 		w.note("%s: %v expires at %d", n.name, sib.Dot, sib.ExpiryMS)
 	}
 	if a.answered && a.outcome == core.NotApplied {
@@ -321,7 +321,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 func (t *truth) mintedLate(n *node, kt *keyTruth, a *attempt, m *mint) {
 	t.w.probe.hit(pMintedAfterAck)
 	a.late = true
-	if a.waiting == 0 && !a.unheard && n.clock.stood < a.asked {
+	if a.waiting == 0 && !a.unheard && n.clock.resumedAt < a.asked {
 		t.w.violate(t.wrong(kt, "requests", "E16", "%s mints %s as %v after its client was answered", n.name, a.value, m.dot).by(a.op))
 	}
 }

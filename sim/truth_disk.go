@@ -99,10 +99,10 @@ func (kt *keyTruth) has(o *version.Object, bit uint64, owner bool) {
 			if owner {
 				m.owners |= bit
 			} else {
-				m.stands |= bit
+				m.fallbacks |= bit
 			}
 		}
-		if m.by.waiting > 0 || m.owners|m.stands == 0 {
+		if m.by.waiting > 0 || m.owners|m.fallbacks == 0 {
 			kept = append(kept, m)
 		}
 	}

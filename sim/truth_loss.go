@@ -17,15 +17,15 @@ import (
 func (t *truth) lost(n *node, e *engine) {
 	t.w.strong.lostStore(n, e)
 	for _, kt := range t.order {
-		if t.standsIn(kt, e) {
-			kt.standsDown(n, t.w.now) // its read reply may still be in flight
+		if t.hasHint(kt, e) {
+			kt.noteHintHeld(n, t.w.now) // its read reply may still be in flight
 		}
 		t.lostRow(n, kt, t.inStore(kt, e))
 	}
 }
 
 // hasHint reports whether e holds a hint for the key.
-func (t *truth) standsIn(kt *keyTruth, e *engine) bool {
+func (t *truth) hasHint(kt *keyTruth, e *engine) bool {
 	hints := e.parts[kt.partition].hints
 	return len(hints) > 0 && slices.ContainsFunc(t.w.sids, func(sid hashring.SID) bool {
 		return hints[hintKey{kt.bucket, sid, kt.key}].object != nil
@@ -42,7 +42,7 @@ func (t *truth) lostRow(n *node, kt *keyTruth, o *version.Object) {
 				continue
 			}
 			if m.lost == 0 {
-				kt.hurt = append(kt.hurt, m)
+				kt.degraded = append(kt.degraded, m)
 			}
 			m.lost |= 1 << n.idx
 			if !a.forfeit && bits.OnesCount64(m.lost) >= a.need {
@@ -54,10 +54,10 @@ func (t *truth) lostRow(n *node, kt *keyTruth, o *version.Object) {
 
 // regained records that a machine again has the versions in o on disk.
 func (kt *keyTruth) regained(o *version.Object, machine uint64) {
-	if o == nil || len(kt.hurt) == 0 {
+	if o == nil || len(kt.degraded) == 0 {
 		return
 	}
-	kt.hurt = slices.DeleteFunc(kt.hurt, func(m *mint) bool {
+	kt.degraded = slices.DeleteFunc(kt.degraded, func(m *mint) bool {
 		if o.Context.Covers(m.dot) {
 			m.lost &^= machine
 		}
@@ -172,7 +172,7 @@ func (t *truth) lacking(kt *keyTruth, a *attempt, stores []hashring.SID) (lack i
 	purge := t.w.auth.purge(kt.partition)
 	for _, sid := range stores {
 		n := t.w.holder(sid)
-		if n == nil || n.back {
+		if n == nil || n.rolledBack {
 			continue // lostRow accounts for lost stores
 		}
 		rows := &n.ownDisk().parts[kt.partition]
@@ -201,7 +201,7 @@ func (t *truth) ownersHave(kt *keyTruth, ring *hashring.Ring, o *version.Object)
 	}
 	for _, sid := range ring.Full(kt.partition, ring.Counted(b, kt.partition)) {
 		n := t.w.holder(sid)
-		if n == nil || n.back {
+		if n == nil || n.rolledBack {
 			continue // lost
 		}
 		if !t.w.auth.has(kt.partition, n.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}], o) {
@@ -225,7 +225,7 @@ func (t *truth) lostWith(kt *keyTruth, n *node, o *version.Object) bool {
 func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 	m := kt.mints[d]
 	purge := t.w.auth.purge(kt.partition)
-	return m == nil || purge.settled(m) || slices.ContainsFunc(m.coverd, func(c *mint) bool { return by.Covers(c.dot) || c.owners|c.stands != 0 })
+	return m == nil || purge.settled(m) || slices.ContainsFunc(m.coveredBy, func(c *mint) bool { return by.Covers(c.dot) || c.owners|c.fallbacks != 0 })
 }
 
 // skewed checks that no last-write-wins write is accepted over a timestamp far ahead of n's cluster time

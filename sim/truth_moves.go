@@ -11,7 +11,7 @@ import (
 
 // jointStart is what the old owner held when the joint stage began. The stage's pass must bring all of it
 // to the new owner.
-type given struct {
+type jointStart struct {
 	session uint64
 	held    []*mint
 }
@@ -22,11 +22,11 @@ func (t *truth) shares() {
 	for p := range a.state.Partitions {
 		part := &a.state.Partitions[p]
 		m := part.Moving
-		if m == nil || !m.Joint || a.gives[uint32(p)].session == part.Session {
+		if m == nil || !m.Joint || a.joints[uint32(p)].session == part.Session {
 			continue
 		}
-		g := given{session: part.Session}
-		if n := t.w.holder(m.From); n != nil && !n.back {
+		g := jointStart{session: part.Session}
+		if n := t.w.holder(m.From); n != nil && !n.rolledBack {
 			for _, kt := range t.order {
 				if kt.partition != uint32(p) {
 					continue
@@ -42,7 +42,7 @@ func (t *truth) shares() {
 				}
 			}
 		}
-		a.gives[uint32(p)] = g
+		a.joints[uint32(p)] = g
 	}
 }
 
@@ -89,18 +89,18 @@ func (a *authority) stepped(c *hashring.PlaceChange, before *hashring.State) {
 		}
 		a.w.truth.gone(c)
 	}
-	a.shake()
+	a.maybeLoseLeader()
 }
 
 // gone checks, when a move completes, that the new owner has everything that the old owner held at the
 // start of the joint stage (V2).
 func (t *truth) gone(c *hashring.PlaceChange) {
 	to := t.w.holder(c.To)
-	if to == nil || to.back {
+	if to == nil || to.rolledBack {
 		return
 	}
 	purge := t.w.auth.purge(c.Partition)
-	for _, m := range t.w.auth.gives[c.Partition].held {
+	for _, m := range t.w.auth.joints[c.Partition].held {
 		kt := m.by.key
 		if o := to.ownDisk().parts[c.Partition].records[recordKey{kt.bucket, kt.key}]; (o == nil || !o.Context.Covers(m.dot)) && !purge.clock.Covers(m.dot) {
 			t.w.violate(t.wrong(kt, "moves", "V2", "%s took over from %s but lacks %s, which predates the joint stage; it has %v", to.name, t.w.name(c.From), m.by.value, o).by(m.by.op))

@@ -82,7 +82,7 @@ func (t *truth) purged(c *hashring.PurgeRound) {
 func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
 	for _, sid := range ring.Full(kt.partition, n) {
 		holder := t.w.holder(sid)
-		if holder == nil || holder.back {
+		if holder == nil || holder.rolledBack {
 			continue // lost, but not yet detected
 		}
 		rows := &holder.ownDisk().parts[kt.partition]
@@ -95,8 +95,8 @@ func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
 }
 
 // purgedBy returns an acked delete that replaced m, is covered by clock and is unknown to o, or nil.
-func (kt *keyTruth) back(m *mint, o *version.Object, clock hashring.Clock) *mint {
-	for _, d := range m.coverd {
+func (kt *keyTruth) purgedBy(m *mint, o *version.Object, clock hashring.Clock) *mint {
+	for _, d := range m.coveredBy {
 		if d.by.deletes && d.acked && !d.by.forfeit && clock.Covers(hashring.Dot{Actor: uint64(d.dot.Actor), Counter: d.dot.Counter}) && !o.Context.Covers(d.dot) {
 			return d
 		}
@@ -114,15 +114,15 @@ func (t *truth) purgedShown(kt *keyTruth, c *call, r *core.Reply) {
 		if m == nil || r.Object.Siblings[i].Tombstone {
 			continue
 		}
-		if d := kt.back(m, r.Object, c.ring.PurgeClock(kt.partition)); d != nil {
+		if d := kt.purgedBy(m, r.Object, c.ring.PurgeClock(kt.partition)); d != nil {
 			t.w.violate(t.wrong(kt, "reads", "RESURRECTED", "a read returned %s, which the purged delete %v had removed", m.by.value, d.dot).by(c.op, m.by.op, d.by.op))
 		}
 	}
 }
 
 // checkResurrection checks that no full owner stages a value that a purged delete removed.
-func (t *truth) raised(n *node, kt *keyTruth, o *version.Object) {
-	if o == nil || n.back || n.original != nil || n.ring == nil || len(n.ring.PurgeClock(kt.partition)) == 0 {
+func (t *truth) checkResurrection(n *node, kt *keyTruth, o *version.Object) {
+	if o == nil || n.rolledBack || n.original != nil || n.ring == nil || len(n.ring.PurgeClock(kt.partition)) == 0 {
 		return // an older image will be detected and set aside
 	}
 	if role, ok := n.ring.Role(kt.partition, n.sid); !ok || role != hashring.Full {
@@ -134,7 +134,7 @@ func (t *truth) raised(n *node, kt *keyTruth, o *version.Object) {
 		if m == nil || s.Tombstone {
 			continue
 		}
-		if d := kt.back(m, o, n.ring.PurgeClock(kt.partition)); d != nil {
+		if d := kt.purgedBy(m, o, n.ring.PurgeClock(kt.partition)); d != nil {
 			t.w.violate(t.wrong(kt, "guard", "RESURRECTED", "%s stages %s, which the purged delete %v had removed", n.name, m.by.value, d.dot).by(m.by.op, d.by.op))
 		}
 	}

@@ -26,12 +26,12 @@ func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 			switch {
 			case m == nil:
 				t.w.violate(t.wrong(kt, "reads", "PHANTOM", "a read returned %v, which was never minted", d).by(c.op))
-			case m.owners|m.stands == 0:
+			case m.owners|m.fallbacks == 0:
 				t.w.violate(t.wrong(kt, "reads", "DIRTY", "a read at %s returned %v (%s), which is not on any disk", c.node.name, d, m.by.value).by(c.op, m.by.op))
 			}
 		}
 	}
-	t.standIns(kt, c, r)
+	t.checkFallbacks(kt, c, r)
 	t.midPurge(kt)
 	t.purgedShown(kt, c, r)
 	if r.Code == core.OK && !anyLive(r.Object, r.AtMS) {
@@ -59,13 +59,13 @@ func anyLive(o *version.Object, wall int64) bool {
 }
 
 // checkFallbacks checks that a fallback counts as a reply only if it holds the key.
-func (t *truth) standIns(kt *keyTruth, c *call, r *core.Reply) {
+func (t *truth) checkFallbacks(kt *keyTruth, c *call, r *core.Reply) {
 	if r.Receipt.Fallbacks == 0 {
 		return
 	}
 	held := 0
 	for _, n := range t.w.nodes {
-		if last, gone := kt.stood[n]; gone && last >= c.began || len(t.holding(n, kt, false)) > 0 {
+		if last, gone := kt.hintHeld[n]; gone && last >= c.began || len(t.holding(n, kt, false)) > 0 {
 			held++
 		}
 	}
@@ -93,8 +93,8 @@ func (s *search) explained(m *mint) bool {
 		m.good = s.id
 		return true
 	}
-	for i := len(m.coverd) - 1; i >= 0; i-- {
-		if s.explained(m.coverd[i]) {
+	for i := len(m.coveredBy) - 1; i >= 0; i-- {
+		if s.explained(m.coveredBy[i]) {
 			m.good = s.id
 			return true
 		}
@@ -228,7 +228,7 @@ func (t *truth) converged(kt *keyTruth, r *hashring.Ring) (*version.Object, bool
 	return first, true
 }
 
-func drawObject(o *version.Object) string {
+func formatObject(o *version.Object) string {
 	if o == nil {
 		return ""
 	}

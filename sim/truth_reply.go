@@ -74,13 +74,13 @@ func (t *truth) sent(n *node, m *core.Message) {
 			t.w.violate(Violation{Check: "epoch", Kind: "OLD_EPOCH", Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind)})
 		}
 	}
-	word := m.Kind == core.MsgWriteAck && m.Target.IsZero() || m.Kind == core.MsgReadReply && !m.Fallback
+	asOwner := m.Kind == core.MsgWriteAck && m.Target.IsZero() || m.Kind == core.MsgReadReply && !m.Fallback
 	if m.Kind == core.MsgReadReply && !m.Fallback && n.ring != nil {
 		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
 			t.w.violate(Violation{Check: "owner", Kind: "NOT_FULL", Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role)})
 		}
 	}
-	if word && !n.confirmed {
+	if asOwner && !n.confirmed {
 		t.w.violate(Violation{Check: "owner", Kind: "UNCONFIRMED", Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind)})
 	}
 }
@@ -140,7 +140,7 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 		}
 		has &^= joint & -joint // and then it counts once
 		owners = max(owners, bits.OnesCount64(has))
-		all = max(all, bits.OnesCount64(has|m.stands))
+		all = max(all, bits.OnesCount64(has|m.fallbacks))
 	}
 	count := all
 	if !a.sloppy {

@@ -23,21 +23,21 @@ type World struct {
 	queue queue
 	trace uint64
 	// clocksWrong is the last time that a node did not see a majority of accurate clocks.
-	misled time.Duration
-	story  io.Writer
-	steps  int
+	clocksWrong time.Duration
+	eventLog    io.Writer
+	steps       int
 
-	nodes  []*node
-	bySID  map[hashring.SID]*node // includes lost stores; see holder
-	sids   []hashring.SID         // all stores, in order of creation
-	pairs  []pair                 // see link
-	wire   wireFaults
-	auth   authority
-	truth  truth
-	strong strongTruth
-	load   load
-	storm  nemesis
-	probe  probes
+	nodes   []*node
+	bySID   map[hashring.SID]*node // includes lost stores; see holder
+	sids    []hashring.SID         // all stores, in order of creation
+	pairs   []pair                 // see link
+	wire    wireFaults
+	auth    authority
+	truth   truth
+	strong  strongTruth
+	load    load
+	nemesis nemesis
+	probe   probes
 
 	netRand, diskRand, coreRand, ctlRand *rand.Rand
 
@@ -50,7 +50,7 @@ type World struct {
 
 // newWorld creates the nodes without starting them.
 func newWorld(o Options, d Draw) *World {
-	w := &World{opt: o, draw: d, story: o.Story, bySID: map[hashring.SID]*node{}, trace: o.Seed | 1,
+	w := &World{opt: o, draw: d, eventLog: o.Story, bySID: map[hashring.SID]*node{}, trace: o.Seed | 1,
 		netRand: stream(o.Seed, forNetwork), diskRand: stream(o.Seed, forDisks), coreRand: stream(o.Seed, forCores), ctlRand: stream(o.Seed, forControl)}
 	w.probe.init()
 	w.truth.init(w)
@@ -83,12 +83,12 @@ func (w *World) mixBytes(b []byte) { w.mix(uint64(len(b))<<32 | uint64(crc32.Che
 
 // note writes a line to the event log. Callers with expensive arguments check logging first.
 func (w *World) note(format string, args ...any) {
-	if w.story != nil {
-		_, _ = fmt.Fprintf(w.story, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...)) // a failing log must not affect the run
+	if w.eventLog != nil {
+		_, _ = fmt.Fprintf(w.eventLog, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...)) // a failing log must not affect the run
 	}
 }
 
-func (w *World) telling() bool { return w.story != nil }
+func (w *World) logging() bool { return w.eventLog != nil }
 
 // runUntil processes events until virtual time end, or until stop returns true.
 func (w *World) runUntil(end time.Duration, stop func() bool) {
@@ -119,7 +119,7 @@ func (w *World) happen(e *event) {
 	case evLoaded:
 		e.n.shards[e.x].onLoaded(e.p.(*core.Load))
 	case evArrive:
-		w.arrive(e.n, e.p.(*parcel))
+		w.arrive(e.n, e.p.(*packet))
 	case evDial:
 		w.onDial(e.p.(*pair))
 	case evSilence:
@@ -139,7 +139,7 @@ func (w *World) happen(e *event) {
 	case evGiveUp:
 		w.load.giveUp(w, e.p.(*call))
 	case evFault:
-		w.storm.turn(w, e.p.(*Fault), e.x == 0)
+		w.nemesis.turn(w, e.p.(*Fault), e.x == 0)
 	case evDo:
 		e.p.(func())()
 	}

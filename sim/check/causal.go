@@ -13,20 +13,20 @@ func Causal(ops []Op, final map[KeyRef][]string) []Violation {
 		return h.found.done()
 	}
 	for _, k := range h.keysWith(final) {
-		w := newMintWeb(h, k)
+		w := newMintGraph(h, k)
 		if w == nil {
 			continue
 		}
 		if left, asked := final[k]; asked {
-			w.judgeMints(left)
+			w.checkMints(left)
 		}
 	}
 	return h.found.done()
 }
 
 // newMintGraph returns the graph of a key's versions, or nil if their ids are not unique.
-func newMintWeb(h *history, k KeyRef) *web {
-	w := &web{h: h, key: k, byID: map[string]int{}}
+func newMintGraph(h *history, k KeyRef) *graph {
+	w := &graph{h: h, key: k, byID: map[string]int{}}
 	var covers [][]string
 	for _, i := range h.byKey[k] {
 		o := &h.ops[i]
@@ -52,7 +52,7 @@ func newMintWeb(h *history, k KeyRef) *web {
 	return w
 }
 
-func (w *web) judgeMints(left []string) {
+func (w *graph) checkMints(left []string) {
 	var present []int
 	for _, id := range left {
 		if x, known := w.byID[id]; known {
@@ -67,7 +67,7 @@ func (w *web) judgeMints(left []string) {
 
 // lostMints reports acked writes that have no explained version, except those replaced by another lost
 // write. If retried writes replaced each other in a cycle, it reports all of them.
-func (w *web) lostMints(g *grounding) {
+func (w *graph) lostMints(g *grounding) {
 	kept := map[int]bool{}
 	for x, ok := range g.explained {
 		op := w.nodes[x].op

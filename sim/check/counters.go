@@ -33,14 +33,14 @@ type counter struct {
 }
 
 // returnedSum reports whether the operation returned a counter's value.
-func (o *Op) told() bool { return o.counts() && o.Outcome == OK }
+func (o *Op) returnedSum() bool { return o.counts() && o.Outcome == OK }
 
 // sums checks each sum against the bounds that real-time order gives.
 func (c *counter) sums() {
 	exact := c.powers()
 	calls := slices.Clone(c.ops)
 	slices.SortStableFunc(calls, func(a, b int) int { return cmp.Compare(c.h.ops[a].Call, c.h.ops[b].Call) })
-	ends := slices.DeleteFunc(slices.Clone(calls), func(i int) bool { return !c.h.ops[i].told() })
+	ends := slices.DeleteFunc(slices.Clone(calls), func(i int) bool { return !c.h.ops[i].returnedSum() })
 	slices.SortStableFunc(ends, func(a, b int) int { return cmp.Compare(c.h.ops[a].Return, c.h.ops[b].Return) })
 	may := c.askedBy(calls, ends)
 	var must, floor int64
@@ -54,7 +54,7 @@ func (c *counter) sums() {
 				floor, floorBy = e.Count, ends[0]
 			}
 		}
-		if !o.told() {
+		if !o.returnedSum() {
 			continue
 		}
 		least, most := must+o.Delta, may[i]
@@ -109,7 +109,7 @@ func (c *counter) versions() {
 	}
 	var list []place
 	for _, i := range c.ops {
-		if at, _, ok := parseVersion(c.h.ops[i].Version); ok && c.h.ops[i].told() {
+		if at, _, ok := parseVersion(c.h.ops[i].Version); ok && c.h.ops[i].returnedSum() {
 			list = append(list, place{at, i})
 		}
 	}

@@ -24,7 +24,7 @@ func Eventual(ops []Op, final map[KeyRef][]string) []Violation {
 		return h.found.done()
 	}
 	for _, k := range h.keysWith(final) {
-		w := newWeb(h, k)
+		w := newGraph(h, k)
 		w.reads()
 		if left, asked := final[k]; asked {
 			present := w.present(left)
@@ -46,7 +46,7 @@ func Durability(ops []Op, final map[KeyRef][]string) []Violation {
 	}
 	for _, k := range h.keysWith(final) {
 		if left, asked := final[k]; asked {
-			w := newWeb(h, k)
+			w := newGraph(h, k)
 			w.lost(w.present(left))
 		}
 	}
@@ -66,7 +66,7 @@ func (h *history) keysWith(final map[KeyRef][]string) []KeyRef {
 }
 
 // present returns the nodes of the surviving values.
-func (w *web) present(left []string) (out []int) {
+func (w *graph) present(left []string) (out []int) {
 	for _, v := range left {
 		if !w.h.phantom(w.key, v, -1) {
 			out = append(out, w.byID[v])
@@ -76,7 +76,7 @@ func (w *web) present(left []string) (out []int) {
 }
 
 // lost reports lost writes, latest first. It omits those that a reported write may have replaced.
-func (w *web) lost(present []int) {
+func (w *graph) lost(present []int) {
 	g := w.ground(present)
 	for x := len(w.nodes) - 1; x >= 0; x-- {
 		if n := &w.nodes[x]; n.proven && !g.explained[x] {
@@ -89,7 +89,7 @@ func (w *web) lost(present []int) {
 }
 
 // resurrected reports surviving values that an acked or surviving write had seen.
-func (w *web) resurrected(present []int) {
+func (w *graph) resurrected(present []int) {
 	from := slices.Clone(present)
 	for x := range w.nodes {
 		if w.nodes[x].proven {
@@ -106,7 +106,7 @@ func (w *web) resurrected(present []int) {
 }
 
 // reads checks that no read returned both a value and its replacement.
-func (w *web) reads() {
+func (w *graph) reads() {
 	for _, i := range w.h.byKey[w.key] {
 		o := &w.h.ops[i]
 		if o.Kind != Read || o.Outcome != OK {
@@ -134,7 +134,7 @@ func (w *web) reads() {
 const pastMax = 64
 
 // hasSeen returns a node in from that has seen u, directly or transitively, or -1.
-func (w *web) hasSeen(from []int, u int) int {
+func (w *graph) hasSeen(from []int, u int) int {
 	steps := 0
 	var visit func(x int) bool
 	visit = func(x int) bool {

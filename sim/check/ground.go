@@ -9,7 +9,7 @@ import (
 // delete, or may have been replaced by an explained node. An unexplained node is lost, because a join
 // drops a value only in favour of one that had seen it.
 type grounding struct {
-	w         *web
+	w         *graph
 	explained []bool
 	queue     []int
 	blind     []int // explained blind nodes
@@ -19,7 +19,7 @@ type grounding struct {
 }
 
 // ground explains as many nodes as possible from the present ones.
-func (w *web) ground(present []int) *grounding {
+func (w *graph) ground(present []int) *grounding {
 	g := &grounding{w: w, explained: make([]bool, len(w.nodes)), limit: -1}
 	for _, x := range present {
 		g.add(x)

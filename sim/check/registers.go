@@ -94,17 +94,17 @@ func (h *history) search(k KeyRef, w window, o RegisterOptions, out *RegisterRep
 		return
 	}
 	ends := h.ends(w)
-	guilty, _ := slices.BinarySearchFunc(ends, true, func(at int, _ bool) int {
+	offender, _ := slices.BinarySearchFunc(ends, true, func(at int, _ bool) int {
 		if h.linearizable(h.until(w, h.ops[at].Return), o) == porcupine.Illegal {
 			return 0
 		}
 		return -1
 	})
-	if guilty == len(ends) { // the bisection ran out of steps
+	if offender == len(ends) { // the bisection ran out of steps
 		h.found.add(NotLinearizable, k, w.at, "no order of these %d operations explains their results", len(w.at))
 		return
 	}
-	at := ends[guilty]
+	at := ends[offender]
 	ops := []int{at}
 	for _, v := range append(slices.Clone(h.ops[at].Read), h.ops[at].Context...) {
 		if i, known := h.writer[v]; known {

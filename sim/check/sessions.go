@@ -21,7 +21,7 @@ func Sessions(ops []Op) []Violation {
 		if !slices.ContainsFunc(h.byKey[k], holder) {
 			continue
 		}
-		w := newWeb(h, k)
+		w := newGraph(h, k)
 		for _, i := range h.byKey[k] {
 			if holder(i) {
 				w.forgets(i)
@@ -33,7 +33,7 @@ func Sessions(ops []Op) []Violation {
 }
 
 // forgets reports values of read i's token that are neither returned nor replaced.
-func (w *web) forgets(i int) {
+func (w *graph) forgets(i int) {
 	o := &w.h.ops[i]
 	for _, v := range o.Session {
 		if x, known := w.byID[v]; known && !slices.Contains(o.Read, v) && !w.excused(x, o) {
@@ -43,7 +43,7 @@ func (w *web) forgets(i int) {
 }
 
 // goesBack reports values that read i returned although its token covers their removal.
-func (w *web) goesBack(i int) {
+func (w *graph) goesBack(i int) {
 	o := &w.h.ops[i]
 	if len(o.Session)+len(o.SessionGone) == 0 {
 		return
@@ -72,7 +72,7 @@ const excusesMax = 256
 
 // excused reports whether u may have been replaced by a write, called before the read ended, that the read
 // returned, is a delete, or is itself excused.
-func (w *web) excused(u int, read *Op) bool {
+func (w *graph) excused(u int, read *Op) bool {
 	steps := 0
 	tried := map[int]bool{}
 	var visit func(x int) bool

@@ -17,7 +17,7 @@ func StrictReads(ops []Op) []Violation {
 	}
 	for _, k := range h.keys {
 		if slices.ContainsFunc(h.byKey[k], func(i int) bool { return ops[i].Kind == Read && ops[i].Level == Strict }) {
-			newWeb(h, k).strict()
+			newGraph(h, k).strict()
 		}
 	}
 	return h.found.done()
@@ -30,7 +30,7 @@ type settled struct {
 	by   int // the write that was acked, or the read that returned it
 }
 
-func (w *web) strict() {
+func (w *graph) strict() {
 	due := w.settling()
 	reads := slices.DeleteFunc(slices.Clone(w.h.byKey[w.key]), func(i int) bool { return !w.strictly(i) || w.h.ops[i].Kind != Read })
 	slices.SortStableFunc(reads, func(a, b int) int { return cmp.Compare(w.h.ops[a].Call, w.h.ops[b].Call) })
@@ -54,12 +54,12 @@ func (w *web) strict() {
 	}
 }
 
-func (w *web) strictly(i int) bool {
+func (w *graph) strictly(i int) bool {
 	return w.h.ops[i].Level == Strict && w.h.ops[i].Outcome == OK
 }
 
 // settling returns the settled nodes in time order.
-func (w *web) settling() (out []settled) {
+func (w *graph) settling() (out []settled) {
 	for x := range w.nodes {
 		if n := &w.nodes[x]; !n.tomb && w.strictly(n.op) {
 			out = append(out, settled{w.h.ops[n.op].Return, x, n.op})
@@ -82,7 +82,7 @@ func (w *web) settling() (out []settled) {
 // the earliest tend to finish first.
 const replacersMax = 16
 
-func (w *web) showsReplaced(i int) {
+func (w *graph) showsReplaced(i int) {
 	o := &w.h.ops[i]
 	for _, v := range o.Read {
 		u, known := w.byID[v]

@@ -47,17 +47,17 @@ type request struct {
 
 // answer is the result of one attempt.
 type answer struct {
-	outcome   check.Outcome
-	values    [][]byte // of a read
-	token     string
-	etag      string
-	how       string // the consistency level that a strong read actually used
-	count     int64  // of a counter
-	servedBy  string
-	standIns  bool   // the receipt counts no owner
-	code      string // error code, or why there was no response
-	retryable bool
-	body      []byte // of control requests
+	outcome       check.Outcome
+	values        [][]byte // of a read
+	token         string
+	etag          string
+	how           string // the consistency level that a strong read actually used
+	count         int64  // of a counter
+	servedBy      string
+	fallbacksOnly bool   // the receipt counts no owner
+	code          string // error code, or why there was no response
+	retryable     bool
+	body          []byte // of control requests
 }
 
 // newHTTP keeps conns connections to each node. Redirects are not followed.
@@ -87,8 +87,8 @@ func send(ctx context.Context, hc *http.Client, s server, r *request) answer {
 		return answer{outcome: r.silence(true), code: "cut_answer"}
 	}
 	a := answer{token: resp.Header.Get("Quorate-Context"), etag: resp.Header.Get("Etag"), servedBy: resp.Header.Get("Quorate-Served-By"), how: resp.Header.Get("Quorate-Consistency"), body: body}
-	a.standIns = strings.Contains(resp.Header.Get("Quorate-Receipt"), "owners=0")
-	a.judge(r, resp.StatusCode)
+	a.fallbacksOnly = strings.Contains(resp.Header.Get("Quorate-Receipt"), "owners=0")
+	a.classify(r, resp.StatusCode)
 	return a
 }
 
@@ -139,7 +139,7 @@ func (r *request) silence(left bool) check.Outcome {
 	return check.NotApplied
 }
 
-func (a *answer) judge(r *request, status int) {
+func (a *answer) classify(r *request, status int) {
 	read := r.method == http.MethodGet
 	switch {
 	case strings.HasPrefix(r.path, "/v1/counter/") && status == http.StatusOK:

@@ -74,21 +74,21 @@ func runFake(t *testing.T, f *fake) (*Report, string) {
 	defer srv.Close()
 	o := Default()
 	o.Addrs, o.Duration, o.Rate, o.Workloads, o.Dir, o.Seed = []string{srv.URL}, DurationMin, 600, []string{"siblings", "lww"}, t.TempDir(), 1
-	var talk strings.Builder
-	o.Talk = &talk
+	var logMu strings.Builder
+	o.Talk = &logMu
 	r, err := Run(t.Context(), o)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("%v\n%s", err, logMu.String())
 	}
-	return r, talk.String()
+	return r, logMu.String()
 }
 
 // A store that loses what two clients wrote side by side is found out.
 func TestAStoreThatDropsSiblingsIsFound(t *testing.T) {
 	f := &fake{}
-	r, talk := runFake(t, f)
+	r, logMu := runFake(t, f)
 	if r.Clean() || f.writes == 0 {
-		t.Fatalf("clean after %d writes:\n%s", f.writes, talk)
+		t.Fatalf("clean after %d writes:\n%s", f.writes, logMu)
 	}
 	kinds := map[string]int{}
 	for _, v := range r.Violations {
@@ -221,7 +221,7 @@ func TestMayBeResent(t *testing.T) {
 }
 
 func TestAFormerOwnerMayHaveResent(t *testing.T) {
-	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{outcome: check.OK, servedBy: "n1", standIns: true}) {
+	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{outcome: check.OK, servedBy: "n1", fallbacksOnly: true}) {
 		t.Error("a write that only stand-ins acknowledged counts as coordinated by an owner")
 	}
 }

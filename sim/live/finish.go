@@ -31,15 +31,15 @@ func compareRef(a, b check.KeyRef) int {
 }
 
 const (
-	finishers    = 4                // keys at a time
-	hintPatience = 45 * time.Second // hints are sent again every few seconds
+	finishers   = 4                // keys at a time
+	hintTimeout = 45 * time.Second // hints are sent again every few seconds
 )
 
 // finish heals all faults, waits until the nodes are ready and their hints delivered, and reads every key
 // twice from all owners. It then retries keys whose owners differ, until settleTimeout.
 func (r *run) finish(ctx context.Context) *finalState {
 	began := time.Now()
-	r.say("healing everything")
+	r.logf("healing everything")
 	if r.cluster != nil {
 		if err := r.cluster.heal(); err != nil {
 			r.stuck = append(r.stuck, "healing: "+err.Error())
@@ -53,17 +53,17 @@ func (r *run) finish(ctx context.Context) *finalState {
 		r.stuck = append(r.stuck, err.Error())
 	}
 	r.drain(ctx)
-	st := &finalState{keys: r.book.keys(), values: map[check.KeyRef][]string{}, replicas: map[check.KeyRef]map[string][]string{}}
-	r.say("reading %d keys twice from all owners", len(st.keys))
-	deadline := time.Now().Add(quietPatience)
+	st := &finalState{keys: r.history.keys(), values: map[check.KeyRef][]string{}, replicas: map[check.KeyRef]map[string][]string{}}
+	r.logf("reading %d keys twice from all owners", len(st.keys))
+	deadline := time.Now().Add(settleTimeout)
 	open := st.keys
 	for round := 1; len(open) > 0; round++ {
 		differ := r.readAll(ctx, st, open, round)
 		if round >= 2 {
 			open = differ
 		}
-		if len(open) > 0 && (time.Now().After(deadline) || !rest(ctx, poll)) {
-			r.stuck = append(r.stuck, fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v", len(open), quietPatience, open[0]))
+		if len(open) > 0 && (time.Now().After(deadline) || !sleep(ctx, poll)) {
+			r.stuck = append(r.stuck, fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v", len(open), settleTimeout, open[0]))
 			break
 		}
 	}
@@ -75,7 +75,7 @@ func (r *run) finish(ctx context.Context) *finalState {
 // succeed without the hints.
 func (r *run) drain(ctx context.Context) {
 	var pending int64
-	for deadline := time.Now().Add(hintPatience); time.Now().Before(deadline) && rest(ctx, poll); {
+	for deadline := time.Now().Add(hintTimeout); time.Now().Before(deadline) && sleep(ctx, poll); {
 		a := send(ctx, r.http, r.servers[0], &request{method: http.MethodGet, path: "/v1/cluster", timeout: 2 * time.Second})
 		var d struct {
 			Hints struct {
@@ -88,7 +88,7 @@ func (r *run) drain(ctx context.Context) {
 			}
 		}
 	}
-	r.say("%d hints are still pending after %v", pending, hintPatience)
+	r.logf("%d hints are still pending after %v", pending, hintTimeout)
 }
 
 // readAll reads and inspects keys concurrently and returns those that have not settled.
@@ -149,7 +149,7 @@ func (r *run) readFinal(ctx context.Context, k check.KeyRef, rng *rand.Rand) ([]
 	if strong {
 		op.Version = a.version()
 	}
-	r.book.addRead(op, a.how)
+	r.history.addRead(op, a.how)
 	return op.Read, a.outcome == check.OK
 }
 

@@ -134,7 +134,7 @@ func (p *pool) put(slot int, k *key) {
 }
 
 // history records the operations of all clients.
-type book struct {
+type history struct {
 	mu  sync.Mutex
 	ops []check.Op
 	bad []string // corrupt values
@@ -147,11 +147,11 @@ type book struct {
 // historyMax limits the memory of a long run. The load stops when it is reached.
 const historyMax = 3_000_000
 
-func newBook() *book { return &book{by: map[string]int{}, how: map[string]int{}} }
+func newHistory() *history { return &history{by: map[string]int{}, how: map[string]int{}} }
 
 // addRead records a read. how is the level that a strong read actually used, since a lease read may be
 // served as a leader read. It is empty for eventual buckets.
-func (b *book) addRead(op check.Op, how string) {
+func (b *history) addRead(op check.Op, how string) {
 	b.add(op)
 	if op.Outcome == check.OK && how != "" {
 		b.mu.Lock()
@@ -160,7 +160,7 @@ func (b *book) addRead(op check.Op, how string) {
 	}
 }
 
-func (b *book) add(op check.Op) {
+func (b *history) add(op check.Op) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ops = append(b.ops, op)
@@ -171,7 +171,7 @@ func (b *book) add(op check.Op) {
 	b.by[kind+op.Outcome.String()]++
 }
 
-func (b *book) damage(text string) {
+func (b *history) damage(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.bad) < check.MaxViolations {
@@ -179,7 +179,7 @@ func (b *book) damage(text string) {
 	}
 }
 
-func (b *book) contradict(text string) {
+func (b *history) contradict(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.differ) < check.MaxViolations {
@@ -187,14 +187,14 @@ func (b *book) contradict(text string) {
 	}
 }
 
-func (b *book) full() bool {
+func (b *history) full() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.ops) >= historyMax
 }
 
 // counts returns the number of operations so far, in total and by outcome.
-func (b *book) counts() (total int, by map[string]int) {
+func (b *history) counts() (total int, by map[string]int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	by = make(map[string]int, len(b.by))
@@ -205,7 +205,7 @@ func (b *book) counts() (total int, by map[string]int) {
 }
 
 // keys returns all keys in the history, sorted.
-func (b *book) keys() []check.KeyRef {
+func (b *history) keys() []check.KeyRef {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	seen := map[check.KeyRef]bool{}

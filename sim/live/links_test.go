@@ -72,7 +72,7 @@ func (r *rig) connect() (at0, at1 net.Conn) {
 	return at0, at1
 }
 
-func say(t *testing.T, c net.Conn, text string) {
+func logf(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
 		t.Fatal(err)
@@ -102,11 +102,11 @@ func hear(t *testing.T, c net.Conn, text string) {
 func TestACutHoldsAStreamAndHealingLetsItGoOn(t *testing.T) {
 	r := newRig(t)
 	a, b := r.connect()
-	say(t, a, "one")
+	logf(t, a, "one")
 	hear(t, b, "one")
 	r.links.Only(1, Rule{Cut: true})
-	say(t, a, "two")
-	say(t, b, "back")
+	logf(t, a, "two")
+	logf(t, b, "back")
 	hear(t, b, "")
 	hear(t, a, "")
 	r.links.Heal()
@@ -118,9 +118,9 @@ func TestOneWay(t *testing.T) {
 	r := newRig(t)
 	a, b := r.connect()
 	r.links.Set(1, 0, Rule{Cut: true}) // whichever side dialled
-	say(t, a, "there")
+	logf(t, a, "there")
 	hear(t, b, "there")
-	say(t, b, "back")
+	logf(t, b, "back")
 	hear(t, a, "")
 	r.links.Set(1, 0, Rule{})
 	hear(t, a, "back")
@@ -135,7 +135,7 @@ func TestNoConnectionThroughACut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	say(t, c, "hello")
+	logf(t, c, "hello")
 	hear(t, c, "")
 	r.links.Isolate(nil)
 	b, err := r.peer[1].Accept()
@@ -153,7 +153,7 @@ func TestDelayKeepsOrderAndAddsUpToItself(t *testing.T) {
 	r.links.Set(0, 1, Rule{Delay: delay})
 	began := time.Now()
 	for _, s := range []string{"1", "2", "3", "4", "5"} {
-		say(t, a, s)
+		logf(t, a, s)
 	}
 	hear(t, b, "12345")
 	if took := time.Since(began); took < delay || took > 4*delay {
@@ -164,7 +164,7 @@ func TestDelayKeepsOrderAndAddsUpToItself(t *testing.T) {
 func TestCloseAndResetPass(t *testing.T) {
 	r := newRig(t)
 	a, b := r.connect()
-	say(t, a, "last words")
+	logf(t, a, "last words")
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func TestCloseAndResetPass(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	a, b = r.connect()
-	say(t, a, "x")
+	logf(t, a, "x")
 	hear(t, b, "x")
 	r.links.Reset(1, 0)
 	for _, c := range []net.Conn{a, b} {

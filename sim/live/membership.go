@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	fewestNodes  = 3 // the number of replicas
-	askAgain     = 500 * time.Millisecond
-	movePatience = 5 * time.Minute // after healing
+	fewestNodes = 3 // the number of replicas
+	askAgain    = 500 * time.Millisecond
+	moveTimeout = 5 * time.Minute // after healing
 )
 
 // membership acts as an operator who grows the cluster by the spares and then shrinks it to one
@@ -39,7 +39,7 @@ func (r *run) changeMembers(ctx context.Context, schedule []Fault) *membership {
 			if f.Class != "membership" || m.err != nil {
 				continue
 			}
-			rest(ctx, time.Until(r.began.Add(f.At)))
+			sleep(ctx, time.Until(r.began.Add(f.At)))
 			step := m.grow
 			if f.Shrink {
 				step = m.shrink
@@ -54,7 +54,7 @@ func (r *run) changeMembers(ctx context.Context, schedule []Fault) *membership {
 
 // wait gives a healed cluster time to finish the steps.
 func (m *membership) wait() error {
-	defer time.AfterFunc(movePatience, m.cancel).Stop()
+	defer time.AfterFunc(moveTimeout, m.cancel).Stop()
 	<-m.ended
 	return m.err
 }
@@ -78,7 +78,7 @@ func (m *membership) grow(ctx context.Context, node *child) error {
 	if err := m.post(ctx, node, "drain", ""); err != nil {
 		return err
 	}
-	rest(ctx, min(m.r.o.Duration/20, unitMax))
+	sleep(ctx, min(m.r.o.Duration/20, unitMax))
 	return m.post(ctx, node, "undrain", "is not draining")
 }
 
@@ -115,7 +115,7 @@ func (m *membership) post(ctx context.Context, c *child, action, already string)
 		return a.outcome == check.OK || len(said) > len(m.r.servers)/2
 	})
 	if err == nil {
-		m.r.say("membership: %s %s", action, c.name)
+		m.r.logf("membership: %s %s", action, c.name)
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (m *membership) reach(ctx context.Context, nodes int) error {
 		return fmt.Errorf("waiting for %d nodes to own replicas: %w", nodes, err)
 	}
 	m.sizes = append(m.sizes, nodes)
-	m.r.say("membership: %d nodes own replicas", nodes)
+	m.r.logf("membership: %d nodes own replicas", nodes)
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (m *membership) repeat(ctx context.Context, method, path string, good func(
 		if len(a.body) > 0 {
 			last = a.body
 		}
-		if !rest(ctx, askAgain) {
+		if !sleep(ctx, askAgain) {
 			return fmt.Errorf("%s %s: the last answer was %.400s", method, path, last)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 type nemesis struct {
 	c        *cluster
 	began    time.Time
-	say      func(format string, args ...any)
+	logf     func(format string, args ...any)
 	schedule []Fault
 	clock    []time.Duration // current offset, by node
 	full     []bool
@@ -37,7 +37,7 @@ func (n *nemesis) run(ctx context.Context) {
 	}
 	slices.SortStableFunc(steps, func(a, b step) int { return int(a.at - b.at) })
 	for _, s := range steps {
-		if !rest(ctx, time.Until(n.began.Add(s.at))) {
+		if !sleep(ctx, time.Until(n.began.Add(s.at))) {
 			return
 		}
 		n.act(s)
@@ -61,7 +61,7 @@ func (n *nemesis) act(s step) {
 	if err := n.apply(s); err != nil {
 		text += ": " + err.Error()
 	}
-	n.say("%s", text)
+	n.logf("%s", text)
 }
 
 // apply performs one step. Errors, such as killing a node that is gone, are only logged.

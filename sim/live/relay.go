@@ -9,10 +9,10 @@ import (
 
 const (
 	// connectTimeout is how long a connection over a cut link is held open. The dialler gives up sooner.
-	connectPatience = 5 * time.Second
-	acceptPause     = 10 * time.Millisecond
-	chunkBytes      = 32 << 10
-	chunksMax       = 32 // in flight per direction before the sender blocks
+	connectTimeout = 5 * time.Second
+	acceptPause    = 10 * time.Millisecond
+	chunkBytes     = 32 << 10
+	chunksMax      = 32 // in flight per direction before the sender blocks
 	// datagramsMax limits the delayed datagrams of one pair. The rest are dropped.
 	datagramsMax = 1024
 	packetBytes  = 64 << 10
@@ -29,7 +29,7 @@ func (l *Links) accept(p *pair, ln net.Listener, target string) {
 	for {
 		c, err := ln.Accept()
 		if err != nil {
-			if !rest(l.ctx, acceptPause) {
+			if !sleep(l.ctx, acceptPause) {
 				return
 			}
 			continue // out of descriptors, or the dialler has gone
@@ -70,7 +70,7 @@ func (l *Links) relay(p *pair, c net.Conn, target string) {
 
 // reach connects once the link is open in both directions, as a handshake requires.
 func (l *Links) reach(ctx context.Context, p *pair, target string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectPatience)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	if !l.passable(ctx, p.from, p.to) || !l.passable(ctx, p.to, p.from) {
 		return nil, ctx.Err()
@@ -121,7 +121,7 @@ func (l *Links) pump(ctx context.Context, src, dst net.Conn, from, to int) {
 }
 
 func (l *Links) pass(ctx context.Context, dst net.Conn, c chunk, from, to int) bool {
-	if !rest(ctx, time.Until(c.due)) || !l.passable(ctx, from, to) {
+	if !sleep(ctx, time.Until(c.due)) || !l.passable(ctx, from, to) {
 		return false
 	}
 	_, err := dst.Write(c.b)
@@ -136,7 +136,7 @@ func closeWrite(c net.Conn) error {
 }
 
 // sleep waits for d. It returns false if ctx ends first.
-func rest(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
@@ -174,7 +174,7 @@ func (l *Links) forward(p *pair, target string) {
 			late := append([]byte(nil), b[:n]...)
 			l.wg.Go(func() {
 				defer p.held.Add(-1)
-				if rest(l.ctx, r.Delay) {
+				if sleep(l.ctx, r.Delay) {
 					_, _ = p.packets.WriteTo(late, to)
 				}
 			})

@@ -77,11 +77,11 @@ func (r *Report) Clean() bool {
 }
 
 // verify runs all checks on the history and the final state.
-func (r *run) judge(st *finalState) *Report {
-	ops := r.book.ops
-	total, by := r.book.counts()
+func (r *run) verify(st *finalState) *Report {
+	ops := r.history.ops
+	total, by := r.history.counts()
 	rep := &Report{Seed: r.o.Seed, Nodes: len(r.servers), Seconds: r.o.Duration.Seconds(), Healed: st.took.Seconds(), Operations: total,
-		Outcomes: by, Reads: r.book.how, Faults: map[string]int{}, Happened: []string{}, Keys: len(st.keys), Checks: []Verdict{}, Violations: []Violation{}}
+		Outcomes: by, Reads: r.history.how, Faults: map[string]int{}, Happened: []string{}, Keys: len(st.keys), Checks: []Verdict{}, Violations: []Violation{}}
 	for _, f := range r.nemesis.done {
 		rep.Faults[f.Class]++
 		rep.Happened = append(rep.Happened, fmt.Sprintf("%.1fs %v", f.At.Seconds(), f))
@@ -94,14 +94,14 @@ func (r *run) judge(st *finalState) *Report {
 	}
 	rep.add("history", ops, "the recorded history is well formed", check.Validate(ops))
 	if len(causal)+len(last) > 0 || len(strong) == 0 {
-		r.judgeEventual(rep, causal, last, finals)
+		r.checkEventual(rep, causal, last, finals)
 	}
 	if len(strong) > 0 {
-		r.judgeStrong(rep, strong, finals(strongMode))
+		r.checkStrong(rep, strong, finals(strongMode))
 	}
 	rep.add("convergence", nil, "all owners of each key hold the same version", check.Convergence(st.replicas))
 	rep.Checks[len(rep.Checks)-1].Looked = len(st.replicas)
-	rep.list("values", len(ops), "every value comes back byte for byte", "DAMAGED", r.book.bad)
+	rep.list("values", len(ops), "every value comes back byte for byte", "DAMAGED", r.history.bad)
 	rep.list("rest", len(st.keys), fmt.Sprintf("all nodes ready and all keys read from all owners %.1f s after healing", st.took.Seconds()), "STUCK", r.stuck)
 	if r.cluster != nil {
 		rep.list("processes", len(r.servers), "no node exited unexpectedly", "ENDED", r.cluster.dead())
@@ -114,7 +114,7 @@ func (r *run) judge(st *finalState) *Report {
 }
 
 // checkEventual checks the guarantees of sibling and last-write-wins buckets.
-func (r *run) judgeEventual(rep *Report, causal, last []check.Op, finals func(mode) map[check.KeyRef][]string) {
+func (r *run) checkEventual(rep *Report, causal, last []check.Op, finals func(mode) map[check.KeyRef][]string) {
 	rep.add("eventual", causal, "nothing acknowledged is lost, nothing overwritten or deleted comes back", check.Eventual(causal, finals(siblingsMode)))
 	rep.add("durability", causal, "every acknowledged write is present or was replaced", check.Durability(causal, finals(siblingsMode)))
 	rep.add("strict reads", causal, "reads with R+W>N and no fallbacks see all earlier acknowledged writes", check.StrictReads(causal))
@@ -244,8 +244,8 @@ func (r *run) save(rep *Report) error {
 	defer f.Close()
 	w := bufio.NewWriter(f)
 	enc := json.NewEncoder(w)
-	for i := range r.book.ops {
-		if err := enc.Encode(&r.book.ops[i]); err != nil {
+	for i := range r.history.ops {
+		if err := enc.Encode(&r.history.ops[i]); err != nil {
 			return err
 		}
 	}

@@ -28,10 +28,10 @@ type run struct {
 	servers []server
 	http    *http.Client
 	active  []*active
-	book    *book
+	history *history
 	nemesis *nemesis
 	members *membership
-	talk    sync.Mutex
+	logMu   sync.Mutex
 	stuck   []string // failures to settle
 	lists   lists
 
@@ -48,9 +48,9 @@ type active struct {
 func (r *run) now() check.Time { return time.Since(r.began) }
 
 // logf writes a progress line with the time since the load began.
-func (r *run) say(format string, args ...any) {
-	r.talk.Lock()
-	defer r.talk.Unlock()
+func (r *run) logf(format string, args ...any) {
+	r.logMu.Lock()
+	defer r.logMu.Unlock()
 	at := 0.0
 	if !r.began.IsZero() {
 		at = time.Since(r.began).Seconds()
@@ -67,7 +67,7 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if o.Talk == nil {
 		o.Talk = io.Discard
 	}
-	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: newHTTP(o.Clients), book: newBook()}
+	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: newHTTP(o.Clients), history: newHistory()}
 	temporary := o.Dir == ""
 	if r.dir, err = workDir(o.Dir); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 			return nil, err
 		}
 	}
-	report, err = r.whole(ctx)
+	report, err = r.execute(ctx)
 	if r.cluster != nil {
 		err = errors.Join(err, r.cluster.stop())
 	}
@@ -105,7 +105,7 @@ func workDir(dir string) (string, error) {
 	return dir, nil
 }
 
-func (r *run) whole(ctx context.Context) (*Report, error) {
+func (r *run) execute(ctx context.Context) (*Report, error) {
 	if err := r.setUp(ctx); err != nil {
 		return nil, err
 	}
@@ -118,8 +118,8 @@ func (r *run) whole(ctx context.Context) (*Report, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	r.say("checking %d operations", len(r.book.ops))
-	report := r.judge(state)
+	r.logf("checking %d operations", len(r.history.ops))
+	report := r.verify(state)
 	if report.Clean() {
 		r.dropBuckets(ctx)
 		if r.o.Dir == "" {
@@ -132,14 +132,14 @@ func (r *run) whole(ctx context.Context) (*Report, error) {
 
 // Timeouts before and after the load, sized for a busy machine.
 const (
-	readyPatience = 90 * time.Second
-	quietPatience = 3 * time.Minute
+	readyTimeout  = 90 * time.Second
+	settleTimeout = 3 * time.Minute
 	poll          = 100 * time.Millisecond
 )
 
 func (r *run) setUp(ctx context.Context) error {
 	if r.cluster != nil {
-		r.say("starting %d nodes in %s", r.o.Nodes, r.dir)
+		r.logf("starting %d nodes in %s", r.o.Nodes, r.dir)
 		if err := r.cluster.start(ctx); err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (r *run) setUp(ctx context.Context) error {
 
 // ready waits until every node is ready, and learns their names.
 func (r *run) ready(ctx context.Context) error {
-	deadline := time.Now().Add(readyPatience)
+	deadline := time.Now().Add(readyTimeout)
 	for i := range r.servers {
 		s := &r.servers[i]
 		for {
@@ -184,9 +184,9 @@ func (r *run) ready(ctx context.Context) error {
 				return fmt.Errorf("%s is not running:\n%s", s.process.name, strings.Join(r.cluster.dead(), "\n"))
 			}
 			if time.Now().After(deadline) {
-				return fmt.Errorf("%s was not ready within %v: %s", s.base, readyPatience, cmp.Or(a.code, "no answer"))
+				return fmt.Errorf("%s was not ready within %v: %s", s.base, readyTimeout, cmp.Or(a.code, "no answer"))
 			}
-			if !rest(ctx, poll) {
+			if !sleep(ctx, poll) {
 				return context.Cause(ctx)
 			}
 		}
@@ -203,16 +203,16 @@ func (r *run) ready(ctx context.Context) error {
 func (r *run) control(ctx context.Context, method, path string, body []byte) error {
 	var last answer
 	began := time.Now()
-	for deadline := began.Add(readyPatience); ; {
+	for deadline := began.Add(readyTimeout); ; {
 		for _, s := range r.servers {
 			if last = send(ctx, r.http, s, &request{method: method, path: path, body: body, timeout: 5 * time.Second}); last.outcome == check.OK {
 				return nil
 			}
 		}
-		if last.code == "not_supported" && time.Since(began) > featurePatience {
+		if last.code == "not_supported" && time.Since(began) > featureTimeout {
 			return fmt.Errorf("%s %s: %w: %s", method, path, errNotSupported, bytes.TrimSpace(last.body))
 		}
-		if time.Now().After(deadline) || !rest(ctx, poll) {
+		if time.Now().After(deadline) || !sleep(ctx, poll) {
 			return fmt.Errorf("%s %s: %s: %s", method, path, last.code, bytes.TrimSpace(last.body))
 		}
 	}
@@ -234,7 +234,7 @@ func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
 	}
 	err = r.control(ctx, http.MethodPost, "/v1/buckets", text)
 	if errors.Is(err, errNotSupported) && a.strong && r.o.unnamed {
-		r.say("skipping the workloads on strong buckets: %v", err)
+		r.logf("skipping the workloads on strong buckets: %v", err)
 		r.noStrong = true
 		return false, nil
 	}
@@ -245,7 +245,7 @@ func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
 var errNotSupported = errors.New("not supported")
 
 // featureTimeout is how long a new cluster may take to agree on its feature level.
-const featurePatience = 15 * time.Second
+const featureTimeout = 15 * time.Second
 
 // dropBuckets deletes the run's buckets from an external cluster.
 func (r *run) dropBuckets(ctx context.Context) {
@@ -254,7 +254,7 @@ func (r *run) dropBuckets(ctx context.Context) {
 	}
 	for _, a := range r.active {
 		if err := r.control(ctx, http.MethodDelete, "/v1/buckets/"+a.bucket, nil); err != nil {
-			r.say("could not delete bucket %s: %v", a.bucket, err)
+			r.logf("could not delete bucket %s: %v", a.bucket, err)
 		}
 	}
 }
@@ -267,7 +267,7 @@ func (r *run) load(ctx context.Context) {
 	if r.cluster != nil {
 		schedule = Schedule(r.o.Seed, r.o.Nodes, r.o.Duration, r.o.Faults)
 	}
-	r.say("seed %d, %d clients at %.0f operations a second, %d faults to come", r.o.Seed, r.o.Clients, r.o.Rate, len(schedule))
+	r.logf("seed %d, %d clients at %.0f operations a second, %d faults to come", r.o.Seed, r.o.Clients, r.o.Rate, len(schedule))
 	r.began = time.Now()
 	r.members = r.changeMembers(ctx, schedule)
 	ctx, cancel := context.WithTimeout(ctx, r.o.Duration)
@@ -277,14 +277,14 @@ func (r *run) load(ctx context.Context) {
 		c := &client{id: i + 1, run: r, rng: rand.New(rand.NewPCG(r.o.Seed, uint64(i)+2)), http: r.http, servers: r.servers}
 		wg.Go(func() { c.work(ctx) })
 	}
-	r.nemesis = &nemesis{c: r.cluster, began: r.began, say: r.say, schedule: schedule}
+	r.nemesis = &nemesis{c: r.cluster, began: r.began, logf: r.logf, schedule: schedule}
 	if r.cluster != nil {
 		wg.Go(func() { r.nemesis.run(ctx) })
 	}
 	wg.Go(func() {
-		for rest(ctx, progressEvery) {
-			total, by := r.book.counts()
-			r.say("%d operations: %s", total, counts(by))
+		for sleep(ctx, progressEvery) {
+			total, by := r.history.counts()
+			r.logf("%d operations: %s", total, counts(by))
 		}
 	})
 	wg.Wait()
@@ -299,7 +299,7 @@ func (r *run) names(k check.KeyRef, s server, values [][]byte) (out []string) {
 		}
 		name, err := nameOf(v)
 		if err != nil {
-			r.book.damage(fmt.Sprintf("%s/%s from %s: %v", k.Bucket, k.Key, s.name, err))
+			r.history.damage(fmt.Sprintf("%s/%s from %s: %v", k.Bucket, k.Key, s.name, err))
 			continue
 		}
 		out = append(out, name)

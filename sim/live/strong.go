@@ -108,7 +108,7 @@ func (c *client) strongRead(k *key, level int) {
 	a := send(context.Background(), c.http, s, &r)
 	op.Return, op.Outcome, op.Version = c.run.now(), a.outcome, a.version()
 	op.Read = c.run.names(k.ref, s, a.values)
-	c.run.book.addRead(op, a.how)
+	c.run.history.addRead(op, a.how)
 	switch {
 	case a.outcome != check.OK:
 	case len(op.Read) == 1:
@@ -186,7 +186,7 @@ func (c *client) total(k *key, level int) {
 	op.Node, op.Call = s.name, c.run.now()
 	a := send(context.Background(), c.http, s, &r)
 	op.Return, op.Outcome, op.Version, op.Count = c.run.now(), a.outcome, a.version(), a.count
-	c.run.book.addRead(op, a.how)
+	c.run.history.addRead(op, a.how)
 }
 
 func counterPath(ref check.KeyRef) string {
@@ -221,12 +221,12 @@ func (c *client) strongOp(k *key, r *request, op *check.Op) {
 		}
 	}
 	op.Outcome, op.Version, op.Count, op.Return = f.outcome, f.version, f.count, c.run.now()
-	c.run.book.add(*op)
+	c.run.history.add(*op)
 	if r.idem != "" && f.settled() && c.rng.IntN(100) < repeatPercent { // must not be applied again
 		f.take(sendAll(c.http, []server{c.any()}, r))
 	}
 	if f.contradiction != "" {
-		c.run.book.contradict(fmt.Sprintf("%s: %s: %s", k.ref, strings.TrimSpace(op.String()), f.contradiction))
+		c.run.history.contradict(fmt.Sprintf("%s: %s: %s", k.ref, strings.TrimSpace(op.String()), f.contradiction))
 	}
 }
 

@@ -136,11 +136,11 @@ func runStrong(t *testing.T, flaw string, workloads ...string) *Report {
 	defer srv.Close()
 	o := Default()
 	o.Addrs, o.Duration, o.Rate, o.Workloads, o.Dir, o.Seed = []string{srv.URL}, DurationMin, 900, workloads, t.TempDir(), 1
-	var talk strings.Builder
-	o.Talk = &talk
+	var logMu strings.Builder
+	o.Talk = &logMu
 	r, err := Run(t.Context(), o)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("%v\n%s", err, logMu.String())
 	}
 	return r
 }

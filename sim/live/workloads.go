@@ -59,14 +59,14 @@ type client struct {
 func (c *client) work(ctx context.Context) {
 	every := time.Duration(float64(c.run.o.Clients) / c.run.o.Rate * float64(time.Second))
 	for {
-		if !rest(ctx, time.Duration(c.rng.ExpFloat64()*float64(every))) || c.run.book.full() {
+		if !sleep(ctx, time.Duration(c.rng.ExpFloat64()*float64(every))) || c.run.history.full() {
 			return
 		}
 		w := c.run.active[c.rng.IntN(len(c.run.active))]
 		slot := c.rng.IntN(slotsPerWorkload)
 		switch k, make, number := w.pool.take(slot); {
 		case make:
-			w.pool.put(slot, c.found(w, number))
+			w.pool.put(slot, c.newKey(w, number))
 		case k != nil:
 			w.step(c, k, c.rng)
 		}
@@ -75,7 +75,7 @@ func (c *client) work(ctx context.Context) {
 
 // newKey locates a new key's owners and makes the first write at one of them. It returns nil unless that
 // write is acked.
-func (c *client) found(w *active, number int) *key {
+func (c *client) newKey(w *active, number int) *key {
 	name := w.name + "-" + strconv.Itoa(number)
 	if w.strong {
 		return c.strongKey(w, name)
@@ -224,7 +224,7 @@ func (c *client) read(k *key, l check.Level, q url.Values, after *token) {
 	a := send(context.Background(), c.http, s, &r)
 	op.Return, op.Outcome = c.run.now(), a.outcome
 	op.Read = c.run.names(k.ref, s, a.values)
-	c.run.book.add(op)
+	c.run.history.add(op)
 	if a.outcome == check.OK {
 		k.keep(c.id, token{text: a.token, covers: op.Read})
 	}
@@ -253,7 +253,7 @@ func (c *client) write(k *key, kind check.Kind, l check.Level, q url.Values, wit
 	op.Call = c.run.now()
 	a := c.attempts(k, &r, &op)
 	op.Return = c.run.now()
-	c.run.book.add(op)
+	c.run.history.add(op)
 	switch {
 	case op.Outcome == check.Unknown && !hasToken:
 		k.retire()
@@ -303,7 +303,7 @@ func mayBeResent(k *key, r *request, s server, a answer) bool {
 	case r.ownerOnly || a.outcome == check.NotApplied:
 		return false
 	case a.outcome == check.OK:
-		return a.servedBy != s.name || a.standIns || !slices.Contains(k.owners, s.name)
+		return a.servedBy != s.name || a.fallbacksOnly || !slices.Contains(k.owners, s.name)
 	}
 	return true
 }

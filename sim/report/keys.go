@@ -52,20 +52,20 @@ type opView struct {
 
 // citations returns the operations that v cites, and the number of invalid citations. Those are out of
 // range or for another key, so they refer to a different history and would mislead.
-func citations(in *Input, v *Violation) (ops []int, astray int) {
+func citations(in *Input, v *Violation) (ops []int, invalid int) {
 	for _, i := range v.Ops[:min(len(v.Ops), maxLooked)] {
 		switch {
 		case i < 0 || i >= len(in.History), v.Key != "" && in.History[i].Ref() != (check.KeyRef{Bucket: v.Bucket, Key: v.Key}):
-			astray++
+			invalid++
 		default:
 			ops = append(ops, i)
 		}
 	}
-	return ops, astray
+	return ops, invalid
 }
 
 // addViolations prepares the violations and their keys.
-func (v *view) tell(in *Input) {
+func (v *view) addViolations(in *Input) {
 	v.Left = max(len(in.Violations)-maxViolations, 0)
 	cited := map[int]bool{}
 	var keys []check.KeyRef
@@ -106,16 +106,16 @@ func violation(in *Input, x *Violation, n int, key string) violationView {
 	if x.At > 0 {
 		out.When = clock(x.At)
 	}
-	ops, astray := citations(in, x)
+	ops, invalid := citations(in, x)
 	for _, at := range ops[:min(len(ops), maxCited)] {
 		out.Ops.add(row(in, at, false))
 	}
-	if more := len(x.Ops) - astray - len(out.Ops.Rows); more > 0 {
+	if more := len(x.Ops) - invalid - len(out.Ops.Rows); more > 0 {
 		out.Notes = append(out.Notes, plural(more, "more operation")+" cited.")
 	}
-	if astray > 0 && len(in.History) > 0 {
-		out.Notes = append(out.Notes, plural(astray, "cited position")+" not in this history, or of another key.")
-	} else if astray > 0 {
+	if invalid > 0 && len(in.History) > 0 {
+		out.Notes = append(out.Notes, plural(invalid, "cited position")+" not in this history, or of another key.")
+	} else if invalid > 0 {
 		out.Notes = append(out.Notes, "The operations cited were not kept.")
 	}
 	return out

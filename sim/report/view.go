@@ -59,7 +59,7 @@ func newView(in *Input) *view {
 	}
 	v.ListLeft = len(in.Faults) - len(v.FaultList)
 	v.Ops = x.opChart(in, known)
-	v.tell(in)
+	v.addViolations(in)
 	v.scenarios(in)
 	return v
 }

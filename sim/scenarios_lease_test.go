@@ -15,7 +15,7 @@ func lending(d *Draw) {
 
 // leased reads at the primary, which must hold a lease, and returns it.
 func (s *script) leased() *node {
-	s.tame()
+	s.activateOnly()
 	n := s.lead()
 	s.made(n, "a")
 	s.run(3 * time.Second)
@@ -26,9 +26,9 @@ func (s *script) leased() *node {
 }
 
 // strongLeases cover lease reads.
-var strongLeases = []story{
+var strongLeases = []scenario{
 	{name: "F03 a primary with a lease is cut off and suspended", about: "the new primary waits for the lease to expire; the old one sees the expiry when it wakes", draw: lending,
-		bugs: []plant.Bug{plant.StrongLeaseMono}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongLeaseMono}, steps: func(s *script) {
 			old, next := s.leased(), s.follow()[0]
 			s.cutOff(old)
 			s.name(next)
@@ -45,7 +45,7 @@ var strongLeases = []story{
 			}
 		}},
 	{name: "F32 a store that granted a lease restarts", about: "it still honours the lease, so the new primary waits", draw: lending,
-		bugs: []plant.Bug{plant.StrongLeaseForgotten}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongLeaseForgotten}, steps: func(s *script) {
 			old, next := s.leased(), s.follow()
 			s.cutOff(old)
 			for _, n := range next {
@@ -63,14 +63,14 @@ var strongLeases = []story{
 			}
 			s.wait(c)
 			s.served()
-			s.mended(old)
+			s.rejoin(old)
 		}},
 	{name: "F40 a primary with a lease is moved", about: "the old primary releases its lease and stops answering, so the new one need not wait", draw: lending,
-		bugs: []plant.Bug{plant.StrongLeaseKept}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongLeaseKept}, steps: func(s *script) {
 			old, away := s.leased(), s.away()
 			next := s.follow()
-			old.deaf++
-			away.deaf++
+			old.ringBlocked++
+			away.ringBlocked++
 			for _, sh := range old.shards { // as in a clean shutdown
 				sh.take(core.Event{Drain: true})
 			}

@@ -9,9 +9,9 @@ import (
 )
 
 // lossScenarios cover real loss: unreadable rows, and more lost stores than a partition tolerates.
-var lossStories = []story{
+var lossScenarios = []scenario{
 	{name: "F31 a promise that cannot be read", about: "the store stops answering for the partition and is replaced when possible", draw: strongly,
-		bugs: []plant.Bug{plant.StrongDamageIsBlank}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongDamageIsBlank}, steps: func(s *script) {
 			old, lag, bad := s.lead(), s.follow()[0], s.follow()[1]
 			s.made(old, "v1")
 			s.run(time.Second)
@@ -22,7 +22,7 @@ var lossStories = []story{
 			bad.damageHard(0)
 			bad.kill(false)
 			old.kill(true)
-			s.mend(lag, old)
+			s.reconnect(lag, old)
 			bad.start()
 			s.run(10 * time.Second)
 			s.expect(s.sget(lag, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
@@ -37,7 +37,7 @@ var lossStories = []story{
 			s.shows(s.away(), "v2")
 		}},
 	{name: "T5 two of three are gone", about: "an operator recovers from the third under a new incarnation; the others return as new stores", draw: strongly,
-		tell: func(s *script) {
+		steps: func(s *script) {
 			old, gone := s.lead(), s.follow()
 			first := s.made(old, "v1")
 			s.run(2 * time.Second)
@@ -56,13 +56,15 @@ var lossStories = []story{
 				n.loseStore("wiped")
 				n.start()
 			}
-			if !s.until(5*time.Minute, func() bool { return s.w.auth.whole() == "" && len(s.w.auth.state.Partitions[0].Strong.Sets[0]) == 3 }) {
-				s.fail("the members are not three again: %s", s.w.auth.drawConfig(0))
+			if !s.until(5*time.Minute, func() bool {
+				return s.w.auth.unsettled() == "" && len(s.w.auth.state.Partitions[0].Strong.Sets[0]) == 3
+			}) {
+				s.fail("the members are not three again: %s", s.w.auth.formatConfig(0))
 			}
 			s.served()
 			s.shows(s.away(), "v2")
 			if c := s.w.auth.state.Partitions[0].Strong; !c.PossibleLoss {
-				s.fail("%s", s.w.auth.drawConfig(0))
+				s.fail("%s", s.w.auth.formatConfig(0))
 			}
 		}},
 }

@@ -11,10 +11,10 @@ import (
 )
 
 // strongMoves cover membership changes.
-var strongMoves = []story{
+var strongMoves = []scenario{
 	{name: "F09 two replicas changed at once", about: "a set changes through a joint configuration, so there are never two disjoint majorities", draw: strongly,
-		bugs: []plant.Bug{plant.StrongSubstitutes, plant.StrongOneSetCommits, plant.StrongOneSetSeals}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongSubstitutes, plant.StrongOneSetCommits, plant.StrongOneSetSeals}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
 			s.cutOff(ms[0], ms[1])
@@ -27,20 +27,20 @@ var strongMoves = []story{
 			s.wait(one)
 			s.wait(two)
 			s.wait(three)
-			s.mended(ms[0], ms[1])
+			s.rejoin(ms[0], ms[1])
 			s.served()
 			s.cutOff(ms[0], ms[1])
 			four := s.sput(ms[2], "v4", within(2*time.Second))
 			if s.w.auth.state.Partitions[0].Strong.Sets[0][0] == ms[0].sid {
 				s.expect(four, "write_quorum_timeout unknown", "primary_changed unknown", "primary_unavailable not_applied")
 			}
-			s.mended(ms[0], ms[1])
+			s.rejoin(ms[0], ms[1])
 			s.served()
 			s.sget(s.x)
 		}},
 	{name: "F10 a joint configuration without activation", about: "it can be aborted but not completed", draw: strongly,
-		bugs: []plant.Bug{plant.StrongJointUnactivated, plant.StrongAbortForward}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongJointUnactivated, plant.StrongAbortForward}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
 			s.cutOff(s.x, s.y)
@@ -48,14 +48,14 @@ var strongMoves = []story{
 			s.leaves(hashring.StrongSettle, ms[2])
 			s.leaves(hashring.StrongAbort, ms[2])
 			ms[2].kill(true)
-			s.mended(s.x, s.y)
+			s.rejoin(s.x, s.y)
 			s.name(s.w.bySID[s.w.auth.state.Partitions[0].Strong.Sets[0][1]])
 			s.served()
 			ms[2].start()
 			s.shows(s.away(), "v1")
 		}},
-	{name: "F11 a learner", about: "it receives the log but does not vote", draw: strongly, bugs: []plant.Bug{plant.StrongLearnerCounts}, tell: func(s *script) {
-		s.tame()
+	{name: "F11 a learner", about: "it receives the log but does not vote", draw: strongly, bugs: []plant.Bug{plant.StrongLearnerCounts}, steps: func(s *script) {
+		s.activateOnly()
 		old := s.lead()
 		s.made(old, "v1")
 		s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongLearners, Stores: []hashring.SID{s.away().sid}}})
@@ -68,12 +68,12 @@ var strongMoves = []story{
 			n.start()
 		}
 	}},
-	{name: "F12 removed replicas", about: "a coordinator that knows only the old set reads nothing stale", draw: strongly, bugs: []plant.Bug{plant.StrongPeekOldEpoch}, tell: func(s *script) {
-		s.tame()
+	{name: "F12 removed replicas", about: "a coordinator that knows only the old set reads nothing stale", draw: strongly, bugs: []plant.Bug{plant.StrongPeekOldEpoch}, steps: func(s *script) {
+		s.activateOnly()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
 		s.run(time.Second)
-		ms[1].deaf, ms[2].deaf = 1, 1
+		ms[1].ringBlocked, ms[2].ringBlocked = 1, 1
 		s.cut(ms[1], ms[0], s.x, s.y)
 		s.joins(ms[0], s.x, s.y)
 		s.served()
@@ -81,12 +81,12 @@ var strongMoves = []story{
 		s.served()
 		s.made(ms[0], "v2")
 		s.expect(s.sget(ms[1], at(core.LevelQuorum), within(2*time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable", "v2")
-		ms[1].deaf, ms[2].deaf = 0, 0
-		s.mend(ms[1], ms[0], s.x, s.y)
+		ms[1].ringBlocked, ms[2].ringBlocked = 0, 0
+		s.reconnect(ms[1], ms[0], s.x, s.y)
 	}},
 	{name: "F24 a request id after a move", about: "stores that joined later recognize the retry", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
-		bugs: []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			id := s.key()
 			first := s.made(ms[0], "v1", keyed(id))
@@ -104,7 +104,7 @@ var strongMoves = []story{
 			}
 			s.shows(s.away(), "w59")
 		}},
-	{name: "F29 a wiped store", about: "it returns as a new store: first a learner, then a member", draw: strongly, tell: func(s *script) {
+	{name: "F29 a wiped store", about: "it returns as a new store: first a learner, then a member", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		old.loseStore("wiped")
@@ -113,12 +113,12 @@ var strongMoves = []story{
 		s.failsOver(s.w.nodes[0], 0)
 		s.run(40 * time.Second)
 		if !s.w.auth.state.Partitions[0].Strong.IsMember(old.sid) {
-			s.fail("the new store is no member after 40 s: %s", s.w.auth.drawConfig(0))
+			s.fail("the new store is no member after 40 s: %s", s.w.auth.formatConfig(0))
 		}
 		s.shows(s.away(), "v1")
 	}},
-	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 8, 1 }, tell: func(s *script) {
-		s.tame()
+	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 8, 1 }, steps: func(s *script) {
+		s.activateOnly()
 		lag := s.follow()[1]
 		for i, v := range values(6) {
 			s.made(s.lead(), v, onKey("k"+string(rune('a'+i))))
@@ -136,7 +136,7 @@ var strongMoves = []story{
 			for i, v := range values(40) {
 				s.made(s.lead(), v+"r"+string(rune('a'+round)), onKey("k"+string(rune('a'+i%7))))
 			}
-			s.mended(lag)
+			s.rejoin(lag)
 			slices = 0
 			s.w.runUntil(s.w.now+10*time.Second, func() bool { return slices > round })
 			if slices == 0 || lag.eng.parts[0].strong.hard.Generation != generation {
@@ -154,8 +154,8 @@ var strongMoves = []story{
 			s.expect(s.sget(lag, at(core.LevelReplica), onKey("k"+string(rune('a'+i%7)))), fmt.Sprintf("w%drh", i))
 		}
 	}},
-	{name: "F39 RF 5, 3 and 5 again during partitions", about: "majorities are counted correctly throughout", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, tell: func(s *script) {
-		s.tame()
+	{name: "F39 RF 5, 3 and 5 again during partitions", about: "majorities are counted correctly throughout", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, steps: func(s *script) {
+		s.activateOnly()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v0")
 		s.cutOff(ms[4])
@@ -165,28 +165,28 @@ var strongMoves = []story{
 		s.served()
 		s.cutOff(ms[1])
 		s.made(ms[0], "v1") // two of three
-		s.mended(ms[1])
-		s.mended(ms[4])
+		s.rejoin(ms[1])
+		s.rejoin(ms[4])
 		s.joins(ms...)
 		s.served()
 		s.leaves(hashring.StrongSettle, ms[0])
 		s.served()
 		if c := s.w.auth.state.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 {
-			s.fail("%s", s.w.auth.drawConfig(0))
+			s.fail("%s", s.w.auth.formatConfig(0))
 		}
 		s.cutOff(ms[1], ms[2])
 		s.made(ms[0], "v2") // three of five
 		s.cutOff(ms[3])
 		s.expect(s.sput(ms[0], "v3", within(2*time.Second)), "write_quorum_timeout unknown", "primary_changed unknown")
-		s.mended(ms[3])
-		s.mended(ms[1], ms[2])
+		s.rejoin(ms[3])
+		s.rejoin(ms[1], ms[2])
 		s.moved(ms[4])
 		if got := show(s.sget(ms[1])); got != "v2" && got != "v3" {
 			s.fail("a read shows %s", got)
 		}
 	}},
-	{name: "F39 RF 3, 1 and 3 again during partitions", about: "majorities are counted correctly throughout", draw: strongly, tell: func(s *script) {
-		s.tame()
+	{name: "F39 RF 3, 1 and 3 again during partitions", about: "majorities are counted correctly throughout", draw: strongly, steps: func(s *script) {
+		s.activateOnly()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
 		s.cutOff(ms[1])
@@ -195,17 +195,17 @@ var strongMoves = []story{
 		s.leaves(hashring.StrongSettle, ms[0])
 		s.served()
 		s.made(ms[0], "v2")
-		s.mended(ms[1])
+		s.rejoin(ms[1])
 		s.joins(ms[0], ms[1], ms[2])
 		s.cutOff(ms[2])
 		s.served()
 		s.leaves(hashring.StrongSettle, ms[1])
 		s.served()
 		s.made(ms[1], "v3")
-		s.mended(ms[2])
+		s.rejoin(ms[2])
 		s.shows(s.away(), "v3")
 	}},
-	{name: "F40 a primary moved under load", about: "the old one answers nothing after the hand-over", draw: strongly, tell: func(s *script) {
+	{name: "F40 a primary moved under load", about: "the old one answers nothing after the hand-over", draw: strongly, steps: func(s *script) {
 		for i := range 8 {
 			old := s.lead()
 			var calls []*call
@@ -220,7 +220,7 @@ var strongMoves = []story{
 			s.served()
 		}
 	}},
-	{name: "primaries after a rolling restart", about: "they come back to the nodes that were restarted", draw: func(d *Draw) { strongly(d); d.Partitions = 12 }, tell: func(s *script) {
+	{name: "primaries after a rolling restart", about: "they come back to the nodes that were restarted", draw: func(d *Draw) { strongly(d); d.Partitions = 12 }, steps: func(s *script) {
 		led := func() (least, most int) {
 			by := map[*node]int{}
 			for p := range s.w.auth.state.Partitions {
@@ -248,7 +248,7 @@ var strongMoves = []story{
 		s.served()
 		s.made(s.a, "on")
 	}},
-	{name: "F41 a node with many primaries dies", about: "all of its partitions serve again within a bounded time", draw: func(d *Draw) { strongly(d); d.Partitions = 300 }, tell: func(s *script) {
+	{name: "F41 a node with many primaries dies", about: "all of its partitions serve again within a bounded time", draw: func(d *Draw) { strongly(d); d.Partitions = 300 }, steps: func(s *script) {
 		old := s.w.nodes[0]
 		old.kill(true)
 		from := s.w.now

@@ -28,7 +28,7 @@ func TestViolationsNameOperationsOfTheWholeHistory(t *testing.T) {
 		}
 		left[check.KeyRef{Bucket: kt.name, Key: kt.key}] = o
 	}
-	s.w.judge(left)
+	s.w.checkHistory(left)
 	r := s.w.result()
 	kinds := map[string]bool{}
 	for _, v := range r.Violations {

@@ -11,7 +11,7 @@ import (
 
 // checkHistory runs the checkers of sim/check on the clients' history. They complement the ground truth
 // checks, which see the same run from inside.
-func (w *World) judge(left map[check.KeyRef]*version.Object) {
+func (w *World) checkHistory(left map[check.KeyRef]*version.Object) {
 	kept := w.histories()
 	final := map[check.KeyRef][]string{}
 	ids := map[check.KeyRef][]string{}
@@ -48,7 +48,7 @@ func (w *World) judge(left map[check.KeyRef]*version.Object) {
 	w.found(check.Causal(kept.siblings.ops, ids), kept.siblings.at)
 	w.found(check.StrictReads(kept.steady.ops), kept.steady.at)
 	w.found(check.Sessions(kept.steady.ops), kept.steady.at)
-	w.judgeStrong(kept.strong)
+	w.checkStrong(kept.strong)
 	w.found(check.SiblingCaps(w.load.history, core.MaxSiblings*len(w.nodes)), nil)
 }
 
@@ -72,7 +72,7 @@ func (w *World) histories() (out histories) {
 	expires := map[string]bool{}
 	siblings := map[string]bool{}
 	late, gone := map[int]bool{}, map[int]bool{}
-	hurt := map[check.KeyRef]bool{}
+	degraded := map[check.KeyRef]bool{}
 	for _, kt := range w.truth.order {
 		b, ok := w.auth.ringAt(w.auth.state.Version).BucketByID(kt.bucket)
 		kt.expires = ok && b.TTL > 0
@@ -83,7 +83,7 @@ func (w *World) histories() (out histories) {
 				late[a.op] = true
 			}
 			if a.forfeit && a.op >= 0 {
-				gone[a.op], hurt[check.KeyRef{Bucket: kt.name, Key: kt.key}] = true, true
+				gone[a.op], degraded[check.KeyRef{Bucket: kt.name, Key: kt.key}] = true, true
 			}
 			op.Mints, op.Resent = a.forHistory(), op.Resent || len(a.mints) > 1
 		}
@@ -107,7 +107,7 @@ func (w *World) histories() (out histories) {
 				seen.Outcome = check.Unknown
 			}
 			out.lasting.add(seen, i)
-			if !hurt[check.KeyRef{Bucket: o.Bucket, Key: o.Key}] {
+			if !degraded[check.KeyRef{Bucket: o.Bucket, Key: o.Key}] {
 				out.steady.add(seen, i)
 			}
 		}
@@ -148,7 +148,7 @@ func (w *World) found(list []check.Violation, at []int) {
 // registerWindows limits the linearizability search. VersionOrder checks all operations regardless.
 var registerWindows = check.RegisterOptions{MaxOps: 200, MaxWindows: 2, MaxKeys: 12, MaxSteps: 20_000}
 
-func (w *World) judgeStrong(p part) {
+func (w *World) checkStrong(p part) {
 	w.found(check.VersionOrder(p.ops), p.at)
 	w.found(check.Counters(p.ops), p.at)
 	w.found(check.Locks(p.ops), p.at)

@@ -7,7 +7,7 @@ import (
 
 // graph records which writes of one key replaced which. A node is a write that may have taken effect or,
 // for Causal, one version that a write minted.
-type web struct {
+type graph struct {
 	h     *history
 	key   KeyRef
 	nodes []node         // sorted by call
@@ -39,8 +39,8 @@ type node struct {
 }
 
 // newGraph builds a key's graph from the clients' point of view.
-func newWeb(h *history, k KeyRef) *web {
-	w := &web{h: h, key: k, byID: map[string]int{}, beside: map[[2]int]bool{}}
+func newGraph(h *history, k KeyRef) *graph {
+	w := &graph{h: h, key: k, byID: map[string]int{}, beside: map[[2]int]bool{}}
 	for _, i := range h.byKey[k] {
 		if o := &h.ops[i]; o.applicable() {
 			n := node{op: i, id: o.Value, call: o.Call, end: o.end(), tomb: o.deletes(), blind: !o.HasContext, resent: o.Resent, proven: o.Outcome == OK}
@@ -60,7 +60,7 @@ func newWeb(h *history, k KeyRef) *web {
 	return w
 }
 
-func (w *web) index() {
+func (w *graph) index() {
 	for x := range w.nodes {
 		n := &w.nodes[x]
 		if n.id != "" {
@@ -72,7 +72,7 @@ func (w *web) index() {
 	}
 }
 
-func (w *web) link(x int, covers []string) {
+func (w *graph) link(x int, covers []string) {
 	for _, id := range covers {
 		if u, known := w.byID[id]; known && u != x {
 			w.nodes[x].covers = append(w.nodes[x].covers, u)
@@ -81,7 +81,7 @@ func (w *web) link(x int, covers []string) {
 	}
 }
 
-func (w *web) reaches() {
+func (w *graph) reaches() {
 	byEnd := slices.Clone(w.blind)
 	slices.SortStableFunc(byEnd, func(a, b int) int { return cmp.Compare(w.nodes[a].end, w.nodes[b].end) })
 	w.reach = make([]reached, len(byEnd))
@@ -97,7 +97,7 @@ func (w *web) reaches() {
 // only makes the check more lenient.
 const togetherMax = 16
 
-func (w *web) seenTogether() {
+func (w *graph) seenTogether() {
 	if len(w.blind) == 0 {
 		return
 	}
@@ -121,12 +121,12 @@ func (w *web) seenTogether() {
 }
 
 // mayReplace reports whether blind node x may have replaced u.
-func (w *web) mayReplace(x, u int) bool {
+func (w *graph) mayReplace(x, u int) bool {
 	return x != u && w.nodes[u].call <= w.nodes[x].end && !w.beside[[2]int{u, x}]
 }
 
 // replacedFrom returns the earliest time at which u may have been replaced.
-func (w *web) replacedFrom(u int) Time {
+func (w *graph) replacedFrom(u int) Time {
 	at := Forever
 	if over := w.nodes[u].over; len(over) > 0 {
 		at = w.nodes[over[0]].call
@@ -142,7 +142,7 @@ func (w *web) replacedFrom(u int) Time {
 }
 
 // blindAfter returns the earliest time at which another blind node may have replaced blind node u.
-func (w *web) blindAfter(u int) Time {
+func (w *graph) blindAfter(u int) Time {
 	i, _ := slices.BinarySearchFunc(w.reach, w.nodes[u].call, func(r reached, t Time) int { return cmp.Compare(r.end, t) })
 	if i == len(w.reach) {
 		return Forever
@@ -161,7 +161,7 @@ func (w *web) blindAfter(u int) Time {
 }
 
 // past maps each ancestor of the given nodes to a node that has seen it, and all other nodes to -1.
-func (w *web) past(from []int) []int {
+func (w *graph) past(from []int) []int {
 	seenBy := make([]int, len(w.nodes))
 	for i := range seenBy {
 		seenBy[i] = -1

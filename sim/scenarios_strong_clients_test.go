@@ -9,9 +9,9 @@ import (
 )
 
 // strongClients cover requests, their ids and their outcomes.
-var strongClients = []story{
+var strongClients = []scenario{
 	{name: "F22 a reply that was lost", about: "the retry of an applied compare-and-set reports success, not a mismatch", draw: strongly,
-		bugs: []plant.Bug{plant.StrongDedupeApplied, plant.StrongIDDropped}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongDedupeApplied, plant.StrongIDDropped}, steps: func(s *script) {
 			s.hang(100*time.Millisecond, s.follow()...)
 			both := s.key()
 			one, two := s.ask(s.lead(), core.OpPut, strongBucket, "v0", keyed(both)), s.ask(s.lead(), core.OpPut, strongBucket, "v0", keyed(both))
@@ -25,7 +25,7 @@ var strongClients = []story{
 			s.expect(s.sput(s.away(), "v2", ifMatch(v), keyed(id)), "applied")
 			s.shows(s.away(), "v2")
 		}},
-	{name: "F23 a retry after another client's write", about: "it has no effect, even at a new primary", draw: strongly, tell: func(s *script) {
+	{name: "F23 a retry after another client's write", about: "it has no effect, even at a new primary", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		id := s.key()
 		s.made(old, "v1", keyed(id))
@@ -35,7 +35,7 @@ var strongClients = []story{
 		s.shows(s.away(), "v2")
 	}},
 	{name: "F25 F75 a retry after its window", about: "it is not applied, and its outcome is unknown", draw: func(d *Draw) { strongly(d); d.Strong.Window = 10 * time.Second },
-		bugs: []plant.Bug{plant.StrongExpiredRuns}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongExpiredRuns}, steps: func(s *script) {
 			id := s.key()
 			s.made(s.lead(), "v1", keyed(id))
 			s.run(30 * time.Second)
@@ -45,7 +45,7 @@ var strongClients = []story{
 			s.expect(s.sput(s.away(), "v1", keyed(id)), "idempotency_expired unknown")
 			s.shows(s.away(), "v2")
 		}},
-	{name: "F26 a timeout is not a failure", about: "a write that may still be applied is reported as unknown", draw: strongly, bugs: []plant.Bug{plant.StrongUnknownIsNo}, tell: func(s *script) {
+	{name: "F26 a timeout is not a failure", about: "a write that may still be applied is reported as unknown", draw: strongly, bugs: []plant.Bug{plant.StrongUnknownIsNo}, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		s.strongLost(s.follow()[0], strong.MsgAppendAck)
@@ -57,9 +57,9 @@ var strongClients = []story{
 			s.fail("a write without acks is answered %s", show(r))
 		}
 		s.w.onSend = nil
-		s.mend(other, old)
+		s.reconnect(other, old)
 	}},
-	{name: "F27 F28 a primary's disk hangs", about: "it steps down and is not chosen again immediately", draw: strongly, tell: func(s *script) {
+	{name: "F27 F28 a primary's disk hangs", about: "it steps down and is not chosen again immediately", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		s.hang(time.Minute, old)
@@ -74,7 +74,7 @@ var strongClients = []story{
 			s.fail("after %v another primary served; 20 s later it is %s, epoch %d was %d", took, s.lead().name, s.epoch(), epoch)
 		}
 	}},
-	{name: "F30 a strong store from an older image", about: "it promises and attests nothing", draw: strongly, bugs: []plant.Bug{plant.StrongUnconfirmed}, tell: func(s *script) {
+	{name: "F30 a strong store from an older image", about: "it promises and attests nothing", draw: strongly, bugs: []plant.Bug{plant.StrongUnconfirmed}, steps: func(s *script) {
 		old, b, c := s.lead(), s.follow()[0], s.follow()[1]
 		s.made(old, "v1")
 		image, store := b.eng.clone(), b.store
@@ -86,14 +86,14 @@ var strongClients = []story{
 		old.kill(true)
 		s.w.auth.outage++
 		b.rollBack(image, store)
-		s.mended(c)
+		s.rejoin(c)
 		s.w.auth.outage--
-		b.deaf++ // it does not learn that it was rolled back
+		b.ringBlocked++ // it does not learn that it was rolled back
 		s.run(500 * time.Millisecond)
 		s.name(c)
 		s.run(2 * time.Second)
 		s.expect(s.sget(c, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
-		b.deaf--
+		b.ringBlocked--
 		for _, n := range s.w.nodes {
 			n.start()
 		}
@@ -101,7 +101,7 @@ var strongClients = []story{
 		s.served()
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F31 a log damaged in the middle", about: "the store attests nothing, so a short or incomplete log cannot win", draw: strongly, tell: func(s *script) {
+	{name: "F31 a log damaged in the middle", about: "the store attests nothing, so a short or incomplete log cannot win", draw: strongly, steps: func(s *script) {
 		old, lag, bad := s.lead(), s.follow()[0], s.follow()[1]
 		s.made(old, "v1")
 		s.run(time.Second)
@@ -112,7 +112,7 @@ var strongClients = []story{
 		bad.damageLog(0, bad.eng.parts[0].strong.lastIndex())
 		bad.kill(false)
 		old.kill(true)
-		s.mend(lag, old)
+		s.reconnect(lag, old)
 		bad.start()
 		s.run(5 * time.Second)
 		s.expect(s.sget(lag, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
@@ -122,7 +122,7 @@ var strongClients = []story{
 		s.run(2 * time.Second)
 		s.shows(s.away(), "v3")
 	}},
-	{name: "F33 power cut after a strong ack", about: "acked writes survive", draw: strongly, bugs: []plant.Bug{plant.StrongAckUnsynced, plant.StrongGateIgnored}, tell: func(s *script) {
+	{name: "F33 power cut after a strong ack", about: "acked writes survive", draw: strongly, bugs: []plant.Bug{plant.StrongAckUnsynced, plant.StrongGateIgnored}, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.hang(200*time.Millisecond, s.follow()...)
 		put := s.ask(s.lead(), core.OpPut, strongBucket, "v2", within(time.Second))
@@ -140,7 +140,7 @@ var strongClients = []story{
 		}
 		s.wait(put)
 	}},
-	{name: "F38 power cut while values are held", about: "a restart reapplies the entries whose values were not written yet", draw: strongly, bugs: []plant.Bug{plant.StrongHeldBehind, plant.StrongCarriesHalf}, tell: func(s *script) {
+	{name: "F38 power cut while values are held", about: "a restart reapplies the entries whose values were not written yet", draw: strongly, bugs: []plant.Bug{plant.StrongHeldBehind, plant.StrongCarriesHalf}, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.run(5 * time.Second)
 		s.made(s.lead(), "v2")
@@ -156,7 +156,7 @@ var strongClients = []story{
 		s.served()
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F42 an eventual write into a strong key", about: "replicas refuse both writes and hints", draw: strongly, bugs: []plant.Bug{plant.StrongTakesWrites}, tell: func(s *script) {
+	{name: "F42 an eventual write into a strong key", about: "replicas refuse both writes and hints", draw: strongly, bugs: []plant.Bug{plant.StrongTakesWrites}, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		o := object(1, "v2")
 		b := s.follow()[0]
@@ -171,7 +171,7 @@ var strongClients = []story{
 		}
 		s.shows(s.away(), "v1")
 	}},
-	{name: "F43 a primary's clock an hour off, and strobing", about: "no answer depends on it", draw: strongly, tell: func(s *script) {
+	{name: "F43 a primary's clock an hour off, and strobing", about: "no answer depends on it", draw: strongly, steps: func(s *script) {
 		p := s.lead()
 		for i := range 40 { // a jump within every write and every read
 			by := int64(3600_000) * int64(1-2*(i%2))
@@ -191,7 +191,7 @@ var strongClients = []story{
 			}
 		}
 	}},
-	{name: "F44 deleted and re-created", about: "an old version never matches", draw: strongly, bugs: []plant.Bug{plant.StrongNoCondition}, tell: func(s *script) {
+	{name: "F44 deleted and re-created", about: "an old version never matches", draw: strongly, bugs: []plant.Bug{plant.StrongNoCondition}, steps: func(s *script) {
 		v := s.made(s.lead(), "v1")
 		s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v)))
 		s.made(s.away(), "v2", ifNone)
@@ -199,7 +199,7 @@ var strongClients = []story{
 		s.expect(s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v))), "precondition_failed not_applied")
 		s.shows(s.away(), "v2")
 	}},
-	{name: "F45 a primary paused for a minute", about: "safety does not depend on any timeout", draw: strongly, tell: func(s *script) {
+	{name: "F45 a primary paused for a minute", about: "safety does not depend on any timeout", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		put := s.ask(old, core.OpPut, strongBucket, "v2", within(30*time.Second))
@@ -212,8 +212,8 @@ var strongClients = []story{
 		s.expect(s.sget(old), "v3", "v2") // its clock stood still too: the deadline had not passed
 	}},
 	{name: "F74 a tombstone that one peer dropped", about: "a quorum read ranks replies by log position, not by key version", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
-		bugs: []plant.Bug{plant.StrongPeekByVersion}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongPeekByVersion}, steps: func(s *script) {
+			s.activateOnly()
 			lag := s.follow()[1]
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
@@ -227,10 +227,10 @@ var strongClients = []story{
 				s.fail("the tombstone is not dropped at one peer alone")
 			}
 			s.lead().kill(true)
-			s.mended(lag)
+			s.rejoin(lag)
 			s.expect(s.sget(s.away(), at(core.LevelQuorum), within(3*time.Second)), "key_not_found", "read_quorum_timeout", "primary_unavailable")
 		}},
-	{name: "F37 a crash between any two batches", about: "the applied values match the applied index", draw: strongly, tell: func(s *script) {
+	{name: "F37 a crash between any two batches", about: "the applied values match the applied index", draw: strongly, steps: func(s *script) {
 		for i := range 12 {
 			n := s.w.nodes[i%len(s.w.nodes)]
 			s.hang(time.Duration(i%4)*5*time.Millisecond, n)
@@ -244,8 +244,8 @@ var strongClients = []story{
 		}
 		s.met(pTornCommit)
 	}},
-	{name: "a write while its primary is moved", about: "its outcome is known even without a request id", draw: strongly, tell: func(s *script) {
-		s.tame()
+	{name: "a write while its primary is moved", about: "its outcome is known even without a request id", draw: strongly, steps: func(s *script) {
+		s.activateOnly()
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v0")
 		s.strongKeptTo(ms[0], strong.MsgAppendAck)
@@ -256,7 +256,7 @@ var strongClients = []story{
 		s.expect(s.wait(put), "applied")
 		s.shows(s.away(), "v1")
 	}},
-	{name: "strong increments", about: "every retry is sent twice, and each counts once", draw: strongly, tell: func(s *script) {
+	{name: "strong increments", about: "every retry is sent twice, and each counts once", draw: strongly, steps: func(s *script) {
 		id := s.key()
 		add := func(r *core.Request) { r.Delta, r.StrongID, r.Key = 1, id, []byte(counterKeys+"1") }
 		for i := range 3 {

@@ -36,8 +36,8 @@ func (s *script) again(k *kept) {
 	s.run(100 * time.Millisecond)
 }
 
-var purgeStories = []story{
-	{name: "F51 a purge while somebody keeps the old value", about: "the round waits for every owner and hint, and then all owners drop the key", tell: func(s *script) {
+var purgeScenarios = []scenario{
+	{name: "F51 a purge while somebody keeps the old value", about: "the round waits for every owner and hint, and then all owners drop the key", steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.down(s.c)
 		s.expect(s.del(s.a, "sloppy"), "applied")
@@ -51,7 +51,7 @@ var purgeStories = []story{
 		}
 		s.expectMissing(s.get(s.c, "sloppy", rOf(3)))
 	}},
-	{name: "F52 a late copy after a purge", about: "a purged value is refused forever (E6)", bugs: []plant.Bug{plant.NoGuard}, tell: func(s *script) {
+	{name: "F52 a late copy after a purge", about: "a purged value is refused forever (E6)", bugs: []plant.Bug{plant.NoGuard}, steps: func(s *script) {
 		late := s.copyOf(s.a, s.c, core.MsgWrite)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
@@ -62,7 +62,7 @@ var purgeStories = []story{
 		s.run(20 * time.Second)
 		s.expectMissing(s.get(s.b, "sloppy", rOf(3)))
 	}},
-	{name: "F52 a late hint after a purge", about: "no read returns a purged value that only a fallback still holds (E6)", bugs: []plant.Bug{plant.NoReadGuard}, tell: func(s *script) {
+	{name: "F52 a late hint after a purge", about: "no read returns a purged value that only a fallback still holds (E6)", bugs: []plant.Bug{plant.NoReadGuard}, steps: func(s *script) {
 		s.down(s.b)
 		late := s.copyOf(s.a, s.x, core.MsgHint)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
@@ -78,7 +78,7 @@ var purgeStories = []story{
 			s.fail("a read shows %s", show(r))
 		}
 	}},
-	{name: "F56 owners whose clocks differ", about: "a value expires once, and identically at all owners (E8)", tell: func(s *script) {
+	{name: "F56 owners whose clocks differ", about: "a value expires once, and identically at all owners (E8)", steps: func(s *script) {
 		s.b.clock.offMS += 3000
 		s.c.clock.offMS -= 3000
 		s.acked(s.a, "ttl", "v1", wOf(3), ttlOf(5*time.Second))
@@ -87,18 +87,18 @@ var purgeStories = []story{
 		}
 		s.expectMissing(s.get(s.b, "ttl", rOf(3)))
 	}},
-	{name: "F74 a read while one owner has dropped the tombstone", about: "it finds nothing and resurrects nothing", tell: func(s *script) {
+	{name: "F74 a read while one owner has dropped the tombstone", about: "it finds nothing and resurrects nothing", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
-		s.c.deaf++
+		s.c.ringBlocked++
 		s.expect(s.del(s.a, "strict", wOf(3)), "applied")
 		s.until(2*time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 0 })
 		s.expectMissing(s.get(s.c, "strict", rOf(3)))
 		s.expectMissing(s.get(s.a, "strict", rOf(2)))
-		s.c.deaf--
+		s.c.ringBlocked--
 		s.run(30 * time.Second)
 		s.expectMissing(s.get(s.b, "strict", rOf(3)))
 	}},
-	{name: "a session and a purge clock", about: "absence from a fallback does not prove deletion, regardless of the purge clock", tell: func(s *script) {
+	{name: "a session and a purge clock", about: "absence from a fallback does not prove deletion, regardless of the purge clock", steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		t := s.token("sloppy")
 		s.acked(s.a, "sloppy", "v2", wOf(3), onKey("other"))
@@ -117,7 +117,7 @@ var purgeStories = []story{
 		s.run(10 * time.Second)
 		s.expect(s.get(s.b, "sloppy", rOf(3), after(t)), "v1 v3")
 	}},
-	{name: "a key re-created after its purge", about: "it is a new key, whether or not the writer has an old context", tell: func(s *script) {
+	{name: "a key re-created after its purge", about: "it is a new key, whether or not the writer has an old context", steps: func(s *script) {
 		t := s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
 		if !s.purged(2 * time.Minute) {
@@ -133,7 +133,7 @@ var purgeStories = []story{
 		s.acked(s.a, "sloppy", "v3", wOf(3))
 		s.expect(s.get(s.b, "sloppy", rOf(3)), "v3")
 	}},
-	{name: "a purge and a restart", about: "an owner that crashes after the commit finishes purging when it restarts", tell: func(s *script) {
+	{name: "a purge and a restart", about: "an owner that crashes after the commit finishes purging when it restarts", steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
 		if !s.until(2*time.Minute, func() bool { return s.w.auth.purge(0).generation > 0 }) {

@@ -10,16 +10,16 @@ import (
 )
 
 // moveScenarios cover moves between live stores (PROTOCOLS.md, 2.2).
-var moveStories = []story{
-	{name: "F64 an old ring after a cut-over", about: "owners refuse the stale coordinator, but its clients' requests succeed", tell: func(s *script) {
+var moveScenarios = []scenario{
+	{name: "F64 an old ring after a cut-over", about: "owners refuse the stale coordinator, but its clients' requests succeed", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1")
-		s.y.deaf++
+		s.y.ringBlocked++
 		s.gives(0, s.a, s.x)
 		s.acked(s.y, "strict", "v2", with(s.token("strict")))
 		s.expect(s.get(s.y, "strict"), "v2")
 		s.expect(s.get(s.a, "strict"), "v2")
 	}},
-	{name: "F66 two moves overlap", about: "places of two partitions move at once, amid writes", draw: func(d *Draw) { d.Partitions = 2 }, tell: func(s *script) {
+	{name: "F66 two moves overlap", about: "places of two partitions move at once, amid writes", draw: func(d *Draw) { d.Partitions = 2 }, steps: func(s *script) {
 		s.begin(0)
 		s.begin(1)
 		for i := 0; s.w.leftovers() != nil || s.moving(); i++ {
@@ -30,9 +30,9 @@ var moveStories = []story{
 			s.acked(s.w.nodes[i%5], "strict", fmt.Sprint("v", i), onKey(string(rune('a'+i%20))))
 		}
 	}},
-	{name: "F67 clean-up before the fence", about: "a late write leaves nothing on a store that has left and dropped its data", tell: func(s *script) {
+	{name: "F67 clean-up before the fence", about: "a late write leaves nothing on a store that has left and dropped its data", steps: func(s *script) {
 		s.acked(s.y, "strict", "v1", wOf(3))
-		s.y.deaf++
+		s.y.ringBlocked++
 		s.keep(s.y, s.a, core.MsgForward)
 		late := s.ask(s.y, core.OpPut, "strict", "v2", within(30*time.Second))
 		s.gives(0, s.a, s.x)
@@ -43,7 +43,7 @@ var moveStories = []story{
 			s.fail("%s has left and keeps %d records", s.a.name, n)
 		}
 	}},
-	{name: "F68 a store leaves with undelivered hints", about: "hints for it go to the current owners, and its own hints to their targets", tell: func(s *script) {
+	{name: "F68 a store leaves with undelivered hints", about: "hints for it go to the current owners, and its own hints to their targets", steps: func(s *script) {
 		s.down(s.c)
 		s.run(6 * time.Second)
 		s.acked(s.a, "sloppy", "v1", wOf(3))

@@ -23,7 +23,7 @@ func (w *World) pending() string {
 			out = append(out, fmt.Sprintf("%s (up %v, confirmed %v)", n.name, n.up, n.confirmed))
 			continue
 		}
-		out = append(out, n.owing()...)
+		out = append(out, n.pendingWork()...)
 	}
 	ring := w.auth.ringAt(w.auth.state.Version)
 	for p := range w.auth.state.Partitions {
@@ -38,13 +38,13 @@ func (w *World) pending() string {
 		out = w.strongPending()
 	}
 	if len(out) == 0 {
-		out = w.apart(ring)
+		out = w.divergent(ring)
 	}
 	return strings.Join(out, "; ")
 }
 
 // pendingWork describes n's remaining work.
-func (n *node) owing() (out []string) {
+func (n *node) pendingWork() (out []string) {
 	for p := range n.eng.parts {
 		r := &n.eng.parts[p]
 		if len(r.hints) > 0 {
@@ -75,7 +75,7 @@ func (n *node) owing() (out []string) {
 
 // divergent describes keys that differ between owners, and unpurged tombstones. It ignores a value that
 // has expired at some owners but, because clocks were set back, not yet at others.
-func (w *World) apart(ring *hashring.Ring) []string {
+func (w *World) divergent(ring *hashring.Ring) []string {
 	differ, tombs, first := 0, 0, ""
 	for _, kt := range w.truth.order {
 		b, ok := ring.BucketByID(kt.bucket)
@@ -113,7 +113,7 @@ func (w *World) apart(ring *hashring.Ring) []string {
 		out = append(out, fmt.Sprintf("%d keys that differ between their owners, such as %s", differ, first))
 	}
 	if tombs > 0 && purges {
-		out = append(out, fmt.Sprintf("%d keys that are only tombstones, such as %s%s", tombs, first, w.drawRounds()))
+		out = append(out, fmt.Sprintf("%d keys that are only tombstones, such as %s%s", tombs, first, w.formatRounds()))
 	}
 	return out
 }
@@ -126,7 +126,7 @@ const (
 )
 
 // formatRounds describes what blocks the purge rounds.
-func (w *World) drawRounds() string {
+func (w *World) formatRounds() string {
 	var b strings.Builder
 	for _, n := range w.nodes {
 		for _, s := range n.shards {
@@ -144,7 +144,7 @@ func (w *World) drawRounds() string {
 func (w *World) watch(s *shard) {
 	st := s.core.Stats()
 	w.probe.n[pGuarded] += st.Guarded
-	w.probe.n[pMended] += st.Repair.Mended
+	w.probe.n[pRepaired] += st.Repair.Mended
 	w.probe.hitIf(st.Purge.Waits() > 0 || st.Purge.Begun > st.Purge.Committed+uint64(st.Purge.Running), pPurgeWaits)
 	if damaged := w.probe.n[pFlipped] + w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {
 		w.violate(Violation{Check: "scrub", Kind: "D5", Detail: fmt.Sprintf("%s: the scrub found %d wrong counters, %d drifted leaves, %d misplaced leaf rows and %d damaged records, but no damage was injected",

@@ -75,7 +75,7 @@ func (s *script) full(n *node, within time.Duration) bool {
 }
 
 // inSync waits until the owners of a key have the same object on disk.
-func (s *script) alike(bucket, key string, within time.Duration) bool {
+func (s *script) inSync(bucket, key string, within time.Duration) bool {
 	return s.until(within, func() bool { return s.same(bucket, key) })
 }
 
@@ -87,11 +87,11 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 }
 
 // scripted lists all scripted scenarios.
-var stories = slices.Concat(basicStories, faultStories, repairStories, purgeStories, strongStories, strongMoves, strongClients, strongSmall, strongLeases, strongReads, strongLogs, driftStories, overloadStories, lossStories, moveStories)
+var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongReads, strongLogs, driftScenarios, overloadScenarios, lossScenarios, moveScenarios)
 
-var repairStories = []story{
+var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",
-		bugs: []plant.Bug{plant.BuildingCounts, plant.BuildingAnswers}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.BuildingCounts, plant.BuildingAnswers}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
 			undo := s.block(s.a, s.b, core.MsgExchange)
 			also := s.block(s.b, s.c, core.MsgExchange)
@@ -103,14 +103,14 @@ var repairStories = []story{
 			undo()
 		}},
 	{name: "F63 a dead owner rebuilt from one survivor", about: "the survivors agree before one of them is the source (E13)",
-		bugs: []plant.Bug{plant.FillWithoutAccord}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.FillWithoutAccord}, steps: func(s *script) {
 			s.acked(s.b, "strict", "v0", wOf(3))
 			s.run(10 * time.Second)
 			undo := s.block(s.a, s.c, core.MsgExchange)
 			also := s.block(s.a, s.b, core.MsgWrite, core.MsgExchange)
 			t := s.read(s.b, "strict")
 			s.acked(s.b, "strict", "v1", with(t)) // at b and c
-			s.w.auth.whole()
+			s.w.auth.unsettled()
 			s.b.loseStore("wiped")
 			also()
 			s.b.start()
@@ -123,7 +123,7 @@ var repairStories = []story{
 			s.expect(s.get(s.a, "strict"), "v1")
 		}},
 	{name: "a store that nothing has reached", about: "it becomes full only when its source's pass is complete (E13)",
-		bugs: []plant.Bug{plant.FilledUnproven}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.FilledUnproven}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
 			undo := s.block(s.a, s.b, core.MsgExchange)
 			also := s.block(s.b, s.c, core.MsgExchange)
@@ -138,7 +138,7 @@ var repairStories = []story{
 			}
 		}},
 	{name: "F55 a new owner and the purge clock", about: "it applies the purge clock to everything except its own fill (E6b)",
-		bugs: []plant.Bug{plant.StreamGuarded, plant.BuilderStrips}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StreamGuarded, plant.BuilderStrips}, steps: func(s *script) {
 			s.acked(s.a, "sloppy", "v1", wOf(3), onKey("k"))
 			s.acked(s.a, "sloppy", "v2", wOf(3), onKey("other"))
 			s.expect(s.del(s.a, "sloppy", wOf(3), onKey("other")), "applied")
@@ -156,7 +156,7 @@ var repairStories = []story{
 			}
 			s.expect(s.get(s.c, "sloppy", rOf(3)), "v1 v3")
 		}},
-	{name: "a replica that missed writes", about: "it gets them without reads or hints (E12)", tell: func(s *script) {
+	{name: "a replica that missed writes", about: "it gets them without reads or hints (E12)", steps: func(s *script) {
 		undo := s.block(s.a, s.c, core.MsgWrite, core.MsgHintPage)
 		also := s.block(s.b, s.c, core.MsgWrite, core.MsgHintPage)
 		for i := range 20 {
@@ -166,13 +166,13 @@ var repairStories = []story{
 		undo()
 		s.w.onSend = nil
 		for i := range 20 {
-			if !s.alike("strict", fmt.Sprint("k", i), time.Minute) {
+			if !s.inSync("strict", fmt.Sprint("k", i), time.Minute) {
 				s.fail("k%d differs a minute later", i)
 				return
 			}
 		}
 	}},
-	{name: "a damaged record", about: "peers repair it, and it is not served until then (D4)", tell: func(s *script) {
+	{name: "a damaged record", about: "peers repair it, and it is not served until then (D4)", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		for kt := range s.w.truth.keys { // order-free: there is one
 			s.b.damage(0, recordKey(kt))
@@ -181,11 +181,11 @@ var repairStories = []story{
 		if !s.until(2*time.Minute, func() bool { return s.b.eng.damaged() == 0 }) {
 			s.fail("it is damaged two minutes later")
 		}
-		if !s.alike("strict", "k", time.Second) {
+		if !s.inSync("strict", "k", time.Second) {
 			s.fail("the owners differ after the mending")
 		}
 	}},
-	{name: "F62 a leaf row that does not fit its record", about: "it is found and repaired", tell: func(s *script) {
+	{name: "F62 a leaf row that does not fit its record", about: "it is found and repaired", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		s.run(5 * time.Second)
 		s.down(s.b)
@@ -196,7 +196,7 @@ var repairStories = []story{
 			s.fail("it is wrong five minutes later")
 		}
 	}},
-	{name: "F54 the stream of a restarted fill", about: "messages of a closed session are refused (E7)", tell: func(s *script) {
+	{name: "F54 the stream of a restarted fill", about: "messages of a closed session are refused (E7)", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		s.b.loseStore("wiped")
 		s.keep(s.a, s.b, core.MsgExchange)
@@ -216,7 +216,7 @@ var repairStories = []story{
 			s.fail("it is not full two minutes later")
 		}
 	}},
-	{name: "F61 exchange during heavy writes", about: "writes in flight do not count as differences, so little data is sent (E12)", tell: func(s *script) {
+	{name: "F61 exchange during heavy writes", about: "writes in flight do not count as differences, so little data is sent (E12)", steps: func(s *script) {
 		for i := range 1500 {
 			s.ask(s.a, core.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
 			s.run(10 * time.Millisecond)
@@ -231,7 +231,7 @@ var repairStories = []story{
 		}
 	}},
 	{name: "hints over their budget", about: "the oldest are dropped once the other owners have them and the target is marked (E3)",
-		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, tell: func(s *script) {
+		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, steps: func(s *script) {
 			s.down(s.b)
 			undo := s.block(s.a, s.c, core.MsgWrite)
 			for i := range 25 { // with more, hints are refused, and that leaves marks too
@@ -244,13 +244,13 @@ var repairStories = []story{
 			}
 			s.b.start()
 		}},
-	{name: "F57 a stamp far ahead", about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)", bugs: []plant.Bug{plant.SkewTaken}, tell: func(s *script) {
+	{name: "F57 a stamp far ahead", about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)", bugs: []plant.Bug{plant.SkewTaken}, steps: func(s *script) {
 		s.cut(s.a, s.c, s.x, s.y)
 		clear(s.a.far) // as after a restart: it knows two clocks, and goes by its own
 		s.a.clock.offMS += 3_600_000
 		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
 	}},
-	{name: "a write planned before its owner was lost", about: "it uses the quorum of its plan, not that of a newer ring", tell: func(s *script) {
+	{name: "a write planned before its owner was lost", about: "it uses the quorum of its plan, not that of a newer ring", steps: func(s *script) {
 		s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
 		s.run(time.Second)
 		s.acked(s.x, "solo", "v0") // x has heard the owner's clock
@@ -262,10 +262,10 @@ var repairStories = []story{
 		s.a.loseStore("wiped")
 		s.a.start()
 		s.run(10 * time.Second)
-		s.mend(s.x, s.a)
+		s.reconnect(s.x, s.a)
 		s.w.onSend = nil
 	}},
-	{name: "a wiped owner's hints", about: "hints for the old store go to its successor (E3)", tell: func(s *script) {
+	{name: "a wiped owner's hints", about: "hints for the old store go to its successor (E3)", steps: func(s *script) {
 		s.down(s.b)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.wipe(s.b)

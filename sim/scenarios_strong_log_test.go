@@ -10,10 +10,10 @@ import (
 )
 
 // strongLogs cover what a follower accepts, truncates and commits.
-var strongLogs = []story{
+var strongLogs = []scenario{
 	{name: "a promise and a power cut", about: "a promise is on disk before it is attested", draw: strongly,
-		bugs: []plant.Bug{plant.StrongSealUnsynced}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongSealUnsynced}, steps: func(s *script) {
+			s.activateOnly()
 			old, next, both := s.lead(), s.follow()[0], s.follow()[1]
 			s.made(old, "v1")
 			s.run(time.Second)
@@ -28,16 +28,16 @@ var strongLogs = []story{
 			s.until(10*time.Second, func() bool { return both.confirmed && s.w.link(old, both).up })
 			put := s.ask(old, core.OpPut, strongBucket, "v2", within(2*time.Second))
 			s.run(time.Second)
-			s.mend(next, both)
+			s.reconnect(next, both)
 			s.run(5 * time.Second)
 			s.wait(put)
 			s.w.onSend = nil
-			s.mend(old, next)
-			old.deaf--
+			s.reconnect(old, next)
+			old.ringBlocked--
 		}},
 	{name: "a duplicate append", about: "it does not truncate later entries", draw: strongly,
-		bugs: []plant.Bug{plant.StrongShortTruncates}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongShortTruncates}, steps: func(s *script) {
+			s.activateOnly()
 			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
 			s.made(p, "v1")
 			s.run(time.Second)
@@ -55,14 +55,14 @@ var strongLogs = []story{
 			s.run(100 * time.Millisecond)
 			p.kill(true)
 			s.w.onSend = nil
-			s.mended(lag)
+			s.rejoin(lag)
 			s.moved(has)
 			s.shows(s.away(), "v3")
 		}},
 	{name: "a tail that nobody committed", about: "a follower commits only what an append covers, and accepts only entries that extend its log", draw: strongly,
-		bugs: []plant.Bug{plant.StrongCommitUnmatched}, tell: func(s *script) { s.tail(func(m *strong.Message) { m.Entries = nil }) }},
+		bugs: []plant.Bug{plant.StrongCommitUnmatched}, steps: func(s *script) { s.tail(func(m *strong.Message) { m.Entries = nil }) }},
 	{name: "an append that does not follow", about: "entries whose predecessor does not match are refused", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoPrevCheck}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongNoPrevCheck}, steps: func(s *script) {
 			s.tail(func(m *strong.Message) {
 				if len(m.Entries) > 1 {
 					m.Prev, m.Entries = m.Entries[0].At(), m.Entries[1:]
@@ -74,7 +74,7 @@ var strongLogs = []story{
 // tail: an old primary comes back with entries that nobody else has, and the new one's
 // appends to it are changed for a while.
 func (s *script) tail(change func(m *strong.Message)) {
-	s.tame()
+	s.activateOnly()
 	old, next := s.lead(), s.follow()[0]
 	s.made(old, "v1")
 	s.run(time.Second)
@@ -97,7 +97,7 @@ func (s *script) tail(change func(m *strong.Message)) {
 	for _, v := range values(4) {
 		s.made(next, v)
 	}
-	s.mend(old, s.w.nodes...)
+	s.reconnect(old, s.w.nodes...)
 	s.until(10*time.Second, func() bool { return s.w.link(old, next).up })
 	quiet = false
 	s.run(2 * time.Second)

@@ -21,7 +21,7 @@ func (w *World) strongPending() (out []string) {
 			continue
 		}
 		say := func(format string, args ...any) {
-			out = append(out, fmt.Sprintf("strong p%d (%s): ", p, w.auth.drawConfig(uint32(p)))+fmt.Sprintf(format, args...))
+			out = append(out, fmt.Sprintf("strong p%d (%s): ", p, w.auth.formatConfig(uint32(p)))+fmt.Sprintf(format, args...))
 		}
 		switch {
 		case !c.Activated:
@@ -90,13 +90,13 @@ func (w *World) sameAsLog(n *node, p uint32, sp *strongPart, r *strongRows) {
 	for _, key := range keys {
 		want := sp.valueAt(key, r.hard.Applied)
 		if got := values[recordKey{w.strong.bucket, key}]; !sameValue(got, want) {
-			w.violate(Violation{Check: "strong", Kind: "DIVERGED", Bucket: strongBucket, Key: key, Detail: fmt.Sprintf("p%d: %s has %s, the log says %s", p, n.name, drawValue(got), drawValue(want))})
+			w.violate(Violation{Check: "strong", Kind: "DIVERGED", Bucket: strongBucket, Key: key, Detail: fmt.Sprintf("p%d: %s has %s, the log says %s", p, n.name, formatValue(got), formatValue(want))})
 			return
 		}
 	}
 	for k, v := range values { // order-free: any extra key
 		if sp.valueAt(k.key, r.hard.Applied) == nil && v.Live() {
-			w.violate(Violation{Check: "strong", Kind: "PHANTOM", Bucket: strongBucket, Key: k.key, Detail: fmt.Sprintf("p%d: %s has %s, which is not in the log", p, n.name, drawValue(v))})
+			w.violate(Violation{Check: "strong", Kind: "PHANTOM", Bucket: strongBucket, Key: k.key, Detail: fmt.Sprintf("p%d: %s has %s, which is not in the log", p, n.name, formatValue(v))})
 			return
 		}
 	}

@@ -15,7 +15,7 @@ func (w *World) name(s hashring.SID) string {
 	return "nobody"
 }
 
-func (w *World) drawView(alive map[hashring.SID]bool) string {
+func (w *World) formatView(alive map[hashring.SID]bool) string {
 	var names []string
 	for _, n := range w.nodes {
 		if alive[n.sid] {
@@ -25,11 +25,11 @@ func (w *World) drawView(alive map[hashring.SID]bool) string {
 	return strings.Join(names, " ")
 }
 
-func (w *World) tellEvent(n *node, e *core.Event) {
+func (w *World) logEvent(n *node, e *core.Event) {
 	switch {
 	case e.Message != nil:
 		m := e.Message
-		w.note("%s <- %s %s p%d #%x %v%s", n.name, w.name(m.From), m.Kind, m.Partition, m.ID&0xffff, m.Reason, drawStrong(m))
+		w.note("%s <- %s %s p%d #%x %v%s", n.name, w.name(m.From), m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatStrong(m))
 	case !e.Down.IsZero():
 		w.note("%s loses its connection to %s", n.name, w.name(e.Down))
 	case e.Synced != 0:
@@ -39,7 +39,7 @@ func (w *World) tellEvent(n *node, e *core.Event) {
 	}
 }
 
-func drawStrong(m *core.Message) (out string) {
+func formatStrong(m *core.Message) (out string) {
 	for _, sm := range m.Strong {
 		out += fmt.Sprintf("; %v", sm)
 	}
@@ -48,7 +48,7 @@ func drawStrong(m *core.Message) (out string) {
 
 var opNames = map[core.Op]string{core.OpGet: "GET", core.OpPut: "PUT", core.OpDelete: "DELETE", core.OpInspect: "INSPECT", core.OpList: "LIST"}
 
-func drawRequest(c *call) string {
+func formatRequest(c *call) string {
 	r := c.req
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s/%s", opNames[r.Op], r.Bucket, r.Key)
@@ -73,7 +73,7 @@ func drawRequest(c *call) string {
 	return b.String()
 }
 
-func drawReply(c *call, r *core.Reply, wall int64) string {
+func formatReply(c *call, r *core.Reply, wall int64) string {
 	out := fmt.Sprintf("%s %s/%s: %v %v (%v)", opNames[c.req.Op], c.req.Bucket, c.req.Key, r.Code, r.Outcome, r.Receipt)
 	if r.Object != nil && c.req.Op == core.OpGet {
 		for _, s := range r.Object.Live(wall) {

@@ -11,9 +11,9 @@ import (
 )
 
 // strongScenarios cover failover, and what writes and reads may return.
-var strongStories = []story{
+var strongScenarios = []scenario{
 	{name: "F01 an old primary resumes", about: "after a pause it neither wrongly acks its pending write nor answers reads",
-		draw: strongly, bugs: []plant.Bug{plant.StrongNoConfirm, plant.StrongConfirmAny, plant.StrongOldEpoch}, tell: func(s *script) {
+		draw: strongly, bugs: []plant.Bug{plant.StrongNoConfirm, plant.StrongConfirmAny, plant.StrongOldEpoch}, steps: func(s *script) {
 			old := s.lead()
 			s.made(old, "v1")
 			s.untold(old)
@@ -26,12 +26,12 @@ var strongStories = []story{
 			old.resume()
 			s.expect(s.sget(old, within(300*time.Millisecond)), "primary_unavailable", "read_quorum_timeout")
 			get := s.ask(old, core.OpGet, strongBucket, "", within(3*time.Second))
-			s.mend(old, s.w.nodes...)
+			s.reconnect(old, s.w.nodes...)
 			s.expect(s.wait(get), "primary_unavailable", "read_quorum_timeout", "v3")
 			s.w.onSend = nil
 			s.wait(put)
 		}},
-	{name: "F02 a primary that hears nothing", about: "it can send but not receive: it stops serving, and another store takes over in bounded time", draw: strongly, tell: func(s *script) {
+	{name: "F02 a primary that hears nothing", about: "it can send but not receive: it stops serving, and another store takes over in bounded time", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
 		for _, n := range s.w.nodes {
@@ -43,7 +43,7 @@ var strongStories = []story{
 		get := s.sget(old, within(time.Second))
 		s.expect(get, "primary_unavailable", "read_quorum_timeout", "no answer")
 	}},
-	{name: "F04 a ring of majorities", about: "every node sees a different majority, but only one primary commits", draw: strongly, tell: func(s *script) {
+	{name: "F04 a ring of majorities", about: "every node sees a different majority, but only one primary commits", draw: strongly, steps: func(s *script) {
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v1")
 		s.cut(ms[0], ms[1])
@@ -51,26 +51,26 @@ var strongStories = []story{
 		one, two := s.ask(ms[0], core.OpPut, strongBucket, "v2", within(3*time.Second)), s.ask(ms[1], core.OpPut, strongBucket, "v3", within(3*time.Second))
 		s.wait(one)
 		s.wait(two)
-		s.mend(ms[0], ms[1])
+		s.reconnect(ms[0], ms[1])
 		s.served()
 	}},
 	{name: "F05 only a lagging store looks alive", about: "a lagging store leads only after it has every acked write", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoPull, plant.StrongNoBarrier}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongNoPull, plant.StrongNoBarrier}, steps: func(s *script) {
 			old, lag := s.lead(), s.follow()[1]
-			s.tame()
+			s.activateOnly()
 			s.cut(lag, s.w.nodes...)
 			for _, v := range values(5) {
 				s.made(old, v)
 			}
-			s.mend(lag, s.w.nodes...)
+			s.reconnect(lag, s.w.nodes...)
 			old.kill(true)
 			s.name(lag)
 			s.run(3 * time.Second)
 			s.shows(s.away(), "w4")
 		}},
 	{name: "the longer log is the older one", about: "logs are compared by epoch first", draw: strongly,
-		bugs: []plant.Bug{plant.StrongLongestLog}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongLongestLog}, steps: func(s *script) {
+			s.activateOnly()
 			old, next := s.lead(), s.follow()[0]
 			s.made(old, "v1")
 			s.run(time.Second)
@@ -83,7 +83,7 @@ var strongStories = []story{
 			s.moved(next)
 			s.made(next, "v2")
 			next.kill(true)
-			s.mend(old, s.w.nodes...)
+			s.reconnect(old, s.w.nodes...)
 			s.moved(old)
 			s.shows(s.away(), "v2")
 			for _, c := range lost {
@@ -91,15 +91,15 @@ var strongStories = []story{
 			}
 		}},
 	{name: "F07 an old entry replicated again", about: "an entry of an older epoch commits only through one of the current epoch", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOldEpochCommits, plant.StrongNoPrevCheck}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongOldEpochCommits, plant.StrongNoPrevCheck}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v0")
 			s.cutOff(ms[1], ms[2])
 			lost := s.ask(ms[0], core.OpPut, strongBucket, "v1", within(time.Second)) // at a alone
 			s.run(100 * time.Millisecond)
 			ms[0].kill(true)
-			s.mended(ms[1], ms[2])
+			s.rejoin(ms[1], ms[2])
 			s.name(ms[2])
 			s.strongLost(ms[2], strong.MsgAppend) // b has sealed, and gets nothing of c's epoch
 			s.run(time.Second)
@@ -129,8 +129,8 @@ var strongStories = []story{
 			ms[0].start()
 		}},
 	{name: "F08 a primary loses its unsynced entries", about: "after losing entries it had sent, it never reuses an index of that epoch", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOwnUnsynced, plant.StrongRestartLeads}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongOwnUnsynced, plant.StrongRestartLeads}, steps: func(s *script) {
+			s.activateOnly()
 			old := s.lead()
 			s.made(old, "v0")
 			has, lacks := s.follow()[0], s.follow()[1]
@@ -140,19 +140,19 @@ var strongStories = []story{
 			s.run(300 * time.Millisecond)
 			s.cutPower(old)
 			s.cut(old, has)
-			s.mend(old, lacks)
+			s.reconnect(old, lacks)
 			old.start()
 			s.until(10*time.Second, func() bool { return s.w.link(old, lacks).up })
 			s.run(time.Second)
 			again := s.ask(old, core.OpPut, strongBucket, "v2", within(time.Second))
 			s.wait(again)
-			s.mend(old, has)
+			s.reconnect(old, has)
 			s.wait(put)
 			s.moved(s.follow()[0])
 		}},
 	{name: "F13 an append below the promised epoch", about: "it is refused, however late it comes", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOldEpoch}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongOldEpoch}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			v := s.made(ms[0], "v0")
 			s.strongKept(ms[0], nil, strong.MsgAppend)
@@ -161,15 +161,15 @@ var strongStories = []story{
 			s.cutOff(ms[0])
 			s.moved(ms[1])
 			s.made(ms[1], "v2")
-			s.mended(ms[0])
+			s.rejoin(ms[0])
 			s.letGo()
 			s.run(time.Second)
 			s.expect(s.wait(put), "precondition_failed not_applied") // it went on to the next primary
 			s.shows(s.away(), "v2")
 		}},
 	{name: "F15 a follower restarts and leads", about: "it keeps everything it acked, even beyond its commit index", draw: strongly,
-		bugs: []plant.Bug{plant.StrongRestartTruncates}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongRestartTruncates}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			for _, v := range values(5) {
 				s.made(ms[0], v)
@@ -183,12 +183,12 @@ var strongStories = []story{
 			s.run(time.Second)
 			ms[0].kill(true)
 			s.w.onSend = nil
-			s.mended(ms[2])
+			s.rejoin(ms[2])
 			s.moved(ms[1])
 			s.shows(s.away(), "v1")
 		}},
 	{name: "F16 two failover controllers", about: "two Raft leaders name a primary for one epoch, and only the first succeeds", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoSwap, plant.StrongEpochKept}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongNoSwap, plant.StrongEpochKept}, steps: func(s *script) {
 			ms := s.follow()
 			s.made(s.lead(), "v1")
 			epoch := s.epoch()
@@ -201,7 +201,7 @@ var strongStories = []story{
 			s.served()
 			s.made(s.away(), "v2")
 		}},
-	{name: "F17 ten minutes without Raft", about: "reads and writes continue", draw: strongly, tell: func(s *script) {
+	{name: "F17 ten minutes without Raft", about: "reads and writes continue", draw: strongly, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.w.auth.outage++
 		for range 10 {
@@ -214,8 +214,8 @@ var strongStories = []story{
 		s.w.auth.outage--
 	}},
 	{name: "F19 a read before the barrier", about: "a new primary answers no read before it knows what was committed", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoBarrierWait}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongNoBarrierWait}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
 			s.run(time.Second)
@@ -231,8 +231,8 @@ var strongStories = []story{
 			s.expect(s.wait(get), "v2", "primary_unavailable", "read_quorum_timeout")
 		}},
 	{name: "F20 a read of what failover drops", about: "no read at any level returns uncommitted state", draw: strongly,
-		bugs: []plant.Bug{plant.StrongReadsOverlay, plant.StrongApplyUncommitted, plant.StrongReplyEarly}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongReadsOverlay, plant.StrongApplyUncommitted, plant.StrongReplyEarly}, steps: func(s *script) {
+			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
 			s.strongLost(ms[0], strong.MsgAppend)
@@ -249,9 +249,9 @@ var strongStories = []story{
 }
 
 // strongSmall cover the shard that drives a partition.
-var strongSmall = []story{
+var strongSmall = []scenario{
 	{name: "a primary's slow disk", about: "it answers from what it has staged, once a majority has it", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOverlayGone}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongOverlayGone}, steps: func(s *script) {
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
 			s.hang(500*time.Millisecond, s.lead())
@@ -261,7 +261,7 @@ var strongSmall = []story{
 			s.expect(s.sget(s.lead()), "v3")
 		}},
 	{name: "a member that does not lead", about: "it forwards leader reads to the primary", draw: strongly,
-		bugs: []plant.Bug{plant.StrongReadsHere}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongReadsHere}, steps: func(s *script) {
 			for range 5 {
 				s.made(s.lead(), s.value())
 				s.expect(s.sget(s.follow()[0]), s.last)
@@ -269,7 +269,7 @@ var strongSmall = []story{
 			}
 		}},
 	{name: "two batches of a strong partition", about: "one durable batch does not make the next one durable", draw: strongly,
-		bugs: []plant.Bug{plant.StrongSyncedAhead, plant.StrongGateIgnored}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongSyncedAhead, plant.StrongGateIgnored}, steps: func(s *script) {
 			for i := range 12 {
 				s.hang(30*time.Millisecond, s.w.nodes...)
 				var calls []*call
@@ -284,7 +284,7 @@ var strongSmall = []story{
 			}
 		}},
 	{name: "an answer that never comes", about: "a write without an id is not sent again", draw: strongly,
-		bugs: []plant.Bug{plant.StrongResends}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongResends}, steps: func(s *script) {
 			s.made(s.lead(), "v1")
 			s.lose(s.lead(), core.MsgForwarded)
 			s.expect(s.sput(s.away(), "v2", within(3*time.Second)), "write_quorum_timeout unknown")
@@ -292,7 +292,7 @@ var strongSmall = []story{
 			s.shows(s.away(), "v2")
 		}},
 	{name: "one copy is refused", about: "refusing one copy of a request does not decide the outcome of another", draw: strongly,
-		bugs: []plant.Bug{plant.StrongCopyIsNo}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongCopyIsNo}, steps: func(s *script) {
 			p := s.lead()
 			s.made(p, "v1")
 			s.lose(p, core.MsgForwarded)

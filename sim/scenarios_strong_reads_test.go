@@ -9,10 +9,10 @@ import (
 )
 
 // strongReads cover reads and refusals, which also reveal state.
-var strongReads = []story{
+var strongReads = []scenario{
 	{name: "a replica that lags", about: "it answers only after applying the index that the primary confirmed", draw: strongly,
-		bugs: []plant.Bug{plant.StrongIndexIgnored}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongIndexIgnored}, steps: func(s *script) {
+			s.activateOnly()
 			p, lag := s.lead(), s.follow()[0]
 			s.made(p, "v1")
 			s.run(time.Second)
@@ -28,28 +28,28 @@ var strongReads = []story{
 			s.expect(s.sget(lag, at(core.LevelReplica), within(time.Second)), "v2", "read_quorum_timeout", "primary_unavailable")
 		}},
 	{name: "an index of an old primary", about: "a primary confirms its role before it gives a replica a read index", draw: func(d *Draw) { strongly(d); d.Replicas = 5 },
-		bugs: []plant.Bug{plant.StrongIndexUnconfirmed}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongIndexUnconfirmed}, steps: func(s *script) {
+			s.activateOnly()
 			old, with := s.lead(), s.follow()[0]
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.cutOff(old, with)
-			old.deaf++
-			with.deaf++
+			old.ringBlocked++
+			with.ringBlocked++
 			s.moved(s.follow()[1])
 			s.made(s.lead(), "v2")
 			s.expect(s.sget(with, at(core.LevelReplica), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
-			old.deaf--
-			with.deaf--
-			s.mended(old, with)
+			old.ringBlocked--
+			with.ringBlocked--
+			s.rejoin(old, with)
 		}},
 	{name: "two index requests of a replica", about: "a read does not share an index request that was sent before it arrived", draw: strongly,
-		bugs: []plant.Bug{plant.StrongIndexShared}, tell: func(s *script) { s.oldIndex(false) }},
+		bugs: []plant.Bug{plant.StrongIndexShared}, steps: func(s *script) { s.oldIndex(false) }},
 	{name: "an index request from before a restart", about: "a restarted replica ignores replies meant for its previous process", draw: strongly,
-		bugs: []plant.Bug{plant.StrongIDsRepeat}, tell: func(s *script) { s.oldIndex(true) }},
+		bugs: []plant.Bug{plant.StrongIDsRepeat}, steps: func(s *script) { s.oldIndex(true) }},
 	{name: "a quorum read and an open entry", about: "an entry that may be uncommitted is not returned", draw: strongly,
-		bugs: []plant.Bug{plant.StrongPeekOpen}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongPeekOpen}, steps: func(s *script) {
+			s.activateOnly()
 			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
 			s.made(p, "v1")
 			s.run(time.Second)
@@ -59,23 +59,23 @@ var strongReads = []story{
 			s.run(100 * time.Millisecond)
 			s.expect(s.sget(has, at(core.LevelQuorum), within(500*time.Millisecond)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			s.w.onSend = nil
-			s.mended(lag)
+			s.rejoin(lag)
 			s.wait(put)
 		}},
 	{name: "a quorum read of a lone replica", about: "it needs a majority", draw: strongly,
-		bugs: []plant.Bug{plant.StrongPeekOne}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongPeekOne}, steps: func(s *script) {
+			s.activateOnly()
 			lag := s.follow()[1]
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
 			s.cutOff(lag)
 			s.made(s.lead(), "v2")
 			s.expect(s.sget(lag, at(core.LevelQuorum), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
-			s.mended(lag)
+			s.rejoin(lag)
 		}},
 	{name: "a read and the round under way", about: "a read is confirmed by a round that began after it came", draw: strongly,
-		bugs: []plant.Bug{plant.StrongRoundBefore}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongRoundBefore}, steps: func(s *script) {
+			s.activateOnly()
 			old, next := s.lead(), s.follow()[0]
 			s.made(old, "v1")
 			s.run(time.Second)
@@ -88,7 +88,7 @@ var strongReads = []story{
 				}
 				return deliver
 			}
-			old.deaf++
+			old.ringBlocked++
 			s.moved(next)
 			s.made(next, "v2")
 			two := s.ask(old, core.OpGet, strongBucket, "", within(time.Second))
@@ -97,28 +97,28 @@ var strongReads = []story{
 			s.cutOff(old)
 			s.expect(s.wait(two), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			s.wait(one)
-			old.deaf--
-			s.mended(old)
+			old.ringBlocked--
+			s.rejoin(old)
 		}},
 	{name: "a refusal by an old primary", about: "a refusal needs the same confirmation as a read", draw: strongly,
-		bugs: []plant.Bug{plant.StrongRefusesUnconfirmed}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongRefusesUnconfirmed}, steps: func(s *script) {
+			s.activateOnly()
 			old := s.lead()
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.cutOff(old)
-			old.deaf++
+			old.ringBlocked++
 			s.moved(s.follow()[0])
 			v := s.made(s.lead(), "v2")
 			if got := show(s.sput(old, "v3", ifMatch(v), within(time.Second))); got == "precondition_failed not_applied" {
 				s.fail("it refuses what fits")
 			}
-			old.deaf--
-			s.mended(old)
+			old.ringBlocked--
+			s.rejoin(old)
 		}},
 	{name: "a refusal based on a pending write", about: "a refusal waits until the state it depends on is committed", draw: strongly,
-		bugs: []plant.Bug{plant.StrongRefusesAtOnce}, tell: func(s *script) {
-			s.tame()
+		bugs: []plant.Bug{plant.StrongRefusesAtOnce}, steps: func(s *script) {
+			s.activateOnly()
 			p := s.lead()
 			s.strongLost(p, strong.MsgAppend)
 			one := s.ask(p, core.OpPut, strongBucket, "v1", within(2*time.Second))
@@ -133,7 +133,7 @@ var strongReads = []story{
 			s.wait(one)
 		}},
 	{name: "two conditions on one version", about: "the second is evaluated against the result of the first", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoOverlay}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongNoOverlay}, steps: func(s *script) {
 			v := s.made(s.lead(), "v1")
 			s.hang(100*time.Millisecond, s.follow()...)
 			one, two := s.ask(s.lead(), core.OpPut, strongBucket, "v2", ifMatch(v)), s.ask(s.lead(), core.OpPut, strongBucket, "v3", ifMatch(v))
@@ -142,7 +142,7 @@ var strongReads = []story{
 			s.shows(s.away(), "v2")
 		}},
 	{name: "a refusal that is repeated", about: "a refused request stays refused, whatever the key holds later", draw: strongly,
-		bugs: []plant.Bug{plant.StrongRefusalUnlogged}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongRefusalUnlogged}, steps: func(s *script) {
 			s.made(s.lead(), "v1")
 			id := s.key()
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
@@ -150,7 +150,7 @@ var strongReads = []story{
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
 		}},
 	{name: "a retry within its window", about: "it is recognized until the window ends", draw: func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
-		bugs: []plant.Bug{plant.StrongExpiresEarly}, tell: func(s *script) {
+		bugs: []plant.Bug{plant.StrongExpiresEarly}, steps: func(s *script) {
 			id := s.key()
 			s.made(s.lead(), "v1", keyed(id))
 			s.run(20 * time.Second)
@@ -162,8 +162,8 @@ var strongReads = []story{
 			s.shows(s.away(), "w4")
 		}},
 	{name: "a value that fails its checksum", about: "the store repairs it instead of serving it", draw: strongly,
-		tell: func(s *script) {
-			s.tame()
+		steps: func(s *script) {
+			s.activateOnly()
 			bad := s.follow()[0]
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
@@ -179,7 +179,7 @@ var strongReads = []story{
 // oldIndex delays the reply to a replica's index request. Meanwhile the replica misses a write and gets
 // another read, optionally after a restart.
 func (s *script) oldIndex(restart bool) {
-	s.tame()
+	s.activateOnly()
 	p, lag := s.lead(), s.follow()[0]
 	s.made(p, "v1")
 	s.run(time.Second)

@@ -15,7 +15,7 @@ const (
 )
 
 // checkStrong checks the guarantees of strong buckets.
-func (r *run) judgeStrong(rep *Report, ops []check.Op, finals map[check.KeyRef][]string) {
+func (r *run) checkStrong(rep *Report, ops []check.Op, finals map[check.KeyRef][]string) {
 	rep.add("linearizable", ops, "all conditions and all reads except stale ones agree with the version order", check.VersionOrder(ops))
 	got := check.SearchRegisters(ops, check.RegisterOptions{MaxKeys: strongKeys, MaxWindows: strongWindows, MaxSteps: strongSteps})
 	rep.add("registers", ops, fmt.Sprintf("linearizable without relying on versions: %d windows of %d keys, %d inconclusive", got.Windows, got.Keys, got.Unknown), got.Violations)
@@ -29,7 +29,7 @@ func (r *run) judgeStrong(rep *Report, ops []check.Op, finals map[check.KeyRef][
 	if mine := append(r.of(ops, locking), r.of(ops, creating)...); mine != nil {
 		rep.add("locks", mine, "a lock has one holder at a time, and fencing tokens increase", check.Locks(mine))
 	}
-	rep.list("request ids", len(ops), "all copies of a request get the same result", "CONTRADICTION", r.book.differ)
+	rep.list("request ids", len(ops), "all copies of a request get the same result", "CONTRADICTION", r.history.differ)
 }
 
 // of returns the operations of one workload.
