@@ -8,11 +8,10 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// Checkers are given parts of the history; what they blame is named by its place in
-// the whole, which is what reports and users have.
+// Checkers see subsets of the history, but their violations must index the whole.
 func TestViolationsNameOperationsOfTheWholeHistory(t *testing.T) {
 	s := newScript(quiet(), Options{KeepHistory: true})
-	s.acked(s.a, "lww", "w1") // in no part: what comes after it has another place there
+	s.acked(s.a, "lww", "w1") // in no subset, so it shifts later indexes
 	s.acked(s.a, "ttl", "t1", ttlOf(1<<40))
 	s.acked(s.a, "lww", "w2", onKey("other"))
 	s.acked(s.a, "sloppy", "v1")

@@ -25,7 +25,7 @@ func TestALateForwardUndoesNothing(t *testing.T) {
 		s.run(core.DefaultDeadline)
 		s.acked(s.x, "sloppy", "v00", with(v0)) // x has heard of the owner just now
 		v0 = s.read(s.c, "sloppy")
-		s.w.cutLink(s.x, s.a, 1) // for less than what ends a connection
+		s.w.cutLink(s.x, s.a, 1) // too briefly to close the connection
 		s.expect(s.wait(s.ask(s.x, c.op, "sloppy", "v1", c.opts(v0)...)), "applied")
 		s.acked(s.c, "sloppy", "v2", with(s.read(s.c, "sloppy")))
 		s.w.cutLink(s.x, s.a, -1)

@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// TestMatrix plays every script with every bug, on request: which scripts see a bug that
-// is not theirs, and which would see none at all.
+// TestMatrix runs every scenario with every planted bug, on request, and prints which
+// scenarios detect which bugs.
 //
 //	SIM_MATRIX=. go test -tags planted ./sim -run TestMatrix -v -timeout 1h
 //	SIM_MATRIX='F07|F13' SIM_BUGS=strong- go test ...

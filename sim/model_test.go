@@ -18,7 +18,7 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// Events happen by time, and those of one time in the order in which they were put in.
+// Events happen in time order, and in insertion order at equal times.
 func TestQueueOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q queue
@@ -36,8 +36,7 @@ func TestQueueOrder(t *testing.T) {
 	})
 }
 
-// A clock goes on where it was when its rate changes or it stands still, and when is
-// the inverse of mono.
+// A clock is continuous across rate changes and suspensions, and when is the inverse of mono.
 func TestClock(t *testing.T) {
 	c := newClock(time.Hour)
 	if c.mono(0) != time.Hour || c.wallMS(0) != epochMS || c.wallMS(5*time.Second) != epochMS+5000 {
@@ -107,7 +106,7 @@ func TestEngineLoads(t *testing.T) {
 	}
 }
 
-// What died unsynced is gone from some batch on, and nothing before it.
+// A crash keeps a prefix of the unsynced batches.
 func TestKillKeepsAPrefixOfTheCommit(t *testing.T) {
 	seen := map[int]bool{}
 	for seed := uint64(1); seed < 60; seed++ {
@@ -157,7 +156,7 @@ func TestConnections(t *testing.T) {
 	}
 }
 
-// Every class of faults alone, and none: the promises hold, and healing leaves nothing.
+// Each fault class passes on its own, and healing undoes all its effects.
 func TestEachFaultClass(t *testing.T) {
 	for i := range classes {
 		c := &classes[i]
@@ -220,7 +219,7 @@ func TestScenarioList(t *testing.T) {
 	}
 }
 
-// A machine that is gone for good is a failure that needs no bug: the cluster does not come to rest.
+// A machine that never returns fails a run without any bug, because the cluster cannot settle.
 func TestShrink(t *testing.T) {
 	o := Options{Seed: 1, Nodes: 5, Duration: 15 * time.Second, Faults: []string{"gone", "pause", "loss", "kill"}}
 	r, err := Run(o)
@@ -243,7 +242,7 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-// An eventual bucket is no register, and porcupine sees it; one node alone is one.
+// Porcupine detects that an eventual bucket is not linearizable, except on a single node.
 func TestEventualIsNotLinearizable(t *testing.T) {
 	judge := func(o Options) (n int) {
 		o.Duration, o.Workloads, o.KeepHistory = 2*time.Minute, []string{"register"}, true

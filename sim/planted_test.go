@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Every planted bug falls to its scripted scenario, and every bug has one.
+// Every listed planted bug has a scripted scenario that detects it.
 func TestPlantedBugsFallToTheirScenarios(t *testing.T) {
 	defer plant.Set(plant.None)
 	told := map[plant.Bug]bool{}

@@ -24,7 +24,7 @@ import (
 //	SIM_POWER=300 SIM_BUGS=old-epoch,one-actor go test ...
 //
 // Each bug gets SIM_TRIALS trials (5) on seeds of their own; without SIM_POWER one
-// trial of up to powerDefault seeds is made on a few bugs that fall quickly.
+// trial of up to powerDefault seeds is made on a few bugs that are found quickly.
 func TestPower(t *testing.T) {
 	most, trials := powerDefault, 1
 	bugs := []plant.Bug{plant.AckBeforeSync, plant.ContextTooWide, plant.JoinDropsConcurrent}

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// TestSeeds plays random seeds; every promise must hold. One in a hundred, and the
-// first, is played twice and must leave the same trace.
+// TestSeeds runs random seeds, which must all pass. One in a hundred, and the
+// first, is run twice and must leave the same trace.
 //
 //	go test ./sim -run TestSeeds                                    a few short ones
 //	SIM_SEEDS=300 SIM_FROM=1000 go test ./sim -run TestSeeds -v     many of ten minutes
 //
-// One of them is told in full by: quorate sim --seed N --story file
+// For the event log of one seed: quorate sim --seed N --story file
 func TestSeeds(t *testing.T) {
 	o, n := Options{Seed: 1, Duration: 2 * time.Minute}, 12
 	if s := os.Getenv("SIM_SEEDS"); s != "" {
@@ -69,7 +69,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// The same seed leaves the same trace, told or not, and another seed another one.
+// A seed always gives the same trace, with or without an event log, and different seeds differ.
 func TestOneSeedOneTrace(t *testing.T) {
 	seen := map[string]uint64{}
 	for seed := uint64(1); seed <= 6; seed++ {

@@ -40,8 +40,8 @@ func TestEventualBlamesNoLegalHistory(t *testing.T) {
 	}
 }
 
-// Whatever Eventual finds in a spoiled end, Causal finds; and without blind writes
-// Eventual finds every acked value that was dropped and every one brought back.
+// Causal finds everything that Eventual finds in a corrupted final state. Without blind writes, Eventual
+// finds every lost and every resurrected value.
 func TestEventualFindsSpoiledEnds(t *testing.T) {
 	var dropped, droppedFound, back, backFound, blindDropped, blindFound int
 	rapid.Check(t, func(t *rapid.T) {
@@ -113,7 +113,7 @@ func kinds(found []Violation, kind string) (n int) {
 	return n
 }
 
-// A value that nothing has replaced is taken out of an answer that had to show it.
+// Removing an unreplaced value from a read that had to return it is detected.
 func TestReadsThatForgetAreFound(t *testing.T) {
 	tried := map[Level]int{}
 	rapid.Check(t, func(t *rapid.T) {
@@ -149,8 +149,7 @@ func TestReadsThatForgetAreFound(t *testing.T) {
 	}
 }
 
-// What eventual consistency allows is mostly no register: that is why it has its own
-// checkers, and why a strong mode is a mode.
+// Most legal eventual histories are not linearizable, which is why they need their own checkers.
 func TestEventualHistoriesAreNoRegisters(t *testing.T) {
 	all, refused := 0, 0
 	rapid.Check(t, func(t *rapid.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// A value is written, deleted by somebody who had read it, and is there again.
+// A value reappears after a client has read and deleted it.
 func Example() {
 	key := check.KeyRef{Bucket: "carts", Key: "ann"}
 	history := []check.Op{
@@ -19,11 +19,10 @@ func Example() {
 		fmt.Println(v)
 	}
 	// Output:
-	// eventual: RESURRECTED of carts/ann: milk is left, and a delete that had seen it replaced it [0 1]
+	// eventual: RESURRECTED of carts/ann: milk is present, but a delete replaced it [0 1]
 }
 
-// The same stale read is fine where eventual consistency was asked for, and not where
-// a register was.
+// A stale read is legal under eventual consistency, but not for a linearizable register.
 func ExampleRegisters() {
 	history := []check.Op{
 		{Client: 1, Kind: check.Write, Bucket: "b", Key: "k", Call: 0, Return: 2 * time.Millisecond, Value: "new"},

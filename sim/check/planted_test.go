@@ -49,7 +49,7 @@ func durableLeaving(left ...string) func([]Op) []Violation {
 
 func registers(h []Op) []Violation { return Registers(h, RegisterOptions{}) }
 
-// Small histories by hand, the bad ones beside the like that are fine (kind "").
+// Small handwritten histories: illegal ones next to similar legal ones (kind "").
 var planted = []struct {
 	name, kind string
 	check      func([]Op) []Violation
@@ -182,7 +182,7 @@ func TestPlantedHistories(t *testing.T) {
 	}
 }
 
-// A broken history gets no other verdict from anybody.
+// Every checker reports only BrokenHistory for a broken history.
 func TestBrokenHistoriesAreCalledBroken(t *testing.T) {
 	h := []Op{put(0, 1, "x").ver("1.1"), put(2, 3, "x").ver("1.1"), get(5, 4)}
 	for _, found := range [][]Violation{registers(h), VersionOrder(h), eventualLeaving()(h), durableLeaving()(h), Causal(h, nil), StrictReads(h), Sessions(h), SiblingCaps(h, 0)} {
@@ -244,7 +244,7 @@ func TestViolationsAreBounded(t *testing.T) {
 
 func TestStepsAreBounded(t *testing.T) {
 	var h []Op
-	for i := range 60 { // everything at once, and no order of it
+	for i := range 60 { // all concurrent, with no valid order
 		h = append(h, put(0, 1000, fmt.Sprint("v", i)), get(0, 1000, fmt.Sprint("v", i)))
 	}
 	h = append(h, get(0, 1000, "nothing"))

@@ -58,8 +58,8 @@ func TestRegistersBlameNoLegalHistory(t *testing.T) {
 	}
 }
 
-// The clever and the dumb agree: what versions show to be in order, a search finds an
-// order for; and what a search refuses without versions, versions refuse too.
+// VersionOrder and the search agree: the search accepts what VersionOrder accepts, and VersionOrder
+// rejects what the search rejects.
 func TestVersionOrderAgreesWithSearch(t *testing.T) {
 	bad, both := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -137,7 +137,7 @@ func TestVersionOrderFindsEveryMutation(t *testing.T) {
 	}
 }
 
-// registerMutations spoil a history if they find the place for it.
+// registerMutations make a history illegal if they find a suitable operation.
 var registerMutations = map[string]func(*rand.Rand, []Op) bool{
 	"two reads swapped": func(r *rand.Rand, h []Op) bool {
 		return pairs(r, h, func(a, b *Op) bool {

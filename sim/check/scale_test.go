@@ -40,7 +40,7 @@ func bigVersions(n int) []Op {
 	return registerHistory(rand.New(rand.NewPCG(1, 2)), n, 10, 50)
 }
 
-// Ten times what a machine at rest needs, and far below what anything quadratic would.
+// Ten times what an idle machine needs, and far less than a quadratic algorithm would.
 const scaleMax = 5 * time.Second
 
 func TestAHundredThousandOperations(t *testing.T) {

@@ -11,13 +11,12 @@ import (
 // storeOptions shape a run of the reference store.
 type storeOptions struct {
 	steps, clients, keys int
-	blind                int // of 10 writes, so many without a context
+	blind                int // writes without a context, out of 10
 	resend               bool
 }
 
-// store is a correct, eventually consistent store in small: three replicas of each
-// key, any of them coordinates, versions are joined, everything is delayed at random,
-// answers get lost. It writes down what clients see, and the truth.
+// store is a small, correct, eventually consistent store with three replicas, random delays and lost
+// replies. It records both the client history and the ground truth.
 type store struct {
 	storeOptions
 	r        *rand.Rand

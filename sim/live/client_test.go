@@ -9,9 +9,8 @@ import (
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-// A node that is killed under a request may have carried it out, also if the HTTP client
-// tries it once more and finds nobody: half an hour of kills once blamed the cluster for
-// three deletes that were called not applied here.
+// A node killed during a request may have applied it, even if the HTTP client's automatic retry cannot
+// connect. Treating that as not applied once caused false violations.
 func TestALostDeleteIsUnknown(t *testing.T) {
 	var srv *httptest.Server
 	srv = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

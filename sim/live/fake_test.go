@@ -83,7 +83,7 @@ func runFake(t *testing.T, f *fake) (*Report, string) {
 	return r, logMu.String()
 }
 
-// A store that loses what two clients wrote side by side is found out.
+// A store that loses concurrent writes is detected.
 func TestAStoreThatDropsSiblingsIsFound(t *testing.T) {
 	f := &fake{}
 	r, logMu := runFake(t, f)

@@ -79,7 +79,7 @@ func logf(t *testing.T, c net.Conn, text string) {
 	}
 }
 
-// hear wants text, or with "" nothing for a moment.
+// hear expects text, or a moment of silence if text is "".
 func hear(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	patience := 10 * time.Second
@@ -247,7 +247,7 @@ func TestBetweenCutsHalvesAndNothingInside(t *testing.T) {
 			}
 		}
 	}
-	// Somebody who waits for a link goes on at the end.
+	// Closing the links wakes goroutines that wait for one.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if l.passable(ctx, 0, 2) {

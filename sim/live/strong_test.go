@@ -82,7 +82,7 @@ func (f *strongFake) read(w http.ResponseWriter, r *http.Request, key string, co
 	}
 }
 
-// labelOf: every other lease is none.
+// labelOf serves every other lease read as a leader read.
 func labelOf(asked string, seq int) string {
 	if asked == "" || asked == "lease" && seq%2 == 0 {
 		return "leader"
@@ -147,7 +147,7 @@ func runStrong(t *testing.T, flaw string, workloads ...string) *Report {
 
 var strongNames = []string{"register", appending, creating, counting, locking}
 
-// A store that keeps its word is not blamed.
+// A correct store passes.
 func TestAStrongStoreIsClean(t *testing.T) {
 	t.Parallel()
 	r := runStrong(t, "", strongNames...)
@@ -181,7 +181,7 @@ func TestAStrongStoreIsClean(t *testing.T) {
 	}
 }
 
-// One that does not is found, by each checker that can see it.
+// A flawed store fails each checker that covers the flaw.
 func TestStrongFlawsAreFound(t *testing.T) {
 	for flaw, want := range map[string][]string{
 		"stale reads":            {"linearizable", "registers"},

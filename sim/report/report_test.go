@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/sim/report"
 )
 
-// render draws and insists on a well-formed page that needs nothing from elsewhere.
+// render checks that the page is well formed and self-contained.
 func render(t *testing.T, in report.Input) string {
 	t.Helper()
 	var b strings.Builder

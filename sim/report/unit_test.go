@@ -93,7 +93,7 @@ func TestNamesAreCut(t *testing.T) {
 	}
 }
 
-// What the end of the faults cuts short is not drawn beyond it.
+// A fault's bar ends when the cluster is healed.
 func TestHealingEndsBars(t *testing.T) {
 	in := Input{VirtualSeconds: 100, Healed: 50 * time.Second, Nodes: []string{"n1"}}
 	x := newAxis(&in)
