@@ -134,7 +134,7 @@ var sample = canned{
 		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000}]}`),
 	"GET /v1/cluster": jsonReply(`{"ring_version":17,"raft_leader":"n2","nodes":[
 		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,"disk_bytes":5120,"dead_bytes":2048,"reclaiming":true,"api":"10.0.0.1:7400","later":"kept"},
-		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates and stands in for others"},
+		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
 		{"name":"n3","state":"down","alive":false,"down_since":"2026-12-20T00:47:12Z","zone":"","version":""}],
 		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096,"dirty_partitions":7},"repair":{"debt_keys":3}}`),
 	"GET /v1/repair": jsonReply(`{"debt_keys":1234,"behind_ms":75400,"partitions":76,"in_sync":60,"running":1,"tombstones":12,"nodes":[

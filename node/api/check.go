@@ -8,10 +8,10 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// CheckKey holds a key to its bounds.
+// CheckKey checks the length of a key.
 func CheckKey(key []byte) *Fault {
 	if len(key) == 0 {
-		return Refuse(InvalidArgument, "the key is empty; a key has 1 to 1024 bytes")
+		return Refuse(InvalidArgument, "the key is empty; it must be 1 to 1024 bytes long")
 	}
 	if len(key) > core.MaxKey {
 		return TooLong(len(key))
@@ -19,20 +19,20 @@ func CheckKey(key []byte) *Fault {
 	return nil
 }
 
-// TooLong refuses a key of so many bytes.
+// TooLong returns the fault for a key that exceeds the limit.
 func TooLong(bytes int) *Fault {
 	return Refuse(KeyTooLong, "the key has "+itoa(bytes)+" bytes, the limit is "+itoa(core.MaxKey))
 }
 
-// CheckBucket holds a bucket's name to its form.
+// CheckBucket checks the syntax of a bucket name.
 func CheckBucket(name string) *Fault {
 	if !hashring.ValidBucketName(name) {
-		return Refuse(InvalidArgument, "a bucket name is [a-z0-9][a-z0-9._-]{0,62}")
+		return Refuse(InvalidArgument, "a bucket name must match [a-z0-9][a-z0-9._-]{0,62}")
 	}
 	return nil
 }
 
-// TooLarge refuses a value; announced is its size, below 0: not known.
+// TooLarge returns the fault for an oversized value. announced is its size, or negative if unknown.
 func TooLarge(announced int64, limit int) *Fault {
 	text := "the body is larger than "
 	if announced >= 0 {
@@ -41,38 +41,38 @@ func TooLarge(announced int64, limit int) *Fault {
 	return Refuse(ValueTooLarge, text+itoa(limit))
 }
 
-// CheckTimeout holds a deadline to its bounds.
+// CheckTimeout checks that a request timeout is in range.
 func CheckTimeout(d time.Duration) *Fault {
 	if d <= 0 || d > core.MaxDeadline {
-		return Refuse(InvalidArgument, "Quorate-Timeout is a duration such as 250ms, above 0 and at most "+core.MaxDeadline.String())
+		return Refuse(InvalidArgument, "Quorate-Timeout must be a duration such as 250ms, above 0 and at most "+core.MaxDeadline.String())
 	}
 	return nil
 }
 
-// CheckTTL holds a time to live to its bounds.
+// CheckTTL checks that a time to live is in range.
 func CheckTTL(d time.Duration) *Fault {
 	if d < time.Millisecond || d > MaxTTL {
-		return Refuse(InvalidArgument, "ttl is a duration such as 90s or 24h, from 1ms to 100 years, or 0 for ever")
+		return Refuse(InvalidArgument, "ttl must be a duration such as 90s or 24h, from 1ms to 100 years, or 0 for no expiry")
 	}
 	return nil
 }
 
-// CheckConsistency takes the words of eventual buckets, and numbers of replicas.
+// CheckConsistency checks that v is a consistency level of eventual buckets or a replica count.
 func CheckConsistency(v string) *Fault {
-	const words = "one, quorum, all, or a number of replicas from 1"
+	const words = "one, quorum, all, or a positive number of replicas"
 	switch v {
 	case "one", "quorum", "all":
 		return nil
 	case "leader", "lease", "replica", "stale":
-		return Refuse(InvalidArgument, "consistency "+v+" is for strong buckets; here it is "+words)
+		return Refuse(InvalidArgument, "consistency "+v+" is for strong buckets; in this bucket use "+words)
 	}
 	if replicas(v) == 0 {
-		return Refuse(InvalidArgument, "consistency is "+words)
+		return Refuse(InvalidArgument, "consistency must be "+words)
 	}
 	return nil
 }
 
-// replicas is the number that v is, 0 if it is none.
+// replicas parses a replica count. It returns 0 if v is not a number.
 func replicas(v string) uint32 {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil {
@@ -81,7 +81,7 @@ func replicas(v string) uint32 {
 	return uint32(n)
 }
 
-// ContentType is what is kept with a value.
+// ContentType returns the content type to store with a value.
 func ContentType(v string) (string, *Fault) {
 	switch {
 	case v == "":

@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// AppendVersion appends the ETag of a value in a strong bucket: quotes around
-// incarnation.epoch.index. It grows with every write of the partition (S16).
+// AppendVersion appends the ETag of a value in a strong bucket: incarnation.epoch.index in quotes. It
+// increases with every write to the partition (S16).
 func AppendVersion(b []byte, v strong.Version) []byte {
 	b = strconv.AppendUint(append(b, '"'), v.Incarnation, 10)
 	b = strconv.AppendUint(append(b, '.'), v.Epoch, 10)
@@ -17,7 +17,7 @@ func AppendVersion(b []byte, v strong.Version) []byte {
 	return append(b, '"')
 }
 
-// VersionETag is AppendVersion as a string; "" for no version.
+// VersionETag returns the ETag of v, or "" for the zero version.
 func VersionETag(v strong.Version) string {
 	if v.IsZero() {
 		return ""
@@ -25,11 +25,10 @@ func VersionETag(v strong.Version) string {
 	return string(AppendVersion(nil, v))
 }
 
-// nobody is a version that no key ever holds: what an ETag stands for that this
-// cluster has never given out.
+// nobody is a version that no key ever has. It represents ETags that this cluster cannot have issued.
 var nobody = strong.Version{Incarnation: math.MaxUint64, Epoch: math.MaxUint64, Index: math.MaxUint64}
 
-// parseVersion reads what stands between the quotes; nobody if that is no version.
+// parseVersion parses an ETag without its quotes. It returns unmatchable if text is not a version.
 func parseVersion(text string) strong.Version {
 	first, rest, ok := strings.Cut(text, ".")
 	second, third, ok2 := strings.Cut(rest, ".")
@@ -43,7 +42,7 @@ func parseVersion(text string) strong.Version {
 	}{{first, &v.Incarnation}, {second, &v.Epoch}, {third, &v.Index}} {
 		n, err := strconv.ParseUint(part.text, 10, 64)
 		if err != nil || len(part.text) > 1 && part.text[0] == '0' {
-			return nobody // written in another way, so it is none of ours
+			return nobody // not in canonical form, so this cluster did not issue it
 		}
 		*part.to = n
 	}
@@ -53,8 +52,7 @@ func parseVersion(text string) strong.Version {
 	return v
 }
 
-// ParseVersionETag reads one strong ETag of a strong bucket, quotes included; ok is
-// false when it is none that such a bucket gives out.
+// ParseVersionETag parses a quoted ETag. ok is false if a strong bucket cannot have issued it.
 func ParseVersionETag(text string) (v strong.Version, ok bool) {
 	if len(text) < 2 || text[0] != '"' || text[len(text)-1] != '"' {
 		return v, false
@@ -65,8 +63,7 @@ func ParseVersionETag(text string) (v strong.Version, ok bool) {
 	return v, true
 }
 
-// nextTag takes the first entity tag off a list (RFC 9110, 8.8.3); ok is false when
-// what is there is none.
+// nextTag splits the first entity tag off a list (RFC 9110, 8.8.3). ok is false if it is malformed.
 func nextTag(list string) (opaque string, weak bool, rest string, ok bool) {
 	list, weak = strings.CutPrefix(list, "W/")
 	if list == "" || list[0] != '"' {
@@ -88,16 +85,16 @@ func nextTag(list string) (opaque string, weak bool, rest string, ok bool) {
 	return opaque, weak, rest, ok
 }
 
-// condition reads If-Match and If-None-Match of a write; "" is not given.
+// condition parses the If-Match and If-None-Match headers of a write; "" means absent.
 func condition(match, noneMatch string) (c strong.Condition, f *Fault) {
 	if match != "" && noneMatch != "" {
-		return c, Refuse(InvalidArgument, "If-Match and If-None-Match: a write has one of them")
+		return c, Refuse(InvalidArgument, "a write cannot have both If-Match and If-None-Match")
 	}
 	switch match, noneMatch = strings.Trim(match, " \t"), strings.Trim(noneMatch, " \t"); {
 	case noneMatch == "*":
 		c.IfNoneMatch = true
 	case noneMatch != "":
-		f = Refuse(InvalidArgument, "If-None-Match of a write is *, the key must hold nothing")
+		f = Refuse(InvalidArgument, "If-None-Match on a write must be *, which requires the key to be absent")
 	case match == "*":
 		c.IfPresent = true
 	case match != "":
@@ -106,17 +103,17 @@ func condition(match, noneMatch string) (c strong.Condition, f *Fault) {
 	return c, f
 }
 
-// matchAny reads the ETags of an If-Match. Weak ones match nothing, as RFC 9110 has
-// it; neither do those that no strong bucket gives out.
+// matchAny parses the ETags of an If-Match header. Weak ETags match nothing (RFC 9110), and neither do
+// ETags that a strong bucket cannot have issued.
 func matchAny(c *strong.Condition, list string) *Fault {
 	for list = strings.TrimLeft(list, ", \t"); list != ""; {
 		opaque, weak, rest, ok := nextTag(list)
 		if !ok {
-			return Refuse(InvalidArgument, `If-Match is *, or ETags as they came, in quotes: "1.7.42"`)
+			return Refuse(InvalidArgument, `If-Match must be * or a list of quoted ETags, such as "1.7.42"`)
 		}
 		v := parseVersion(opaque)
 		switch list = rest; {
-		case weak || v == nobody: // nothing to compare with
+		case weak || v == nobody: // can never match
 		case c.IfMatch.IsZero():
 			c.IfMatch = v
 		case len(c.Or) == strong.MaxMatches-1:

@@ -9,31 +9,31 @@ import (
 )
 
 const (
-	// ShedRetryAfter is what a shed client is asked to wait: longer than the median
-	// request, so that half of the queue is gone.
+	// ShedRetryAfter is the retry delay for a shed request. It exceeds the median request time, so half of
+	// the queue has drained by then.
 	ShedRetryAfter = 100 * time.Millisecond
-	// DefaultRetryAfter goes with every 429 and 503 that names no time of its own.
+	// DefaultRetryAfter is the retry delay for every other 429 and 503 that does not specify one.
 	DefaultRetryAfter = time.Second
 )
 
-// Fault is a refusal on its way to the client.
+// Fault is an error to be sent to a client.
 type Fault struct {
 	Code   Code
-	Detail string      // one sentence with the numbers, never a key or a value
-	Reply  *core.Reply // when the core refused: receipt, failures, owners
+	Detail string      // one sentence; never contains a key or a value
+	Reply  *core.Reply // set if the error came from the core: receipt, failures, owners
 	ETag   string      // the current version, quotes included
 	// Siblings are the values of a read that found several, newest first.
 	Siblings []*version.Sibling
-	// Damaged: the fault is this node's, and it should log it.
+	// Damaged is set if this node is at fault and should log the error.
 	Damaged bool
 }
 
 func (f *Fault) Error() string { return f.Code.String() + ": " + f.Detail }
 
-// Refuse is a fault of the front end's own.
+// Refuse returns a fault that originates in the front end.
 func Refuse(c Code, detail string) *Fault { return &Fault{Code: c, Detail: detail} }
 
-// FromReply is the fault a reply stands for, nil when it is a success.
+// FromReply returns the fault in a reply, or nil if the request succeeded.
 func FromReply(rep *core.Reply) *Fault {
 	if rep.Code == core.OK {
 		return nil
@@ -45,8 +45,8 @@ func FromReply(rep *core.Reply) *Fault {
 	return f
 }
 
-// Outcome is the fate of the write. A read has none, but a refusal before any work
-// is labelled the same for both.
+// Outcome returns the fate of a write. Reads have none, except that a request refused before any work was
+// done is labelled not applied either way.
 func (f *Fault) Outcome(write bool) core.Outcome {
 	row := &Table[f.Code]
 	switch {
@@ -58,8 +58,8 @@ func (f *Fault) Outcome(write bool) core.Outcome {
 	return row.Outcome
 }
 
-// RetryAfter is how long the client should wait before it tries again; 0: the
-// status gives no such advice.
+// RetryAfter returns how long the client should wait before retrying, or 0 unless the status is 429 or
+// 503.
 func (f *Fault) RetryAfter() time.Duration {
 	switch status := Table[f.Code].Status; {
 	case status != 429 && status != 503:
@@ -72,20 +72,20 @@ func (f *Fault) RetryAfter() time.Duration {
 	return DefaultRetryAfter
 }
 
-// HasQuorum tells that the fault carries a count of replicas.
+// HasQuorum reports whether the fault carries replica counts.
 func (f *Fault) HasQuorum() bool {
 	return f.Reply != nil && (f.Reply.Receipt.N != 0 || len(f.Reply.Failed) != 0)
 }
 
-// Self names the node that answers.
+// Self identifies the local node.
 type Self struct {
 	SID     hashring.SID
 	Node    string // node name
 	Cluster hashring.ClusterID
 }
 
-// NodeName is the name of the node that runs a store; its id while the ring, which
-// may be nil, does not know it. The zero store is this node.
+// NodeName returns the name of the node that runs a store, or the store id if ring is nil or does not
+// contain it. The zero id means the local node.
 func (s *Self) NodeName(ring *hashring.Ring, sid hashring.SID) string {
 	if sid.IsZero() || sid == s.SID {
 		return s.Node

@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// MaxIdempotencyKey: a time and a random part; longer ones are not keys.
+	// MaxIdempotencyKey is the maximum length of an idempotency key.
 	MaxIdempotencyKey = 256
-	// maxStampDigits holds unix milliseconds until the year 33658.
+	// maxStampDigits is enough for Unix milliseconds until the year 33658.
 	maxStampDigits = 15
 	// uuidLen is the length of a UUID as text.
 	uuidLen = 36
 )
 
-// BadIdempotencyKey refuses what ValidIdempotencyKey does not take.
+// BadIdempotencyKey returns the fault for a key that fails ValidIdempotencyKey.
 func BadIdempotencyKey() *Fault {
-	return Refuse(InvalidArgument, "Idempotency-Key is a UUID of version 7, or UNIX_MS-RANDOM such as 1795388772846-4f2a9c, at most 256 characters; "+
-		"a key without its time, such as a UUID of version 4, cannot be forgotten safely")
+	return Refuse(InvalidArgument, "Idempotency-Key must be a UUID of version 7, or UNIX_MS-RANDOM such as 1795388772846-4f2a9c, at most 256 characters; "+
+		"a key without a timestamp, such as a UUID of version 4, cannot be expired safely")
 }
 
 // ValidIdempotencyKey reports whether v is an idempotency key: a UUID of version 7 or
@@ -34,7 +34,7 @@ func ValidIdempotencyKey(v string) bool {
 
 // keyTime returns the time that an idempotency key carries, in unix milliseconds.
 func keyTime(v string) (ms int64, ok bool) {
-	// A UUID may begin with eight decimal digits, which are no milliseconds.
+	// Check for a UUID first: it may begin with eight decimal digits that are not a timestamp.
 	if isUUID(v) {
 		return uuidTime(v)
 	}
@@ -42,7 +42,7 @@ func keyTime(v string) (ms int64, ok bool) {
 	if !ok || random == "" || len(v) > MaxIdempotencyKey || len(stamp) > maxStampDigits {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(stamp, 10, 63) // takes digits only
+	n, err := strconv.ParseUint(stamp, 10, 63) // accepts digits only
 	return int64(n), err == nil
 }
 
@@ -72,17 +72,16 @@ func isHex(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }
 
-// HashID is the request id that a valid Idempotency-Key stands for.
+// HashID derives a request id from a valid Idempotency-Key.
 func HashID(text string) (id version.RequestID) {
 	sum := sha256.Sum256([]byte(text))
 	copy(id[:], sum[:])
 	return id
 }
 
-// BindID makes an id that came from an Idempotency-Key depend on what is written
-// too: readers show the siblings of one id as one (E16), so a client that reuses a
-// key for other bytes must not hide an acknowledged write by it. A strong bucket
-// remembers what its ids were used for, and needs no such care.
+// BindID mixes the operation and the value's checksum into an id derived from an Idempotency-Key. Reads
+// show siblings with the same id as one value (E16), so reusing a key for different bytes could otherwise
+// hide an acknowledged write. Strong buckets do not need this: they record what each id was used for.
 func BindID(req *core.Request, idempotencyKey string) {
 	if idempotencyKey == "" || !req.StrongID.IsZero() {
 		return

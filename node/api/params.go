@@ -11,43 +11,43 @@ import (
 )
 
 const (
-	// MaxTTL keeps an expiry, unix milliseconds as int64, far from its end.
+	// MaxTTL keeps expiry times (int64 Unix milliseconds) far from overflow.
 	MaxTTL = core.Forever
-	// MaxCount is what core.Count holds; every n is far below.
+	// MaxCount is the largest core.Count, far above any n.
 	MaxCount = 127
 	// TypeOctets is the content type of a value that was written without one.
 	TypeOctets = "application/octet-stream"
 )
 
-// Params is what a client asks for of one key, typed and not yet checked. The
-// zero value of each member means that it was not given.
+// Params holds the parsed but unvalidated parameters of a single-key request. A zero field means that the
+// parameter was not given.
 type Params struct {
 	Op             core.Op // OpGet, OpPut, OpDelete or OpIncrement
-	Bucket         string  // must be given
+	Bucket         string  // required
 	Key            []byte
-	Value          []byte // of a put
-	ContentType    string // of a put
-	Context        string // token: what a write covers
-	ReadAfter      string // token: what a read must include
-	Delta          int64  // of an increment
+	Value          []byte // put only
+	ContentType    string // put only
+	Context        string // causal token: the versions a write replaces
+	ReadAfter      string // causal token: the versions a read must include
+	Delta          int64  // increment only
 	Consistency    string // one, quorum or all; in strong buckets leader, quorum, replica or stale
 	R, W, PW       uint32
 	Sloppy         core.Tri
-	TTL            time.Duration // of a put
+	TTL            time.Duration // put only
 	Timeout        time.Duration
 	OwnerOnly      bool
-	Newest         bool   // resolve=newest, of a read
+	Newest         bool   // resolve=newest; reads only
 	IfMatch        string // ETag list
 	IfNoneMatch    string // ETag list
-	IdempotencyKey string // of a write
+	IdempotencyKey string // writes only
 	RingVersion    uint64 // newest ring version the client has seen
 }
 
-// Write tells that the operation may change something.
+// Write reports whether the operation is a write.
 func (p *Params) Write() bool { return p.Op != core.OpGet }
 
-// Request checks p and fills req with what does not depend on the bucket: For comes
-// next, then Value. id names the request unless its Idempotency-Key does.
+// Request validates p and sets the fields of req that do not depend on the bucket. Call For next, then
+// PutValue. id is the request id unless there is an Idempotency-Key.
 func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 	req.Op, req.Bucket, req.Key, req.ID = p.Op, p.Bucket, p.Key, id
 	if p.IdempotencyKey != "" && p.Write() {
@@ -70,8 +70,8 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 	return f
 }
 
-// For fills in what depends on the bucket. ring may be nil where the bucket has no
-// default r and w.
+// For sets the fields of req that depend on the bucket. ring may be nil if the bucket has no default r or
+// w.
 func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *Fault {
 	if b.Mode == hashring.Strong {
 		a := p.ask()
@@ -96,12 +96,12 @@ func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring)
 	return f
 }
 
-// NoCounters refuses a counter in an eventual bucket.
+// NoCounters returns the fault for a counter request to an eventual bucket.
 func NoCounters() *Fault {
-	return Refuse(NotSupported, "counters of eventual buckets are reserved; create a bucket of mode strong for them")
+	return Refuse(NotSupported, "eventual buckets do not support counters yet; use a bucket of mode strong")
 }
 
-// ask is what a strong bucket looks at.
+// ask returns the parameters that a strong bucket must check.
 func (p *Params) ask() Ask {
 	a := Ask{Consistency: p.Consistency}
 	switch {
@@ -127,8 +127,8 @@ func (p *Params) ask() Ask {
 	return a
 }
 
-// fits refuses what has no meaning for the operation: a slip must never weaken a
-// read or a write.
+// fits rejects parameters that do not apply to the operation, so that a mistake never weakens a read or a
+// write.
 func (p *Params) fits() *Fault {
 	var extra string
 	switch p.Op {
@@ -151,19 +151,18 @@ func (p *Params) fits() *Fault {
 			extra = "ttl"
 		}
 	default:
-		return Refuse(NotSupported, "the operation is not one on a key")
+		return Refuse(NotSupported, "the operation does not apply to a key")
 	}
 	if extra != "" {
 		return Refuse(UnknownParameter, "the operation has no parameter "+extra)
 	}
 	if p.Op != core.OpPut && len(p.Value) != 0 {
-		return Refuse(InvalidArgument, "a "+[...]string{core.OpGet: "GET", core.OpDelete: "DELETE", core.OpIncrement: "counter"}[p.Op]+" has no body")
+		return Refuse(InvalidArgument, "a "+[...]string{core.OpGet: "GET", core.OpDelete: "DELETE", core.OpIncrement: "counter"}[p.Op]+" must not have a body")
 	}
 	return nil
 }
 
-// conditions refuses compare-and-set where it cannot hold: an eventual bucket has
-// no one version to compare with.
+// conditions rejects compare-and-set: an eventual bucket has no single version to compare with.
 func (p *Params) conditions() *Fault {
 	if p.IfMatch != "" || p.Write() && p.IfNoneMatch != "" {
 		return NeedsStrong()
@@ -171,13 +170,13 @@ func (p *Params) conditions() *Fault {
 	return nil
 }
 
-// NeedsStrong refuses compare-and-set in an eventual bucket.
+// NeedsStrong returns the fault for compare-and-set in an eventual bucket.
 func NeedsStrong() *Fault {
-	return Refuse(ConditionalNeedsStrong, "If-Match, and If-None-Match on a write, hold in strong buckets only; this bucket is eventual")
+	return Refuse(ConditionalNeedsStrong, "If-Match, and If-None-Match on a write, require a strong bucket; this bucket is eventual")
 }
 
-// tokens reads the causal token of the operation. Whether it belongs to this key
-// the core checks, against its own ring.
+// tokens parses the operation's causal token. The core checks that it belongs to this key, using its own
+// ring.
 func (p *Params) tokens(req *core.Request) (f *Fault) {
 	switch {
 	case p.Write() && p.Context != "":
@@ -190,7 +189,7 @@ func (p *Params) tokens(req *core.Request) (f *Fault) {
 	return f
 }
 
-// Token reads a causal token; name says where it stood.
+// Token parses a causal token. name is the header it came from.
 func Token(name, text string) (version.Context, *Fault) {
 	c, err := version.ParseContext(text)
 	if err != nil {
@@ -205,19 +204,17 @@ func (p *Params) counts(req *core.Request) *Fault {
 			return f
 		}
 		if p.R != 0 || p.W != 0 {
-			return Refuse(InvalidArgument, "consistency and "+map[bool]string{false: "r", true: "w"}[p.Write()]+" say the same; send one of them")
+			return Refuse(InvalidArgument, "consistency and "+map[bool]string{false: "r", true: "w"}[p.Write()]+" are mutually exclusive; send only one")
 		}
 	}
 	req.R, req.W, req.PW = Count(p.R), Count(p.W), Count(p.PW)
 	return nil
 }
 
-// Count is a number of replicas as the core takes it. Beyond n is the core's to
-// refuse, with the numbers.
+// Count converts a replica count for the core. The core rejects counts above n, since it knows n.
 func Count(n uint32) core.Count { return core.Count(min(n, MaxCount)) }
 
-// Resolve turns what CheckConsistency takes into numbers of the bucket. It is to be
-// called with "" too.
+// Resolve sets r or w from a consistency level that passed CheckConsistency. It does nothing for "".
 func Resolve(req *core.Request, consistency string, b *hashring.Bucket, ring *hashring.Ring) {
 	if consistency == "" {
 		return
@@ -232,8 +229,8 @@ func Resolve(req *core.Request, consistency string, b *hashring.Bucket, ring *ha
 	case "all":
 		*count = core.All
 	case "quorum":
-		// A bucket without a default of its own means a majority already, and the
-		// core counts it in the ring that it plans with.
+		// Without a bucket default, 0 already means a majority, which the core computes from the ring it
+		// plans with.
 		if *count = 0; byDefault != 0 {
 			part := ring.PartitionOf(hashring.Hash(req.Bucket, req.Key))
 			*count = core.Count(hashring.Majority(ring.Counted(b, part)))
@@ -243,9 +240,8 @@ func Resolve(req *core.Request, consistency string, b *hashring.Bucket, ring *ha
 	}
 }
 
-// Bucket finds the bucket of a request on a key. A name that is not known here may
-// be known elsewhere: retry says that the ring should be fetched once, if that has
-// not been done, and the bucket looked for again.
+// Bucket looks up a bucket. Other nodes may know a bucket that this one does not, so if retry is set the
+// caller should refresh the ring once and look again.
 func Bucket(ring *hashring.Ring, name string) (b *hashring.Bucket, retry bool, f *Fault) {
 	if ring == nil {
 		return nil, true, Refuse(Starting, "the node does not know the ring yet")
@@ -255,13 +251,13 @@ func Bucket(ring *hashring.Ring, name string) (b *hashring.Bucket, retry bool, f
 	case !ok:
 		return nil, true, Refuse(BucketNotFound, "there is no bucket "+name)
 	case b.Mode != hashring.Eventual && b.Mode != hashring.Strong:
-		return b, false, Refuse(NotSupported, "keys of buckets in "+string(b.Mode)+" mode are not served yet")
+		return b, false, Refuse(NotSupported, "buckets in "+string(b.Mode)+" mode are not supported yet")
 	}
 	return b, false, nil
 }
 
-// PutValue checks what a put writes and fills the rest of req: value, content type,
-// checksum. idempotencyKey is the client's, "" if none.
+// PutValue validates the value of a put and sets req's value, content type and checksum. idempotencyKey is
+// "" if the client sent none.
 func PutValue(req *core.Request, value []byte, contentType, idempotencyKey string, limit int) *Fault {
 	kind, f := ContentType(contentType)
 	if f != nil {
@@ -280,8 +276,8 @@ func PutValue(req *core.Request, value []byte, contentType, idempotencyKey strin
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Checksum is the CRC-32C that travels with a value from its writer's node to its
-// readers'.
+// Checksum returns the CRC-32C that accompanies a value from the node that receives it to every node that
+// serves it.
 func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 func itoa(n int) string { return strconv.Itoa(n) }

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// RingView is the ring as clients are shown it.
+// RingView is the JSON form of the ring.
 type RingView struct {
 	RingVersion uint64          `json:"ring_version"`
 	Cluster     string          `json:"cluster"`
@@ -16,30 +16,30 @@ type RingView struct {
 	Nodes       []RingNodeView  `json:"nodes"`
 }
 
-// PartitionView is one partition of it.
+// PartitionView is one partition of a RingView.
 type PartitionView struct {
 	ID       int      `json:"id"`
 	Epoch    uint64   `json:"epoch"`
-	Primary  *string  `json:"primary"` // null until strong mode names one
+	Primary  *string  `json:"primary"` // null until strong mode assigns one
 	Replicas []string `json:"replicas"`
-	Building []string `json:"building,omitempty"` // those of them that are being filled
-	// PossibleLoss: an operator has given up its last full owner.
+	Building []string `json:"building,omitempty"` // replicas that are being filled
+	// PossibleLoss is set if an operator has given up the partition's last full owner.
 	PossibleLoss bool `json:"possible_loss,omitempty"`
-	// Strong is who orders and who counts in strong buckets; nil until there is one.
+	// Strong is nil until the first strong bucket is created.
 	Strong *StrongView `json:"strong,omitempty"`
 }
 
-// StrongView is a partition's configuration of strong mode; Primary orders.
+// StrongView is the strong configuration of a partition.
 type StrongView struct {
 	Epoch  uint64     `json:"epoch"`
-	Active bool       `json:"active"` // the primary of the epoch has begun to serve
-	Sets   [][]string `json:"sets"`   // node names; a majority of each counts. Two while the members change
-	// Learners are being filled: they get every write and count for nothing.
+	Active bool       `json:"active"` // this epoch's primary has started serving
+	Sets   [][]string `json:"sets"`   // node names; a quorum is a majority of each set; two sets while members change
+	// Learners are being filled: they receive every write but do not count towards a quorum.
 	Learners     []string `json:"learners,omitempty"`
 	PossibleLoss bool     `json:"possible_loss,omitempty"` // an operator has forced a recovery
 }
 
-// RingNodeView is one node of it.
+// RingNodeView is one node of a RingView.
 type RingNodeView struct {
 	Name   string              `json:"name"`
 	SID    string              `json:"sid"`
@@ -47,10 +47,10 @@ type RingNodeView struct {
 	State  hashring.StoreState `json:"state"`
 	API    string              `json:"api"`
 	Peer   string              `json:"peer"`
-	Frames string              `json:"frames,omitempty"` // where it takes frames, if it does
+	Frames string              `json:"frames,omitempty"` // address of the frames port, if any
 }
 
-// Ring shows r as of this node.
+// Ring returns the JSON form of r.
 func (s *Self) Ring(r *hashring.Ring) RingView {
 	out := RingView{RingVersion: r.Version, Cluster: r.Cluster.String(), Replicas: r.Replicas,
 		Partitions: make([]PartitionView, len(r.Partitions)), Nodes: make([]RingNodeView, 0, len(r.Stores))}
@@ -79,7 +79,7 @@ func (s *Self) strong(r *hashring.Ring, c *hashring.StrongConfig) *StrongView {
 	return out
 }
 
-// Primary is the node name of a partition's primary, nil if it has none.
+// Primary returns the node name of a partition's primary, or nil if it has none.
 func (s *Self) Primary(r *hashring.Ring, sid hashring.SID) *string {
 	if sid.IsZero() {
 		return nil
@@ -88,7 +88,7 @@ func (s *Self) Primary(r *hashring.Ring, sid hashring.SID) *string {
 	return &name
 }
 
-// Names are the node names of stores.
+// Names returns the node names of the given stores.
 func (s *Self) Names(r *hashring.Ring, sids []hashring.SID) []string {
 	out := make([]string, len(sids))
 	for i, sid := range sids {
@@ -97,11 +97,10 @@ func (s *Self) Names(r *hashring.Ring, sids []hashring.SID) []string {
 	return out
 }
 
-// RingETag is the ETag of a ring version.
+// RingETag returns the ETag of a ring version.
 func RingETag(v uint64) string { return `"` + strconv.FormatUint(v, 10) + `"` }
 
-// LookRing is the answer to a client that asks for the ring: its JSON, or status
-// 304 when noneMatch, a list of ETags, holds its version.
+// LookRing returns the ring as JSON, or status 304 if the ETag list noneMatch contains its version.
 func (s *Self) LookRing(r *hashring.Ring, noneMatch string) (status int, body []byte, f *Fault) {
 	if r == nil {
 		return 0, nil, Refuse(Starting, "the node does not know the ring yet")

@@ -7,32 +7,32 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Ask is what a client may want of a key in a strong bucket, beside the key and the
-// value. The zero value of each member means that it was not given.
+// Ask holds the parameters of a request to a strong bucket, other than key and value. A zero field means
+// that the parameter was not given.
 type Ask struct {
-	Counts         string // the parameter among r, w, pw and sloppy that was given
-	Token          string // the header of a causal token that was given
+	Counts         string // which of r, w, pw and sloppy was given
+	Token          string // name of the causal token header that was given
 	Consistency    string
-	IfMatch        string // as the header has it; that of a read is Looking.Match
-	IfNoneMatch    string // of a write
-	IdempotencyKey string // of a write, valid
+	IfMatch        string // raw header; writes only
+	IfNoneMatch    string // writes only
+	IdempotencyKey string // writes only; already validated
 }
 
-// Fill checks a and fills in what a strong bucket goes by. Nothing is ignored: what
-// has no meaning here is refused.
+// Fill validates a and sets the strong fields of req. Parameters that do not apply to strong buckets are
+// rejected, never ignored.
 func (a *Ask) Fill(req *core.Request) (f *Fault) {
 	write := writes(req.Op)
 	switch {
 	case a.Counts != "":
-		return Refuse(InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read says consistency leader, quorum, replica or stale")
+		return Refuse(InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read takes consistency leader, quorum, replica or stale")
 	case req.TTL != 0 && req.TTL != core.Forever:
-		return Refuse(NotSupported, "values of strong buckets do not expire: ttl is not supported")
+		return Refuse(NotSupported, "values in strong buckets do not expire: ttl is not supported")
 	case a.Token != "":
 		return Refuse(ContextInvalid, a.Token+" is for eventual buckets; a strong bucket compares ETags (If-Match) and its reads need no token")
 	case write && a.Consistency != "":
 		return Refuse(InvalidArgument, "a strong write always needs a majority; consistency is for reads")
 	}
-	req.TTL = 0 // for ever, as all values there
+	req.TTL = 0 // strong values never expire
 	if !write {
 		req.Level, f = ParseLevel(a.Consistency)
 		return f
@@ -46,18 +46,17 @@ func (a *Ask) Fill(req *core.Request) (f *Fault) {
 	return nil
 }
 
-// writes tells that an operation may change something.
 func writes(op core.Op) bool {
 	return op == core.OpPut || op == core.OpDelete || op == core.OpIncrement
 }
 
-// levelNames are the words of consistency in strong buckets.
+// levelNames are the consistency levels of strong buckets.
 var levelNames = [...]string{core.LevelDefault: "leader", core.LevelLeader: "leader", core.LevelQuorum: "quorum", core.LevelReplica: "replica", core.LevelStale: "stale", core.LevelLease: "lease"}
 
-// LevelName is how a read of a strong bucket was done.
+// LevelName returns the name of a strong read's consistency level.
 func LevelName(l core.Level) string { return levelNames[min(int(l), len(levelNames)-1)] }
 
-// ParseLevel reads the word; "" is the default.
+// ParseLevel parses a consistency level; "" is the default.
 func ParseLevel(word string) (core.Level, *Fault) {
 	if word == "" {
 		return core.LevelDefault, nil
@@ -67,11 +66,10 @@ func ParseLevel(word string) (core.Level, *Fault) {
 			return l, nil
 		}
 	}
-	return 0, Refuse(InvalidArgument, "consistency is leader, lease, quorum, replica or stale in a strong bucket")
+	return 0, Refuse(InvalidArgument, "consistency must be leader, lease, quorum, replica or stale in a strong bucket")
 }
 
-// StrongID is the request id that a valid Idempotency-Key stands for in a strong
-// bucket: its time, and the hash of all of it.
+// StrongID derives a strong request id from a valid Idempotency-Key: its timestamp and its hash.
 func StrongID(key string) (id strong.RequestID) {
 	id.StampMS, _ = keyTime(key)
 	sum := sha256.Sum256([]byte(key))
@@ -79,5 +77,5 @@ func StrongID(key string) (id strong.RequestID) {
 	return id
 }
 
-// Created tells that a write made the key, as If-None-Match: * asks.
+// Created reports whether req, if it succeeded, created the key under If-None-Match: *.
 func Created(req *core.Request) bool { return req.Op == core.OpPut && req.If.IfNoneMatch }

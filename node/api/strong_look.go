@@ -7,16 +7,15 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// StrongLook is what a reader is shown of a strong bucket's reply.
+// StrongLook is the result of a strong read as the client sees it.
 type StrongLook struct {
 	Status  int           // 200, or 304 without the value
-	Value   *strong.Value // live
+	Value   *strong.Value // never a tombstone
 	Version strong.Version
 }
 
-// LookStrong says what a reader is shown of a reply to a read of a strong bucket.
-// match and noneMatch are If-Match and If-None-Match as they came, "" if they did
-// not. The value's checksum is checked here.
+// LookStrong turns the reply to a strong read into the client's view and verifies the value's checksum.
+// match and noneMatch are the raw If-Match and If-None-Match headers, "" if absent.
 func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Fault) {
 	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
 		return v, FromReply(rep)
@@ -33,7 +32,7 @@ func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Faul
 	case v.Value == nil:
 		return v, &Fault{Code: KeyNotFound, Detail: "the key has no value", Reply: rep}
 	case !Whole(v.Value):
-		return v, &Fault{Code: Internal, Detail: "the value fails its checksum and is not shown", Reply: rep, Damaged: true}
+		return v, &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: rep, Damaged: true}
 	case noneMatch != "" && matchesVersion(noneMatch, v.Version):
 		v.Status, v.Value = 304, nil
 		return v, nil
@@ -42,17 +41,17 @@ func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Faul
 	return v, nil
 }
 
-// Whole checks a value's bytes. A counter's are made by the primary; they have the
-// checksum of the log's entry only.
+// Whole reports whether a value matches its checksum. Counters always pass: the primary computes them, so
+// only the log entry's checksum covers them.
 func Whole(v *strong.Value) bool { return v.Counter || Checksum(v.Data) == v.Sum }
 
-// unlessMatch refuses a read whose If-Match does not hold.
+// unlessMatch rejects a read whose If-Match condition fails.
 func unlessMatch(rep *core.Reply, match string, v *StrongLook) *Fault {
 	c, f := condition(match, "")
 	if f != nil || c.Holds(v.Value) {
 		return f
 	}
-	return &Fault{Code: PreconditionFailed, Detail: "the key does not hold that version", Reply: rep, ETag: VersionETag(v.Version)}
+	return &Fault{Code: PreconditionFailed, Detail: "the key's current version does not match If-Match", Reply: rep, ETag: VersionETag(v.Version)}
 }
 
 // matchesVersion is MatchesETag for a strong bucket's version.
@@ -61,7 +60,7 @@ func matchesVersion(list string, v strong.Version) bool {
 	return MatchesETag(list, string(AppendVersion(room[:0], v)))
 }
 
-// StrongKind is the content type that a value of a strong bucket is shown with.
+// StrongKind returns the content type to serve a strong value with.
 func StrongKind(v *strong.Value) string {
 	switch {
 	case v.Counter:
@@ -72,7 +71,7 @@ func StrongKind(v *strong.Value) string {
 	return v.ContentType
 }
 
-// Counter is the number in a counter; ok is false when the value is none.
+// Counter returns the value of a counter. ok is false if v is not a counter.
 func Counter(v *strong.Value) (n int64, ok bool) {
 	if v == nil || !v.Counter {
 		return 0, false
@@ -81,13 +80,12 @@ func Counter(v *strong.Value) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// NotCounter refuses to read something else as a counter.
+// NotCounter returns the fault for reading an ordinary value as a counter.
 func NotCounter(rep *core.Reply) *Fault {
 	return &Fault{Code: Conflict, Detail: "the key holds a value that is not a counter", Reply: rep}
 }
 
-// AppendStale appends what Quorate-Stale says: the log index of the state that a stale
-// answer shows.
+// AppendStale appends the value of the Quorate-Stale header: the log index that a stale read reflects.
 func AppendStale(b []byte, s *core.StrongReply) []byte {
 	return strconv.AppendUint(append(b, "applied="...), s.Applied, 10)
 }

@@ -8,28 +8,27 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// View is what a reader is shown of a reply.
+// View is the result of an eventual read as the client sees it.
 type View struct {
 	// Status is 200, or 304 without the value.
 	Status int
 	Value  *version.Sibling
-	// Siblings counts the live ones, shown or not.
+	// Siblings is the number of live siblings, whether returned or not.
 	Siblings int
 	Hash     uint64 // the version, see AppendETag
 }
 
-// severalValues refuses to call one of several siblings the value.
+// severalValues returns the fault for a read that found siblings.
 func severalValues(rep *core.Reply, hash uint64, seen []*version.Sibling) *Fault {
 	return &Fault{Code: Siblings, Reply: rep, ETag: ETag(hash), Siblings: seen,
-		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write what they come to with this context, or read with resolve=newest"}
+		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write the merged value with this context, or read with resolve=newest"}
 }
 
-// Room spares the usual object, one value, an allocation; it is the caller's.
+// Room is caller-owned space that avoids an allocation for an object with a single value.
 type Room = [1]*version.Sibling
 
-// Look says what a reader at wall time nowMS is shown of a reply to a read.
-// noneMatch is an If-None-Match list, newest asks for one of several siblings, which are
-// a fault otherwise. Every value's checksum is checked here.
+// Look turns the reply to a read into the client's view at wall time nowMS and verifies every value's
+// checksum. noneMatch is an If-None-Match list. Siblings are a fault unless newest is set.
 func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Room) (View, *Fault) {
 	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
 		return View{}, FromReply(rep)
@@ -45,8 +44,8 @@ func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Roo
 	}
 	v := View{Siblings: len(seen), Hash: rep.Object.Hash()}
 	if len(seen) > 1 && !newest {
-		// Whatever If-None-Match says: it speaks of answers that would be a 200 (RFC 9110,
-		// 13.2.1), and with resolve=newest this very version is one.
+		// Ignore If-None-Match: it applies only to responses that would be 200 (RFC 9110, 13.2.1), and the
+		// client may have got this same ETag with resolve=newest.
 		return v, severalValues(rep, v.Hash, seen)
 	}
 	if noneMatch != "" && !expired(rep.Object, nowMS) && matches(noneMatch, v.Hash) {
@@ -57,14 +56,14 @@ func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Roo
 	return v, nil
 }
 
-// damaged is without the reply's context: a write with it would replace what was not shown.
+// damaged omits the reply's context, since a write with it would replace values the client never saw.
 func damaged(rep *core.Reply) *Fault {
 	bare := *rep
 	bare.Context = version.Context{}
-	return &Fault{Code: Internal, Detail: "the value fails its checksum and is not shown", Reply: &bare, Damaged: true}
+	return &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: &bare, Damaged: true}
 }
 
-// Live is what a reader sees of an object at wall time nowMS, newest first.
+// Live returns the siblings that are visible at wall time nowMS, newest first.
 func Live(o *version.Object, nowMS int64, room *Room) []*version.Sibling {
 	if o != nil && len(o.Siblings) == 1 {
 		s := &o.Siblings[0]
@@ -77,8 +76,8 @@ func Live(o *version.Object, nowMS int64, room *Room) []*version.Sibling {
 	return o.Live(nowMS)
 }
 
-// expired tells that a sibling has run out: the object looks different to readers
-// than it did under the same version, so the version alone proves nothing.
+// expired reports whether any sibling has expired. Expiry changes what readers see without changing the
+// version, so a matching ETag then proves nothing.
 func expired(o *version.Object, nowMS int64) bool {
 	for i := range o.Siblings {
 		if e := o.Siblings[i].ExpiryMS; e != 0 && e <= nowMS {
@@ -88,7 +87,7 @@ func expired(o *version.Object, nowMS int64) bool {
 	return false
 }
 
-// KindOf is the content type that a value is shown with.
+// KindOf returns the content type to serve a sibling with.
 func KindOf(s *version.Sibling) string {
 	if s.ContentType == "" {
 		return TypeOctets
@@ -96,14 +95,13 @@ func KindOf(s *version.Sibling) string {
 	return s.ContentType
 }
 
-// matches tells whether an If-None-Match list holds a version: weak comparison, as
-// RFC 9110 wants it.
+// matches reports whether an If-None-Match list contains a version, by weak comparison (RFC 9110).
 func matches(list string, hash uint64) bool {
 	var room [18]byte
 	return MatchesETag(list, string(AppendETag(room[:0], hash)))
 }
 
-// MatchesETag tells whether a list of ETags holds tag.
+// MatchesETag reports whether a list of ETags matches tag.
 func MatchesETag(list, tag string) bool {
 	for item := range strings.SplitSeq(list, ",") {
 		item = strings.TrimSpace(item)
@@ -123,7 +121,7 @@ func appendHex64(b []byte, v uint64) []byte {
 	return b
 }
 
-// AppendETag appends a version's strong ETag: quotes around 16 hex digits.
+// AppendETag appends a version's strong ETag: 16 hex digits in quotes.
 func AppendETag(b []byte, hash uint64) []byte {
 	return append(appendHex64(append(b, '"'), hash), '"')
 }
@@ -131,7 +129,7 @@ func AppendETag(b []byte, hash uint64) []byte {
 // ETag is AppendETag as a string.
 func ETag(hash uint64) string { return string(AppendETag(nil, hash)) }
 
-// SiblingETag names one sibling by its dot.
+// SiblingETag returns the ETag of one sibling, which is its dot.
 func SiblingETag(d version.Dot) string {
 	b := appendHex64([]byte{'"'}, uint64(d.Actor))
 	return string(append(strconv.AppendUint(append(b, '-'), d.Counter, 16), '"'))

@@ -7,17 +7,16 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 )
 
-// charge is the account of the replies that wait for one client, beyond what every
-// connection may owe.
+// charge accounts for a connection's unsent replies beyond freeUnsent.
 type charge struct {
-	bytes atomic.Int64 // charged; 0: there is no account
+	bytes atomic.Int64 // bytes charged; 0 if no account is open
 
-	mu      sync.Mutex // before the budget's
+	mu      sync.Mutex // acquired before the budget's lock
 	account *intake.Account
 	closed  bool
 }
 
-// mayOwe charges what is owed beyond freeOwed; false when there is no room for it.
+// mayOwe charges the unsent bytes beyond freeUnsent and reports whether the budget allowed it.
 func (c *conn) mayOwe(owed int64) bool {
 	if owed > maxOwed {
 		return false
@@ -29,7 +28,7 @@ func (c *conn) mayOwe(owed int64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
-		return true // nothing is kept any more
+		return true // replies are discarded from now on
 	}
 	if x.account == nil {
 		x.account = c.s.Answers.Open(func() { _ = c.nc.SetWriteDeadline(longAgo) })
@@ -43,7 +42,7 @@ func (c *conn) mayOwe(owed int64) bool {
 	return true
 }
 
-// took tells that the client has taken n bytes, and gives back what is owed no more.
+// took records that n bytes were written and releases the part of the charge that is no longer needed.
 func (c *conn) took(n int) {
 	x := &c.charged
 	if x.bytes.Load() == 0 {

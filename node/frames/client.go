@@ -15,47 +15,45 @@ import (
 )
 
 const (
-	// silentAfter is how long requests may go unanswered, with not a byte from the
-	// server, before a request that runs out of time ends the connection: it is dead
-	// without a reset.
+	// silentAfter detects connections that died without a reset: a request that times out closes the
+	// connection if the server has sent nothing for this long.
 	silentAfter = 3 * time.Second
-	// clientOutbox bounds the bytes that wait to be written: callers above it wait.
+	// clientOutbox limits the bytes queued for writing. Callers block above it.
 	clientOutbox = 16 << 20
 )
 
 var (
-	// ErrNotSent is in the chain of errors of requests of which the server has
-	// certainly had nothing that it could act on.
+	// ErrNotSent is wrapped by the error of a request that the server cannot have acted on.
 	ErrNotSent = errors.New("the request was not sent")
-	// ErrGoAway ends a connection that the server asked to be closed.
+	// ErrGoAway means that the server asked the client to close the connection.
 	ErrGoAway = errors.New("the server asked for the connection to be closed")
-	// ErrConnClosed is a connection that was closed at this end.
+	// ErrConnClosed means that the connection was closed locally.
 	ErrConnClosed = errors.New("the connection is closed")
 
-	errSilent = errors.New("the server is silent")
+	errSilent = errors.New("the server is not responding")
 )
 
-// Conn is a client's connection to a node: any number of goroutines share it, their
-// requests travel at once and are written together.
+// Conn is a client's connection to a node. It is safe for concurrent use: requests are pipelined and their
+// writes coalesced.
 type Conn struct {
 	info Info
 	nc   net.Conn
 	wg   sync.WaitGroup
 	once sync.Once
 	dead chan struct{} // closed when err is set
-	wake chan struct{} // holds one: there is something to write
-	room chan struct{} // holds one: somebody may look for a slot again
+	wake chan struct{} // capacity 1: there is something to write
+	room chan struct{} // capacity 1: a slot or outbox space may be free
 
-	mu    sync.Mutex // held for memory work only
+	mu    sync.Mutex // never held during I/O
 	buf   []byte     // sealed frames
 	large []large    // messages to be sent in chunks
-	bytes int        // in buf and large, and not written
+	bytes int        // unwritten bytes in buf and large
 	slots []slot
 	free  []uint32
 	taken uint64 // messages the writer has taken
-	put   uint64 // messages in all
-	idle  bool   // the writer is about to wait, or waits
-	away  bool   // the server takes no more requests
+	put   uint64 // messages queued so far
+	idle  bool   // the writer is waiting or about to wait
+	away  bool   // the server accepts no more requests
 	err   error  // why the connection ended
 
 	lastRead atomic.Int64 // unix nanoseconds
@@ -66,11 +64,11 @@ type large struct {
 	b  []byte
 }
 
-// slot is the place of one request under way; its index is the request's id.
+// slot tracks one request in flight. Its index is the request id.
 type slot struct {
-	ch    chan struct{} // holds one: the reply is there, or the connection ended
+	ch    chan struct{} // capacity 1: the reply arrived or the connection ended
 	state slotState
-	seq   uint64 // of the message among all
+	seq   uint64 // sequence number of the request
 	reply wire.ClientReply
 }
 
@@ -79,7 +77,7 @@ type slotState byte
 const (
 	slotFree slotState = iota
 	slotWaits
-	slotLeft // nobody waits any more; the id stays taken until the reply comes
+	slotLeft // the caller gave up; the id stays reserved until the reply arrives
 	slotDone
 )
 
@@ -91,7 +89,7 @@ func newClientConn(nc net.Conn, info Info, most int) *Conn {
 	c.slots = make([]slot, info.MaxInFlight)
 	c.free = make([]uint32, info.MaxInFlight)
 	for i := range c.free {
-		c.free[i] = uint32(len(c.free) - 1 - i) // the low ids first: their memory is warm
+		c.free[i] = uint32(len(c.free) - 1 - i) // use low ids first, for cache locality
 	}
 	c.lastRead.Store(time.Now().UnixNano())
 	c.wg.Go(c.read)
@@ -99,50 +97,46 @@ func newClientConn(nc net.Conn, info Info, most int) *Conn {
 	return c
 }
 
-// Info is what the server said of itself.
+// Info returns what the server reported in the handshake.
 func (c *Conn) Info() Info { return c.info }
 
-// Done is closed when the connection has ended; Err says why.
+// Done returns a channel that is closed when the connection ends. Err gives the reason.
 func (c *Conn) Done() <-chan struct{} { return c.dead }
 
-// Err is why the connection ended, nil while it lives.
+// Err returns why the connection ended, or nil while it is open.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// Usable tells that the connection takes requests: it lives, and the server has not
-// asked for its end.
+// Usable reports whether the connection accepts new requests.
 func (c *Conn) Usable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err == nil && !c.away
 }
 
-// InFlight counts the requests under way.
+// InFlight returns the number of requests in flight.
 func (c *Conn) InFlight() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.slots) - len(c.free)
 }
 
-// Retire takes no more requests, and closes once those under way have their replies.
+// Retire stops accepting requests and closes the connection once those in flight are answered.
 func (c *Conn) Retire() { c.onGoAway() }
 
-// Close ends the connection; requests under way fail, those that may have been sent
-// without ErrNotSent.
+// Close closes the connection. Requests in flight fail; only those that were never sent wrap ErrNotSent.
 func (c *Conn) Close() error {
 	c.fail(ErrConnClosed)
 	c.wg.Wait()
 	return nil
 }
 
-// Do sends q and waits for the reply, which it puts into rep: an error in the
-// contract's sense is a reply. q and its bytes are the caller's again when Do
-// returns; rep's bytes are the caller's alone. Errors: wire.ErrTooLarge, ctx's, or
-// why the connection ended; with ErrNotSent in the chain the server has certainly
-// not acted on q.
+// Do sends q and stores the reply in rep. API errors are replies, not Go errors. Do keeps no reference to
+// q after it returns, and the caller owns rep's bytes. It returns wire.ErrTooLarge, ctx's error, or the
+// reason the connection ended. If the error wraps ErrNotSent, the server has not acted on q.
 func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientReply) error {
 	if err := q.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
@@ -158,7 +152,7 @@ func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientRe
 		if c.leave(id) {
 			return ctx.Err()
 		}
-		<-s.ch // it is there
+		<-s.ch // does not block
 	}
 	c.mu.Lock()
 	*rep = s.reply
@@ -184,7 +178,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 				err = ErrGoAway
 			}
 			c.mu.Unlock()
-			wake(c.room) // others wait for the same
+			wake(c.room) // pass the wake-up on to the next waiter
 			return 0, err
 		}
 		if len(c.free) > 0 && c.bytes < clientOutbox {
@@ -225,12 +219,12 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 		wake(c.wake)
 	}
 	if more {
-		wake(c.room) // the token may have been meant for several
+		wake(c.room) // several wake-ups may have been merged into one
 	}
 	return id, nil
 }
 
-// leave gives up waiting; false: the reply is there.
+// leave abandons a request. It returns false if the request has already completed.
 func (c *Conn) leave(id uint32) bool {
 	c.mu.Lock()
 	s := &c.slots[id]
@@ -280,7 +274,7 @@ func (c *Conn) write() {
 			case <-c.dead:
 				return
 			}
-			// Let those who can run first send too: their requests join this write.
+			// Yield so that runnable callers can add their requests to this write.
 			runtime.Gosched()
 			continue
 		}
@@ -385,7 +379,7 @@ func (c *Conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 	}
 }
 
-// onGoAway takes no more requests, and closes once nothing is under way.
+// onGoAway stops accepting requests and closes the connection once none are in flight.
 func (c *Conn) onGoAway() {
 	c.mu.Lock()
 	c.away = true
@@ -397,8 +391,8 @@ func (c *Conn) onGoAway() {
 	}
 }
 
-// deliver decodes one reply and wakes who waits for it. b is the reader's if it is
-// shared; else the reply owns it.
+// deliver decodes one reply and wakes its caller. If shared is set, b is the read buffer and values must
+// be copied; otherwise the reply owns b.
 func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 	var rep wire.ClientReply
 	if err := wire.DecodeClientReply(b, &rep); err != nil {
@@ -410,7 +404,7 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 	c.mu.Lock()
 	if int(id) >= len(c.slots) {
 		c.mu.Unlock()
-		return fmt.Errorf("%w: a reply to %d", errFrame, id)
+		return fmt.Errorf("%w: reply id %d is out of range", errFrame, id)
 	}
 	switch s := &c.slots[id]; s.state {
 	case slotWaits:
@@ -421,12 +415,12 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 		c.give(id)
 	default:
 		c.mu.Unlock()
-		return fmt.Errorf("%w: a reply to %d, which was not asked", errFrame, id)
+		return fmt.Errorf("%w: unexpected reply to request %d", errFrame, id)
 	}
 	return nil
 }
 
-// give frees a slot; it unlocks c.mu, which is held.
+// give frees a slot. It is called with c.mu held and unlocks it.
 func (c *Conn) give(id uint32) {
 	s := &c.slots[id]
 	s.reply, s.state = wire.ClientReply{}, slotFree
@@ -439,7 +433,7 @@ func (c *Conn) give(id uint32) {
 	}
 }
 
-// own copies what aliases the reader's buffer.
+// own copies the fields of rep that alias the read buffer.
 func own(rep *wire.ClientReply) {
 	rep.Value = bytes.Clone(rep.Value)
 	for i := range rep.Values {

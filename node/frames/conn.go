@@ -20,24 +20,23 @@ const (
 	// each other's bytes alive, so that a small key that is kept for long pins at most
 	// this.
 	slabBytes = 4 << 10
-	// freeOwed is how many bytes of replies may wait on each connection. What is more is
-	// charged to Config.Answers, in steps of chargeStep.
+	// freeOwed is how many bytes of unsent replies a connection may hold uncharged. The excess is charged
+	// to Config.Answers in steps of chargeStep.
 	freeOwed   = 256 << 10
 	chargeStep = 1 << 20
-	// pauseOwed is how many bytes of replies may wait before no further requests are
-	// read: a client that does not read its replies stops itself.
+	// pauseOwed is the backlog of replies, in bytes, at which the server stops reading requests.
 	pauseOwed = 8 << 20
-	// maxOwed is the most that may wait; reads that were under way by then are refused.
+	// maxOwed is the hard limit of that backlog. Reads that complete beyond it are refused.
 	maxOwed = 64 << 20
-	// maxControl bounds the pongs that wait.
+	// maxControl limits the bytes of queued pongs.
 	maxControl = 64 << 10
 )
 
 var (
-	errSlow = errors.New("the client does not read its replies")
+	errSlow = errors.New("the client is not reading its replies")
 	errIdle = errors.New("the client was idle")
-	errAway = errors.New("the client was told to go")
-	errLate = errors.New("a large request does not go on")
+	errAway = errors.New("the client was asked to disconnect")
+	errLate = errors.New("a large request stalled")
 )
 
 // conn is one client's connection.
@@ -45,62 +44,62 @@ type conn struct {
 	s    *Server
 	nc   net.Conn
 	name string
-	// version of the messages, as the hello chose it.
+	// version is the message version negotiated in the handshake.
 	version uint16
 	self    api.Self
 	once    sync.Once
 	dead    chan struct{} // closed by fail
 
-	signal  chan struct{} // holds one: there is something to write
-	drained chan struct{} // holds one: what is owed went down
+	signal  chan struct{} // capacity 1: there is something to write
+	drained chan struct{} // capacity 1: the backlog has shrunk
 
-	mu      sync.Mutex // held for memory work only
+	mu      sync.Mutex // never held during I/O
 	done    []answer
 	control []byte // sealed frames
-	away    bool   // the client has been told to go
+	away    bool   // the client has been asked to disconnect
 	gone    bool
 
 	inFlight atomic.Int64 // requests whose replies are not encoded yet
-	owed     atomic.Int64 // about the bytes of replies that are not written yet
-	charged  charge       // what of them is charged
-	pace     intake.Pace  // of large requests that come in
+	owed     atomic.Int64 // approximate bytes of unwritten replies
+	charged  charge       // the charged part of unsent
+	pace     intake.Pace  // progress of incoming large requests
 	born     time.Time
 
-	// What the janitor looks at instead of timers for every read and write.
-	reads  atomic.Uint64 // grows with every read
-	writes atomic.Uint64 // grows before and after every write: odd while one runs
-	// requests that came; pings are none.
+	// The janitor polls these counters, so reads and writes need no timers.
+	reads  atomic.Uint64 // incremented by every read
+	writes atomic.Uint64 // incremented before and after every write: odd during one
+	// requests counts the requests received, not including pings.
 	requests atomic.Uint64
 	watch    watch
 	idle     atomic.Int64 // ticks without a request
 }
 
-// answer is a reply, or a fault of this server, to a request.
+// answer is the result of a request: a reply from the core or a local fault.
 type answer struct {
 	p     *pending
 	reply *core.Reply
 	fault *api.Fault
-	body  []byte // of op ring
-	size  int64  // counted in owed
+	body  []byte // for a ring request
+	size  int64  // counted in unsent
 }
 
-// pending is one request on its way. The core may keep it beyond the reply.
+// pending is a request in flight. The core may keep it after replying.
 type pending struct {
 	req   core.Request
 	c     *conn
 	id    uint32
 	op    wire.ClientOp
 	began time.Time
-	held  *intake.Account // of a large request
+	held  *intake.Account // memory of a large request
 	in    int
-	// Of a read.
+	// Reads only.
 	newest    bool
 	noneMatch string
 	match     string // in a strong bucket
 	mode      modeName
 }
 
-// Reply is Waiter: it queues the reply for the connection's writer.
+// Reply implements Waiter. It queues the reply for the connection's writer.
 func (p *pending) Reply(r *core.Reply) {
 	size := r.Object.Size()
 	if r.Strong != nil && r.Strong.Value != nil {
@@ -113,8 +112,8 @@ func newConn(s *Server, nc net.Conn, h *hello) *conn {
 	return &conn{s: s, nc: nc, name: h.name, version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
 }
 
-// complete hands an answer to the writer. The node's work is done: from here on the
-// request takes no place among those of all clients, whenever its own reads the reply.
+// complete hands an answer to the writer. The request stops counting against the server-wide limit now,
+// however long the client takes to read the reply.
 func (c *conn) complete(a answer) {
 	c.s.inFlight.Add(-1)
 	if a.p.held != nil {
@@ -125,7 +124,7 @@ func (c *conn) complete(a answer) {
 	if owed > freeOwed && !c.mayOwe(owed) && a.fault == nil && !a.p.op.Write() {
 		c.s.count.shed.Add(1)
 		owed = c.owed.Add(faultSize - a.size)
-		a = answer{p: a.p, fault: api.Refuse(api.Overloaded, "too many bytes of replies wait for clients"), size: faultSize}
+		a = answer{p: a.p, fault: api.Refuse(api.Overloaded, "the memory limit for unsent replies has been reached"), size: faultSize}
 	}
 	c.mu.Lock()
 	if c.gone {
@@ -140,7 +139,7 @@ func (c *conn) complete(a answer) {
 		wake(c.signal)
 	}
 	if owed > maxOwed {
-		c.cut(fmt.Errorf("%w: %d bytes wait", errSlow, owed))
+		c.cut(fmt.Errorf("%w: %d bytes are unsent", errSlow, owed))
 	}
 }
 
@@ -151,7 +150,7 @@ func (c *conn) refuse(p *pending, f *api.Fault) {
 	c.complete(answer{p: p, fault: f, size: faultSize})
 }
 
-// faultSize is about what a refusal takes until it is written.
+// faultSize is the approximate memory that a queued fault uses.
 const faultSize = 256
 
 // tell queues a control frame for the writer.
@@ -181,7 +180,7 @@ func (c *conn) isAway() bool {
 	return c.away
 }
 
-// cut ends the connection for what the client did.
+// cut closes the connection of a misbehaving client.
 func (c *conn) cut(err error) {
 	c.s.count.cut.Add(1)
 	c.s.log.Info("cut", "frames client cut off", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
@@ -200,7 +199,7 @@ func (c *conn) fail(err error) {
 		c.charged.close()
 		close(c.dead)
 		c.s.remove(c)
-		c.s.Log.Debug("frames client gone", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
+		c.s.Log.Debug("frames client disconnected", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
 	})
 }
 
@@ -211,7 +210,7 @@ func wake(ch chan struct{}) {
 	}
 }
 
-// watch is what the janitor remembers of a connection.
+// watch is the janitor's state for one connection.
 type watch struct {
 	reads, writes      uint64
 	requests           uint64
@@ -221,13 +220,13 @@ type watch struct {
 const (
 	tick      = 250 * time.Millisecond
 	awayTicks = int(drainLinger / tick)
-	// dispensable is a connection without a request for so many ticks, two seconds: whoever
-	// connects anew every few seconds and asks for nothing must not keep others out.
+	// dispensable is how many ticks without a request make a connection evictable. It is short so that a
+	// client that keeps reconnecting without sending requests cannot lock others out.
 	dispensable = int64(2 * time.Second / tick)
 )
 
-// janitor looks at every connection a few times a second: counters that it compares
-// with those of its last visit stand for a timer on every read and write.
+// janitor enforces timeouts. A few times a second it compares each connection's counters with their
+// previous values, which is cheaper than a timer for every read and write.
 func (s *Server) janitor() {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -273,7 +272,7 @@ func (c *conn) inspect() {
 	if n != w.writes || n%2 == 0 {
 		w.writes, w.stuck = n, 0
 	} else if w.stuck++; w.stuck > int(c.s.Stall/tick) {
-		c.cut(fmt.Errorf("%w: a write has waited for %v", errSlow, time.Duration(w.stuck)*tick))
+		c.cut(fmt.Errorf("%w: a write has been blocked for %v", errSlow, time.Duration(w.stuck)*tick))
 		return
 	}
 	away := c.isAway()

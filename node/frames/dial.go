@@ -12,37 +12,36 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// DialConfig is how a client introduces itself. The zero value will do.
+// DialConfig configures Dial. The zero value is valid.
 type DialConfig struct {
-	// Token to prove, and to demand a proof of; nil: the server must not want one.
+	// Token is the secret that both sides must prove they know. If nil, the server must not require one.
 	Token Token
-	// Cluster that is meant; zero: whichever is there.
+	// Cluster is the expected cluster. Zero accepts any.
 	Cluster hashring.ClusterID
 	Name    string // for the server's logs, at most 255 bytes
-	// Dial connects; nil: TCP.
+	// Dial opens the connection. The default is TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Wrap, when set, makes a new connection secure (TLS) before its first byte.
+	// Wrap, if set, secures a new connection (TLS) before any bytes are sent.
 	Wrap func(c net.Conn, dialled bool) (net.Conn, error)
-	// MaxInFlight bounds the requests under way; 0 and what is above the server's own
-	// bound mean the server's.
+	// MaxInFlight limits the requests in flight. The server's limit applies if it is lower or this is 0.
 	MaxInFlight int
 }
 
-// Info is what the server said of itself.
+// Info is what the server reported in the handshake.
 type Info struct {
-	Version     uint16 // of the messages
+	Version     uint16 // message version
 	Cluster     hashring.ClusterID
 	SID         hashring.SID
 	Node        string
-	MaxInFlight int // requests of this connection
+	MaxInFlight int // per connection
 	MaxValue    int // bytes
 }
 
 // maxSlots bounds what a server can make a client allocate.
 const maxSlots = 1 << 16
 
-// Dial connects to the frames port at addr and exchanges the hello, within ctx and
-// three seconds. Errors: *RefusedError, or those of the network.
+// Dial connects to the frames port at addr and performs the handshake, which may take three seconds at
+// most. It returns a *RefusedError or a network error on failure.
 func Dial(ctx context.Context, addr string, cfg DialConfig) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -55,7 +54,7 @@ func Dial(ctx context.Context, addr string, cfg DialConfig) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	unwatch := context.AfterFunc(ctx, func() { _ = raw.Close() }) // a cancel ends the hello
+	unwatch := context.AfterFunc(ctx, func() { _ = raw.Close() }) // cancellation aborts the handshake
 	nc, info, err := cfg.greet(ctx, raw)
 	if !unwatch() && err == nil {
 		err = ctx.Err()
@@ -64,7 +63,7 @@ func Dial(ctx context.Context, addr string, cfg DialConfig) (*Conn, error) {
 		_ = raw.Close()
 		var no *RefusedError
 		if ctx.Err() != nil && !errors.As(err, &no) {
-			err = fmt.Errorf("hello with %s: %w", addr, ctx.Err())
+			err = fmt.Errorf("handshake with %s: %w", addr, ctx.Err())
 		}
 		return nil, err
 	}
@@ -92,7 +91,7 @@ func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info,
 	}
 	code, body, answer, err := readPreface(nc)
 	if err != nil {
-		return nil, Info{}, fmt.Errorf("hello: %w", err)
+		return nil, Info{}, fmt.Errorf("handshake: %w", err)
 	}
 	c, err := parseChallenge(code, body)
 	if err != nil {
@@ -111,8 +110,8 @@ func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info,
 		MaxInFlight: int(min(max(c.maxInFlight, 1), maxSlots)), MaxValue: int(min(c.maxValue, wire.MaxClientValue))}, nil
 }
 
-// judge decides on the server's answer. A client with a token does not talk to a
-// server that wants none: anybody could be that.
+// judge validates the server's challenge. A client with a token rejects a server that requires none,
+// because it cannot authenticate that server.
 func (cfg *DialConfig) judge(c *challenge) *RefusedError {
 	no := func(code Refusal, reason string) *RefusedError {
 		return &RefusedError{Code: code, Reason: reason, Node: c.node}
@@ -121,13 +120,13 @@ func (cfg *DialConfig) judge(c *challenge) *RefusedError {
 	case c.code != accepted:
 		return no(c.code, c.reason)
 	case c.version < wire.ClientMin || c.version > wire.ClientMax:
-		return no(RefusedVersion, fmt.Sprintf("%s chose version %d, known are %d to %d", c.node, c.version, wire.ClientMin, wire.ClientMax))
+		return no(RefusedVersion, fmt.Sprintf("%s chose version %d; supported versions are %d to %d", c.node, c.version, wire.ClientMin, wire.ClientMax))
 	case !cfg.Cluster.IsZero() && c.cluster != cfg.Cluster:
-		return no(RefusedCluster, fmt.Sprintf("%s is in cluster %s, %s was meant", c.node, c.cluster, cfg.Cluster))
+		return no(RefusedCluster, fmt.Sprintf("%s is in cluster %s, expected %s", c.node, c.cluster, cfg.Cluster))
 	case c.needsProof && len(cfg.Token) == 0:
-		return no(RefusedToken, c.node+" wants a token, and none is configured")
+		return no(RefusedToken, c.node+" requires a token, but none is configured")
 	case !c.needsProof && len(cfg.Token) > 0:
-		return no(RefusedToken, c.node+" wants no token, so it cannot show that it knows it")
+		return no(RefusedToken, c.node+" has no token configured, so it cannot be authenticated")
 	}
 	return nil
 }
@@ -140,7 +139,7 @@ func (cfg *DialConfig) proveAndDemand(nc net.Conn, c *challenge, said, answer []
 	}
 	code, body, _, err := readPreface(nc)
 	if err != nil {
-		return fmt.Errorf("hello: %w", err)
+		return fmt.Errorf("handshake: %w", err)
 	}
 	verdict, err := parseProof(code, body)
 	switch {

@@ -1,15 +1,13 @@
-// Package frames is the second way into a node: pipelined binary frames on a port
-// of their own, authenticated by a shared secret. The requests, receipts, errors
-// and fates are those of HTTP; node/api has the rules of both. docs/FRAMES.md
-// specifies the bytes.
+// Package frames is a node's binary front end: pipelined frames on a separate port, authenticated by a
+// shared secret. Requests, receipts, errors and fates are the same as over HTTP; node/api holds the shared
+// rules. docs/FRAMES.md specifies the protocol.
 //
-// Server. One reader and one writer goroutine for each connection. The reader takes
-// all requests of one read system call to their shards in one go, without waiting;
-// a shard's answer is appended to the connection's queue, and the writer encodes and
-// writes all that has gathered with one system call. So requests of one connection
-// run in parallel, and their replies come in the order in which they are ready.
-// Beside them, joined by Close: one accept loop, one janitor that ends idle and stuck
-// connections, one fetcher that gets a newer ring for requests that need it.
+// The server runs one reader and one writer goroutine per connection. The reader submits all requests from
+// one read system call to their shards as a batch, without waiting. Shards append replies to the
+// connection's queue, and the writer sends everything queued with one system call. Requests on one
+// connection therefore run in parallel and are answered in order of completion. Three more goroutines run
+// until Close: the accept loop, a janitor that closes idle and stuck connections, and a fetcher that
+// refreshes the ring.
 //
-// Conn is the client's end: any number of goroutines share it.
+// Conn is the client side.
 package frames

@@ -8,11 +8,9 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// fetcher gets a newer ring for requests that need one: those on a bucket that is not
-// known here and may have been made a moment ago through another node, and those of
-// clients that have seen a newer ring. One fetch serves all that gathered while the
-// last one ran; it began after they came, so what they look for is in it if it
-// existed then.
+// fetcher refreshes the ring for requests that name an unknown bucket, which may just have been created
+// through another node, or whose client has seen a newer ring. One fetch serves all requests queued during
+// the previous one. It starts after they arrived, so it sees every change that preceded them.
 type fetcher struct {
 	s      *Server
 	signal chan struct{}
@@ -20,7 +18,6 @@ type fetcher struct {
 	queue  []waitingForRing
 }
 
-// waitingForRing is a request, and what the client sent.
 type waitingForRing struct {
 	p *pending
 	q wire.ClientRequest
@@ -40,13 +37,13 @@ func (f *fetcher) add(p *pending, q *wire.ClientRequest) {
 	f.mu.Unlock()
 	if full {
 		f.s.count.shed.Add(1)
-		p.c.refuse(p, api.Refuse(api.Overloaded, "too many requests wait for a newer ring"))
+		p.c.refuse(p, api.Refuse(api.Overloaded, "too many requests are waiting for a newer ring"))
 		return
 	}
 	wake(f.signal)
 }
 
-// run ends with the server. What waits then is of connections that end too.
+// run returns when the server closes. Requests still queued are dropped with their connections.
 func (f *fetcher) run() {
 	for {
 		select {

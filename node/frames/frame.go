@@ -84,14 +84,14 @@ func parseFrame(b []byte) (f frame, size int, err error) {
 	return f, size, nil
 }
 
-// outgoing is a large message on its way.
+// outgoing is a large message being sent.
 type outgoing struct {
 	id   uint32
 	rest [][]byte
-	sent bool // the first chunk has left
+	sent bool // the first chunk has been sent
 }
 
-// appendChunk appends the next chunk of m and tells whether it was the last.
+// appendChunk appends the next chunk of m and reports whether it was the last.
 func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
 	at, kind, room := len(dst), frameNext, maxPayload
 	dst = beginFrame(dst, m.id)
@@ -111,7 +111,7 @@ func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
 	return dst, len(m.rest) == 0
 }
 
-// chunker sends large messages in turns.
+// chunker sends large messages round-robin, a chunk at a time.
 type chunker struct{ queue []*outgoing }
 
 // add queues the parts of an encoded message, which it keeps.
@@ -119,8 +119,8 @@ func (c *chunker) add(id uint32, parts ...[]byte) {
 	c.queue = append(c.queue, &outgoing{id: id, rest: parts})
 }
 
-// turns is how many large messages share the connection; the next ones wait, so
-// that the far side has few of them half.
+// turns is how many large messages are interleaved. The rest wait, so that the receiver holds few partial
+// messages.
 const turns = 4
 
 // appendRound appends one chunk of each of the oldest messages.

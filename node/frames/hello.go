@@ -10,13 +10,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A connection opens with two, or with a token four, prefaces of one shape:
+// A connection opens with two prefaces, or four with a token. All have this layout:
 //
 //	magic(4) shape(1) code(1) length(2) body(length) CRC-32C(4)
 //
-// The CRC covers all before it. The shape is for all time; the body may grow at its
-// end, and readers ignore what they do not know there.
-var magic = [4]byte{0xf1, 'q', 'r', 'c'} // the first byte is in no text protocol
+// The CRC covers everything before it. The layout never changes, but fields may be appended to the body;
+// readers ignore those they do not know.
+var magic = [4]byte{0xf1, 'q', 'r', 'c'} // no text protocol starts with this byte
 
 const (
 	prefaceShape = 1
@@ -27,46 +27,45 @@ const (
 	nonceSize    = 16
 )
 
-// Codes of what a client sends; a server sends a Refusal.
+// Codes of the client's prefaces. The server's code is a Refusal.
 const (
 	codeHello byte = 1
 	codeProof byte = 2
 )
 
-// Refusal is why a server does not take a connection. The numbers are the wire's.
+// Refusal is the reason a server rejects a connection. The values are sent on the wire.
 type Refusal byte
 
 // Refusals.
 const (
 	accepted       Refusal = 0
 	RefusedVersion Refusal = 1 // no common version
-	RefusedCluster Refusal = 2 // the client means another cluster
-	RefusedToken   Refusal = 3 // the token is another one, or is missing
-	RefusedBusy    Refusal = 4 // as many connections as there may be
-	RefusedDrain   Refusal = 5 // the node is being stopped
+	RefusedCluster Refusal = 2 // the client expects another cluster
+	RefusedToken   Refusal = 3 // the token is wrong or missing
+	RefusedBusy    Refusal = 4 // the connection limit is reached
+	RefusedDrain   Refusal = 5 // the node is shutting down
 )
 
-// RefusedError is a connection that was refused, by the node or by this end.
+// RefusedError means that either side rejected the handshake.
 type RefusedError struct {
 	Code   Refusal
-	Reason string // for a person
-	Node   string // "" if the node did not say
+	Reason string // human-readable
+	Node   string // empty if unknown
 }
 
 func (e *RefusedError) Error() string { return "frames refused: " + e.Reason }
 
 var errGarbage = errors.New("not a quorate frames port")
 
-// hello is the client's opening.
+// hello is the client's first preface.
 type hello struct {
 	min, max uint16
 	cluster  hashring.ClusterID // zero: any
 	nonce    [nonceSize]byte
-	name     string // of the client, for logs
+	name     string // client name, for logs
 }
 
-// challenge is the server's answer: who it is, what it allows, and whether it wants
-// a proof.
+// challenge is the server's reply to hello: its identity, its limits, and whether it requires a proof.
 type challenge struct {
 	code        Refusal
 	version     uint16
@@ -77,17 +76,17 @@ type challenge struct {
 	maxInFlight uint32
 	maxValue    uint32
 	node        string
-	reason      string // of a refusal
+	reason      string // set if refused
 }
 
-// proof is either side's knowledge of the token; the server's comes with a verdict.
+// proof shows that its sender knows the token. The server's also accepts or refuses the client.
 type proof struct {
 	code   byte
 	mac    [macSize]byte
 	reason string
 }
 
-// begin appends a preface's head; end fills in its length and appends the CRC.
+// begin appends a preface header; end fills in the length and appends the CRC.
 func begin(dst []byte, code byte) []byte {
 	return append(append(dst, magic[:]...), prefaceShape, code, 0, 0)
 }
@@ -139,8 +138,8 @@ func appendReason(dst []byte, s string) []byte {
 	return append(binary.BigEndian.AppendUint16(dst, uint16(len(s))), s...)
 }
 
-// readPreface takes exactly one preface from r and not a byte more. whole is all of
-// it, for the transcript. Errors: errGarbage, or those of r.
+// readPreface reads exactly one preface from r. whole is its raw bytes, for the transcript. It returns
+// errGarbage or r's error on failure.
 func readPreface(r io.Reader) (code byte, body, whole []byte, err error) {
 	whole = make([]byte, prefaceHead, 256)
 	if _, err = io.ReadFull(r, whole); err != nil {
@@ -156,12 +155,12 @@ func readPreface(r io.Reader) (code byte, body, whole []byte, err error) {
 	}
 	sealed := len(whole) - 4
 	if crc32.Checksum(whole[:sealed], castagnoli) != binary.BigEndian.Uint32(whole[sealed:]) {
-		return 0, nil, nil, fmt.Errorf("%w: the preface fails its checksum", errGarbage)
+		return 0, nil, nil, fmt.Errorf("%w: preface checksum mismatch", errGarbage)
 	}
 	return whole[5], whole[prefaceHead:sealed], whole, nil
 }
 
-// bodyReader reads the fields of a body; the first that is cut short sticks.
+// bodyReader reads the fields of a preface body. The first truncated field sets bad.
 type bodyReader struct {
 	b   []byte
 	bad bool
@@ -193,7 +192,7 @@ func (r *bodyReader) reason() string {
 
 func (r *bodyReader) err() error {
 	if r.bad {
-		return fmt.Errorf("%w: a preface that is too short", errGarbage)
+		return fmt.Errorf("%w: preface too short", errGarbage)
 	}
 	return nil
 }

@@ -18,8 +18,7 @@ import (
 
 type modeName = hashring.Mode
 
-// reader turns what a connection brings into requests. It belongs to the
-// connection's reader goroutine.
+// reader decodes a connection's input into requests. Only the reader goroutine uses it.
 type reader struct {
 	c     *conn
 	large assembly
@@ -64,7 +63,7 @@ func (c *conn) read() {
 	}
 }
 
-// mayRead waits until the client has taken enough of its replies.
+// mayRead blocks until the client has read enough of its replies. It returns false if the connection ends.
 func (c *conn) mayRead() bool {
 	if c.owed.Load() <= pauseOwed {
 		return true
@@ -81,8 +80,8 @@ func (c *conn) mayRead() bool {
 	return true
 }
 
-// openLarge begins the account of a large request. When it has to give way, a deadline
-// wakes the reader, which lets go of what has come of it: only this request is refused.
+// openLarge opens the memory account of a large request. If the budget evicts it, a read deadline wakes
+// the reader, which discards the partial request. Only that request is refused.
 func (r *reader) openLarge() *intake.Account {
 	return r.c.s.Requests.Open(func() { _ = r.c.nc.SetReadDeadline(longAgo) })
 }
@@ -140,7 +139,7 @@ func (r *reader) chunk(f *frame) error {
 		r.refuse(f.id, api.TooLarge(-1, c.s.MaxValue))
 	case m.why == noRoom:
 		c.s.count.shed.Add(1)
-		r.refuse(f.id, api.Refuse(api.Overloaded, "the node holds as many bytes of requests as it may"))
+		r.refuse(f.id, api.Refuse(api.Overloaded, "the memory limit for requests has been reached"))
 	default:
 		r.request(f.id, m.buf, m.account)
 	}
@@ -155,7 +154,7 @@ func (r *reader) submit() {
 	}
 }
 
-// open counts a request in.
+// open counts a new request and reports whether it is within the in-flight limits.
 func (r *reader) open(id uint32, held *intake.Account) (p *pending, admitted bool) {
 	c := r.c
 	c.s.count.requests.Add(1)
@@ -165,19 +164,19 @@ func (r *reader) open(id uint32, held *intake.Account) (p *pending, admitted boo
 	return p, mine <= int64(c.s.MaxInFlight) && all <= int64(c.s.MaxTotal)
 }
 
-// refuse answers a request that was not even decoded.
+// refuse rejects a request without decoding it.
 func (r *reader) refuse(id uint32, f *api.Fault) {
 	p, _ := r.open(id, nil)
 	r.c.refuse(p, f)
 }
 
-// request takes one request. It owns b, which held accounts for if it is large.
+// request handles one encoded request and takes ownership of b. held is b's account if b is large.
 func (r *reader) request(id uint32, b []byte, held *intake.Account) {
 	c := r.c
 	p, admitted := r.open(id, held)
 	if !admitted {
 		c.s.count.shed.Add(1)
-		c.refuse(p, api.Refuse(api.Overloaded, "the node serves as many requests at a time as it may"))
+		c.refuse(p, api.Refuse(api.Overloaded, "the limit of concurrent requests has been reached"))
 		return
 	}
 	if err := wire.DecodeClientRequest(b, &r.in, &r.texts); err != nil {
@@ -204,15 +203,13 @@ func (r *reader) behind(seen uint64) bool {
 	return seen != 0 && (r.ring == nil || r.ring.Version < seen)
 }
 
-// strongSince is the version of the messages that can carry the replies of strong
-// buckets.
+// strongSince is the first message version that supports strong buckets.
 const strongSince = 2
 
-// served is no fault: the request has been answered already.
+// served is a sentinel: the request has already been answered.
 var served = &api.Fault{}
 
-// prepare makes the core's request of what the client sent. retry says that a newer
-// ring might help.
+// prepare builds the core request from the client's. retry is set if a newer ring might help.
 func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring) (retry bool, f *api.Fault) {
 	if q.Op == wire.ClientRing {
 		return false, s.showRing(p, q, ring)
@@ -259,7 +256,7 @@ func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring
 	return served
 }
 
-// Params is a client's request as the rules of node/api take it.
+// Params converts a client request to the form that node/api validates.
 func Params(q *wire.ClientRequest) api.Params {
 	p := api.Params{Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
 		Consistency: q.Consistency, R: q.R, W: q.W, PW: q.PW, Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
@@ -277,7 +274,7 @@ func Params(q *wire.ClientRequest) api.Params {
 	return p
 }
 
-// randomID needs no secrecy, only that two never meet: 128 bits.
+// randomID returns a request id. It must be unique but need not be secret.
 func randomID() (id version.RequestID) {
 	binary.NativeEndian.PutUint64(id[:8], rand.Uint64())
 	binary.NativeEndian.PutUint64(id[8:], rand.Uint64())

@@ -21,74 +21,71 @@ import (
 )
 
 const (
-	// helloTimeout is from being connected to, to the end of the hello.
+	// helloTimeout limits the time from connecting to the end of the handshake.
 	helloTimeout = 3 * time.Second
-	// maxPending bounds the connections before the end of their hello; one more ends
-	// the oldest, which is no client of ours: those need milliseconds.
+	// maxPending limits the connections still in their handshake. One more closes the oldest, which is
+	// unlikely to be a real client: those finish in milliseconds.
 	maxPending = 64
-	// DefaultMaxConns bounds the connections of clients, each with two goroutines and
-	// buffers of some 100 KiB.
+	// DefaultMaxConns limits client connections. Each uses two goroutines and about 100 KiB of buffers.
 	DefaultMaxConns = 1024
-	// DefaultMaxInFlight bounds the requests of one connection; each is a few hundred
-	// bytes and its value.
+	// DefaultMaxInFlight limits the requests per connection. Each uses a few hundred bytes plus its value.
 	DefaultMaxInFlight = 1024
-	// DefaultMemory bounds the bytes of large requests that are being read and served, and
-	// those of replies that wait for their clients, all connections together.
+	// DefaultMemory is the size in bytes of each server-wide budget: one for large requests, one for
+	// unsent replies.
 	DefaultMemory = 256 << 20
 	// DefaultIdle is how long a connection may be silent with nothing in flight.
 	DefaultIdle = 5 * time.Minute
 	// DefaultStall is how long a write to a client may take before it is cut off.
 	DefaultStall = 10 * time.Second
-	// acceptPause is after an accept that failed (no file descriptors, mostly).
+	// acceptPause is the delay after a failed accept, usually for lack of file descriptors.
 	acceptPause = 50 * time.Millisecond
 )
 
-// Backend is the node as the server sees it. All methods are safe for any number
-// of goroutines.
+// Backend is the server's interface to the node. All methods are safe for concurrent use.
 type Backend interface {
-	// Submit hands requests to their shards and returns at once. The Waiter of each
-	// is a Waiter, and gets exactly one reply, from any goroutine, maybe before
-	// Submit returns; none after the shards have been stopped.
+	// Submit hands requests to their shards without blocking. Each request's Waiter field holds a Waiter
+	// that gets exactly one reply, from any goroutine and possibly before Submit returns. There are no
+	// replies after the shards have stopped.
 	Submit(ring *hashring.Ring, reqs []*core.Request)
-	// Ring is the newest ring known here, nil until there is one.
+	// Ring returns the newest ring known locally, or nil if there is none yet.
 	Ring() *hashring.Ring
-	// RefreshRing fetches the newest ring state there is; bounded in time.
+	// RefreshRing fetches the latest ring state. It returns within a bounded time.
 	RefreshRing(ctx context.Context)
 }
 
-// Waiter takes the reply to one request. It does not block.
+// Waiter receives the reply to one request. Reply must not block.
 type Waiter interface{ Reply(*core.Reply) }
 
 // Served is one answered request, for metrics.
 type Served struct {
 	Op   wire.ClientOp
 	Code api.Code
-	Mode hashring.Mode // "" where it did not get that far
+	Mode hashring.Mode // empty if the request failed before its bucket was found
 	Took time.Duration // from its last byte to its encoded reply
-	In   int           // bytes of the value that came
-	Out  int           // bytes of the values that left
+	In   int           // value bytes received
+	Out  int           // value bytes sent
 }
 
-// Config of a server. Backend and Self are required; the zero value of the rest
-// means its default.
+// Config configures a Server. Backend and Self are required; other fields default if zero.
 type Config struct {
 	Backend Backend
-	// Self names this node; the cluster's id may come later than the server.
+	// Self identifies this node. The cluster id may become known after the server starts.
 	Self func() api.Self
-	// Token that clients have to know; nil: anybody, on loopback only.
+	// Token is the secret that clients must know. Nil disables authentication and requires a loopback
+	// address.
 	Token Token
-	// Wrap, when set, makes a new connection secure (TLS) before its first byte. It
-	// runs under the hello's deadline.
+	// Wrap, if set, secures a new connection (TLS) before any bytes are sent. It runs under the handshake
+	// deadline.
 	Wrap func(c net.Conn, dialled bool) (net.Conn, error)
 	// Observe is called for every answered request, from many goroutines.
 	Observe func(*Served)
 
-	MaxValue    int            // bytes of one value, at most core.MaxValue; 1 MiB
+	MaxValue    int            // bytes per value, at most core.MaxValue; default 1 MiB
 	MaxConns    int            // DefaultMaxConns
-	MaxInFlight int            // of one connection; DefaultMaxInFlight
-	MaxTotal    int            // requests of all connections; 4 * DefaultMaxInFlight
-	Requests    *intake.Budget // of large requests; DefaultMemory
-	Answers     *intake.Budget // of replies that wait for their clients; DefaultMemory
+	MaxInFlight int            // requests per connection; DefaultMaxInFlight
+	MaxTotal    int            // requests across all connections; 4 * DefaultMaxInFlight
+	Requests    *intake.Budget // memory for large requests; DefaultMemory
+	Answers     *intake.Budget // memory for unsent replies; DefaultMemory
 	Idle        time.Duration
 	Stall       time.Duration // longest write to a client; DefaultStall
 	Log         *slog.Logger
@@ -126,28 +123,28 @@ func (c *Config) fill() {
 	}
 }
 
-// Server lets clients in.
+// Server serves the frames protocol.
 type Server struct {
 	Config
 	ln    net.Listener
-	log   *limitlog.Logger // of what clients and strangers cause
-	ctx   context.Context  // ends with Close
+	log   *limitlog.Logger // rate-limited, for events that remote hosts can cause
+	ctx   context.Context  // cancelled by Close
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 	count counters
 	fetch *fetcher
 
-	inFlight atomic.Int64 // requests of all connections that the node works on
+	inFlight atomic.Int64 // requests being processed, across all connections
 	draining atomic.Bool
 
 	mu      sync.Mutex
-	pending []net.Conn // before the end of their hello, oldest first
+	pending []net.Conn // still in their handshake, oldest first
 	conns   map[*conn]struct{}
 	closed  bool
-	empty   chan struct{} // closed when the last connection of a drain has gone
+	empty   chan struct{} // closed when the last connection ends during a drain
 }
 
-// Serve lets clients in at ln, which it closes at the end. Errors: ErrNeedsToken.
+// Serve starts a server on ln and closes ln when the server stops. It fails only with ErrNeedsToken.
 func Serve(ln net.Listener, cfg Config) (*Server, error) {
 	if err := CheckListen(ln.Addr(), cfg.Token); err != nil {
 		return nil, err
@@ -162,7 +159,7 @@ func Serve(ln net.Listener, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Addr is where the server listens.
+// Addr returns the listen address.
 func (s *Server) Addr() net.Addr { return s.ln.Addr() }
 
 func (s *Server) accept() {
@@ -172,7 +169,7 @@ func (s *Server) accept() {
 			if s.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			s.log.Warn("accept", "frames port does not accept", "error", err)
+			s.log.Warn("accept", "accept failed on the frames port", "error", err)
 			select {
 			case <-time.After(acceptPause):
 				continue
@@ -188,8 +185,8 @@ func (s *Server) accept() {
 	}
 }
 
-// addPending returns the connection that has to go, if any: the oldest, or nc
-// itself when the server is closed.
+// addPending registers nc and returns the connection to close, if any: the oldest, or nc itself if the
+// server is closed.
 func (s *Server) addPending(nc net.Conn) (old net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,7 +201,7 @@ func (s *Server) addPending(nc net.Conn) (old net.Conn) {
 	return old
 }
 
-// removePending tells whether nc was still there; else it has been closed.
+// removePending reports whether nc was still pending. If not, it has been closed.
 func (s *Server) removePending(nc net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,7 +212,7 @@ func (s *Server) removePending(nc net.Conn) bool {
 	return i >= 0
 }
 
-// welcome exchanges the hello and serves the connection.
+// welcome performs the handshake and serves the connection.
 func (s *Server) welcome(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(helloTimeout))
 	nc, h, err := s.greet(raw)
@@ -272,9 +269,9 @@ func (s *Server) remove(c *conn) {
 	}
 }
 
-// hasRoom tells whether one more client may come in. When there are as many as may be,
-// the one that has asked for nothing for longest is told to go: it dials again when it
-// needs to. Those that are about to go are over the bound, at most one in eight.
+// hasRoom reports whether another client may connect. At the limit it asks the longest-idle client to
+// disconnect; that client redials when it needs to. Until such clients have left, the limit may be
+// exceeded by one eighth.
 func (s *Server) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -302,7 +299,7 @@ func (s *Server) closeEmpty() {
 	}
 }
 
-// greet is the server's side of the hello. What it returns is to be closed.
+// greet is the server side of the handshake. The caller must close the returned connection, even on error.
 func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
 	nc := raw
 	if s.Wrap != nil {
@@ -337,7 +334,7 @@ func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
 	return nc, h, err
 }
 
-// judge decides on a hello, proof aside.
+// judge validates a hello and returns the challenge to send. The token is checked later.
 func (s *Server) judge(h *hello) (challenge, *RefusedError) {
 	self := s.Self()
 	c := challenge{needsProof: len(s.Token) > 0, cluster: self.Cluster, sid: self.SID, node: self.Node,
@@ -350,17 +347,17 @@ func (s *Server) judge(h *hello) (challenge, *RefusedError) {
 	case h.min > wire.ClientMax || h.max < wire.ClientMin || h.min > h.max:
 		return no(RefusedVersion, "no common version: %s speaks %d to %d, the client %d to %d", self.Node, wire.ClientMin, wire.ClientMax, h.min, h.max)
 	case !h.cluster.IsZero() && h.cluster != self.Cluster:
-		return no(RefusedCluster, "%s is in cluster %s, the client means %s", self.Node, self.Cluster, h.cluster)
+		return no(RefusedCluster, "%s is in cluster %s, the client expects %s", self.Node, self.Cluster, h.cluster)
 	case !s.hasRoom():
-		return no(RefusedBusy, "%s has %d connections of clients, as many as it may", self.Node, s.MaxConns)
+		return no(RefusedBusy, "%s has reached its limit of %d client connections", self.Node, s.MaxConns)
 	case s.draining.Load():
-		return no(RefusedDrain, "%s is being stopped", self.Node)
+		return no(RefusedDrain, "%s is shutting down", self.Node)
 	}
 	return c, nil
 }
 
-// demand takes the client's proof first and gives the server's own only to who has
-// shown one: a stranger gets nothing to guess the token from.
+// demand verifies the client's proof before sending the server's, so that an unauthenticated client learns
+// nothing from which to guess the token.
 func (s *Server) demand(nc net.Conn, said, answer []byte) error {
 	code, body, whole, err := readPreface(nc)
 	if err != nil {
@@ -371,7 +368,7 @@ func (s *Server) demand(nc net.Conn, said, answer []byte) error {
 		return err
 	}
 	if p.code != codeProof || !s.Token.holds(p.mac, "client", said, answer) {
-		no := &RefusedError{Code: RefusedToken, Reason: "the token is not the one of " + s.Self().Node}
+		no := &RefusedError{Code: RefusedToken, Reason: "the token does not match that of " + s.Self().Node}
 		verdict := proof{code: byte(RefusedToken), reason: no.Reason}
 		_, _ = nc.Write(verdict.append(nil))
 		return no
@@ -381,12 +378,11 @@ func (s *Server) demand(nc net.Conn, said, answer []byte) error {
 	return err
 }
 
-// drainLinger is how long a connection that has nothing in flight is left to its
-// client to close, after it was told to go away.
+// drainLinger is how long an idle client has to close its connection after a go-away frame.
 const drainLinger = 500 * time.Millisecond
 
-// Shutdown lets nobody in any more, tells the clients to go, and waits for their
-// requests and replies; then, or when ctx ends, it closes everything. Errors: ctx's.
+// Shutdown stops accepting connections, asks clients to disconnect and waits for requests in flight. Then
+// it closes the server. If ctx ends first, it closes the server and returns ctx's error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.draining.Store(true)
@@ -397,7 +393,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		c.goAway()
 	}
 	s.mu.Unlock()
-	_ = s.ln.Close() // Close reports it
+	_ = s.ln.Close()
 	select {
 	case <-s.empty:
 		s.Close()
@@ -430,4 +426,4 @@ func (s *Server) Close() {
 	s.wg.Wait()
 }
 
-var errClosed = errors.New("the node closes")
+var errClosed = errors.New("the node is shutting down")

@@ -10,20 +10,20 @@ type counters struct {
 	bytesIn, bytesOut               atomic.Uint64
 }
 
-// Stats is a look at the server. Counters are since Serve.
+// Stats is a snapshot of the server's counters, which start at Serve.
 type Stats struct {
 	Conns    int // open now
 	InFlight int // requests being served
 	Accepted, Refused,
-	Garbage uint64 // connections; refused by the hello; that were no clients
-	Cut               uint64 // connections ended for what they did: broken frames, too slow
-	Requests, Shed    uint64 // requests read; of which refused at a limit of this server
-	Malformed         uint64 // requests that made no sense
+	Garbage uint64 // connections: accepted, refused in the handshake, not speaking the protocol
+	Cut               uint64 // connections closed for malformed frames or slowness
+	Requests, Shed    uint64 // requests read; those refused at a server limit
+	Malformed         uint64 // requests that could not be decoded
 	Reads, Writes     uint64 // system calls on connections
 	BytesIn, BytesOut uint64
 }
 
-// Stats gathers the counters.
+// Stats returns the current counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	conns := len(s.conns)

@@ -12,20 +12,20 @@ import (
 
 const (
 	macSize = sha256.Size
-	// MinToken in bytes: below it a recorded handshake could be guessed through.
+	// MinToken is the minimum token length in bytes. A shorter one could be brute-forced from a recorded
+	// handshake.
 	MinToken = 16
-	// MaxToken in bytes; a longer file is not a token.
+	// MaxToken is the maximum token length in bytes.
 	MaxToken = 4096
 )
 
-// ErrNeedsToken is a server that others could reach and nobody would have to prove
-// anything to.
-var ErrNeedsToken = errors.New("frames without a token are for loopback only: set frames-token-file, or listen on 127.0.0.1")
+// ErrNeedsToken means that the server would be reachable from other hosts without authentication.
+var ErrNeedsToken = errors.New("the frames port needs a token unless it is on loopback: set frames-token-file, or listen on 127.0.0.1")
 
 // Token is the secret that clients and nodes share.
 type Token []byte
 
-// LoadToken reads the secret from a file; white space at its end is left out.
+// LoadToken reads the secret from a file. Trailing white space is ignored.
 func LoadToken(path string) (Token, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -38,8 +38,8 @@ func LoadToken(path string) (Token, error) {
 	return b, nil
 }
 
-// prove is the proof that who makes it knows the token: a MAC over its role and all
-// that has been said, so that it serves once, in one direction, for what was said.
+// prove returns a MAC over the sender's role and the handshake transcript. It proves knowledge of the
+// token and is valid only for this handshake and direction.
 func (t Token) prove(role string, said ...[]byte) (mac [macSize]byte) {
 	h := hmac.New(sha256.New, t)
 	h.Write([]byte("quorate frames " + role + "\x00"))
@@ -50,14 +50,13 @@ func (t Token) prove(role string, said ...[]byte) (mac [macSize]byte) {
 	return mac
 }
 
-// holds compares in constant time.
+// holds checks a proof in constant time.
 func (t Token) holds(mac [macSize]byte, role string, said ...[]byte) bool {
 	want := t.prove(role, said...)
 	return hmac.Equal(mac[:], want[:])
 }
 
-// CheckListen refuses an address that more than this machine can reach where there
-// is no token.
+// CheckListen rejects a non-loopback address if there is no token.
 func CheckListen(addr net.Addr, t Token) error {
 	if len(t) > 0 {
 		return nil

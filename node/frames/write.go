@@ -16,14 +16,13 @@ import (
 )
 
 const (
-	// pieceBytes is about the most that goes into one write.
+	// pieceBytes is the maximum size of one write.
 	pieceBytes = 256 << 10
 	// keepBytes is the largest buffer that is kept for the next round.
 	keepBytes = 512 << 10
 )
 
-// writer encodes and writes what is ready. It belongs to the connection's writer
-// goroutine.
+// writer encodes and writes replies. Only the writer goroutine uses it.
 type writer struct {
 	c     *conn
 	out   []byte
@@ -45,7 +44,7 @@ func (c *conn) write() {
 				return
 			}
 		}
-		// Let those who can run first be done too: their replies join this write.
+		// Yield so that runnable shards can add their replies to this write.
 		runtime.Gosched()
 		var control []byte
 		c.mu.Lock()
@@ -59,7 +58,7 @@ func (c *conn) write() {
 	}
 }
 
-// round writes a round's answers, and a part of what is large.
+// round writes the given answers and the next chunks of large ones. It returns false if a write fails.
 func (w *writer) round(todo []answer, control []byte) bool {
 	c := w.c
 	w.ring, w.now = c.s.Backend.Ring(), time.Now()
@@ -88,7 +87,7 @@ func (w *writer) round(todo []answer, control []byte) bool {
 	return ok
 }
 
-// left is the bytes of large messages still to be sent.
+// left returns the unsent bytes of large messages.
 func (c *chunker) left() (n int64) {
 	for _, m := range c.queue {
 		n += int64(wire.PartsSize(m.rest))
@@ -106,7 +105,7 @@ func (w *writer) flush() bool {
 		c.s.count.writes.Add(1)
 		c.s.count.bytesOut.Add(uint64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) { // see mayOwe
-			c.cut(fmt.Errorf("%w, and others need the memory", errSlow))
+			c.cut(fmt.Errorf("%w, and other clients need the memory", errSlow))
 			return false
 		}
 		if err != nil {
@@ -128,7 +127,7 @@ func (w *writer) add(a *answer) {
 		rep.Strong = wire.ClientStrong{}
 	}
 	if code == api.Internal && a.fault == nil && a.reply.Code == core.OK {
-		w.c.s.Log.Error("value fails its checksum at the way out", "request", p.req.ID, "partition", a.reply.Partition)
+		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
 	switch size := wire.ClientReplySize(rep); {
 	case size > maxPayload && a.size <= int64(size+maxPayload):
@@ -143,8 +142,7 @@ func (w *writer) add(a *answer) {
 	w.c.s.Observe(&Served{Op: p.op, Code: code, Mode: p.mode, Took: w.now.Sub(p.began), In: p.in, Out: len(rep.Value)})
 }
 
-// printer makes a client's reply of the core's. What it returns is good until the
-// next one.
+// printer converts core replies to client replies. Each result is valid until the next call.
 type printer struct {
 	self   *api.Self
 	rep    wire.ClientReply
@@ -199,8 +197,8 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 		r.Siblings = uint32(v.Siblings)
 	}
 	if fault != nil {
-		// As version 1 of the messages has it, which clients of all builds read: neither a
-		// code nor 409, the status of HTTP.
+		// Message version 1, which all clients understand, reports siblings as status 300 without an error
+		// code, not as HTTP's 409.
 		r.Status = 300
 		x.siblings(fault.Siblings)
 	} else if s := v.Value; s != nil {
@@ -231,7 +229,7 @@ func (x *printer) ring(a *answer, ring *hashring.Ring) {
 	x.local(ring)
 }
 
-// fault fills in what a problem document has.
+// fault sets the fields that correspond to an HTTP problem document.
 func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 	row := &api.Table[f.Code]
 	r := &x.rep
@@ -258,7 +256,7 @@ func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 	x.common(f.Reply, ring)
 }
 
-// common fills in what every reply of the core carries.
+// common sets the fields that every core reply has.
 func (x *printer) common(rep *core.Reply, ring *hashring.Ring) {
 	r := &x.rep
 	if !rep.Context.IsZero() {
@@ -279,7 +277,7 @@ func receipt(c *quorum.Receipt) wire.ClientReceipt {
 		Fallbacks: uint32(c.Fallbacks), Synced: uint32(c.Synced)}
 }
 
-// local fills in what an answer of this node alone carries.
+// local sets the fields of a reply that this node produced by itself.
 func (x *printer) local(ring *hashring.Ring) {
 	if ring != nil {
 		x.rep.RingVersion = ring.Version
@@ -287,15 +285,14 @@ func (x *printer) local(ring *hashring.Ring) {
 	x.rep.ServedBy = x.self.Node
 }
 
-// Printer makes a client's reply of a node's for who has no connection, such as the
-// simulator.
+// Printer converts core replies to client replies without a connection. The simulator uses it.
 type Printer struct {
 	x printer
 	p pending
 }
 
-// Print is the reply that a client of self gets to a request of operation op on a bucket
-// of a mode. It is good until the next call.
+// Print returns the reply that a client of self would get for op on a bucket of the given mode. It is
+// valid until the next call.
 func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *core.Reply, self *api.Self, ring *hashring.Ring) *wire.ClientReply {
 	p.x.self, p.p.op, p.p.mode = self, op, mode
 	out, _ := p.x.print(&answer{p: &p.p, reply: rep}, ring)

@@ -7,10 +7,10 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// isStrong tells that a reply is of a strong bucket.
+// isStrong reports whether the reply is for a strong bucket.
 func isStrong(a *answer) bool { return a.p.mode == hashring.Strong || a.reply.Strong != nil }
 
-// strongWrite fills in what a write of a strong bucket came to.
+// strongWrite sets the result of a strong write.
 func (x *printer) strongWrite(a *answer) {
 	r, s := &x.rep, a.reply.Strong
 	if api.Created(&a.p.req) {
@@ -25,8 +25,7 @@ func (x *printer) strongWrite(a *answer) {
 	}
 }
 
-// strongRead fills in what a reader of a strong bucket is shown. A counter comes as
-// its digits, and as a number.
+// strongRead sets the result of a strong read. A counter is returned both as text and as a number.
 func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
 	v, fault := api.LookStrong(a.reply, a.p.match, a.p.noneMatch)
 	if fault != nil {
@@ -46,7 +45,7 @@ func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
 	return nil
 }
 
-// label says how a read of a strong bucket was done.
+// label sets the consistency level at which a strong read was served.
 func (x *printer) label(rep *core.Reply) {
 	s := rep.Strong
 	if s == nil {

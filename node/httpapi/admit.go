@@ -7,8 +7,8 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
-// enter admits a request, or lets it go on to read its body first. What is over
-// the limit is refused before anything of the body is read.
+// enter admits a request, or defers admission until its body has been read. If the node is at its limit,
+// the request is refused before any of the body is read.
 func (c *call) enter() *fault {
 	switch {
 	case c.op.exempt:
@@ -21,7 +21,7 @@ func (c *call) enter() *fault {
 	return nil
 }
 
-// admit takes one of the places of requests that are worked on.
+// admit takes an in-flight slot.
 func (c *call) admit() *fault {
 	c.admitted = true
 	if c.a.inFlight.Add(1) > int64(c.a.MaxInFlight) {
@@ -30,8 +30,8 @@ func (c *call) admit() *fault {
 	return nil
 }
 
-// leave gives the place back: the node has done its work, and how long the client takes
-// for the answer is nobody else's concern.
+// leave releases the in-flight slot, so that a client that reads its response slowly does not block
+// others.
 func (c *call) leave() {
 	if c.admitted {
 		c.a.inFlight.Add(-1)
@@ -41,37 +41,37 @@ func (c *call) leave() {
 
 func (c *call) full() *fault {
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the node serves as many requests at a time as it may")
+	return refuse(codeOverloaded, "the limit of concurrent requests has been reached")
 }
 
-// queued sheds a request for a key whose shard has not kept up for a while: its
-// queue would only grow, and everybody's time with it.
+// queued sheds a request whose shard has been falling behind. Queueing it would only add latency for
+// everyone.
 func (c *call) queued(req *core.Request) *fault {
 	if c.a.b.Admit(req) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "requests wait too long for this shard")
+	return refuse(codeOverloaded, "requests are queueing too long for this shard")
 }
 
-// refuseBytes is the fault of a request that the budget of bodies has no room for.
+// refuseBytes returns the fault for a request whose body does not fit the memory budget.
 func (c *call) refuseBytes() *fault {
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the node holds as many bytes of request bodies as it may; nothing was written")
+	return refuse(codeOverloaded, "the memory limit for request bodies has been reached; nothing was written")
 }
 
-// owe charges n bytes of an answer that the node works on; a fault when there is no room
-// for them. What the answer holds already stays charged.
+// owe charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier
+// charges remain.
 func (c *call) owe(n int) *fault {
 	if c.owed.TryGrow(n) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the node holds as many bytes of answers as it may")
+	return refuse(codeOverloaded, "the memory limit for responses has been reached")
 }
 
-// holdAnswer begins the account of an answer, or of its next part. While the node works on
-// it, it does not have to give way.
+// holdAnswer opens the memory account for a response or its next part. The account cannot be evicted while
+// the node is building the response.
 func (c *call) holdAnswer() {
 	if c.owed != nil {
 		c.owed.Close()
@@ -80,24 +80,23 @@ func (c *call) holdAnswer() {
 	c.owed.Complete()
 }
 
-// deliver lets the client take a part of an answer, which holds n bytes of values. Meanwhile the
-// request has no place, and the part may have to give way to others.
+// deliver writes a part of a response that contains n bytes of values. During the write the request holds
+// no in-flight slot and its account may be evicted.
 func (c *call) deliver(n int, write func()) {
 	c.leave()
-	c.mayWrite(2 * n) // base64, and some
+	c.mayWrite(2 * n) // allow for base64 and JSON overhead
 	c.owed.Await()
 	write()
 	c.out += n
 }
 
-// resume begins the work on the next part. What the client has taken is not held any more.
+// resume releases the delivered part and readmits the request for the next one.
 func (c *call) resume() *fault {
 	c.holdAnswer()
 	return c.admit()
 }
 
-// Write gives the client p of an answer by net/http, step by step, which shows whether
-// it reads.
+// Write sends p through net/http in parts, so that the account sees the client's progress.
 func (c *call) Write(p []byte) (written int, err error) {
 	for len(p) > 0 && err == nil {
 		var n int
@@ -111,23 +110,22 @@ func (c *call) Write(p []byte) (written int, err error) {
 }
 
 const (
-	// answerPart is how much of an answer net/http is given at a time.
+	// answerPart is the size of one write to net/http.
 	answerPart = 128 << 10
-	// answerBuffer gathers small parts of one: net/http makes a chunk of every 2 KiB.
+	// answerBuffer coalesces small writes; net/http would send a chunk for every 2 KiB.
 	answerBuffer = 32 << 10
 )
 
 // longAgo is a deadline that has passed.
 var longAgo = time.Unix(1, 0)
 
-// deadlines are what net/http's connections have beside http.ResponseWriter. Other
-// writers (tests) have no such limits.
+// deadlines is implemented by net/http's ResponseWriter, but not by the writers in tests.
 type deadlines interface {
 	SetReadDeadline(time.Time) error
 	SetWriteDeadline(time.Time) error
 }
 
-// stopReading ends the wait for the request's body.
+// stopReading aborts the read of the request body.
 func (c *call) stopReading() {
 	if c.x != nil {
 		c.x.GiveUp()
@@ -136,7 +134,7 @@ func (c *call) stopReading() {
 	}
 }
 
-// stopWriting ends the wait for the answer to be taken, and with it the connection.
+// stopWriting aborts the write of the response, which closes the connection.
 func (c *call) stopWriting() {
 	if c.x != nil {
 		c.x.GiveUp()
@@ -145,16 +143,15 @@ func (c *call) stopWriting() {
 	}
 }
 
-// mayRead gives the client time for n bytes of its body, mayWrite for n bytes of the
-// answer. The fast road keeps that time by itself.
+// mayRead sets the deadline for reading n bytes of the body. The fast path has its own timeouts.
 func (c *call) mayRead(n int) {
 	if d, ok := c.w.(deadlines); ok {
 		_ = d.SetReadDeadline(time.Now().Add(min(readTimeout, h1.TimeFor(int64(n)))))
 	}
 }
 
-// hasRead ends the time for the body: net/http would take the client for gone when it is
-// over, though its request is being worked on.
+// hasRead clears the read deadline. If it expired while the request is being processed, net/http would
+// assume that the client has gone.
 func (c *call) hasRead() {
 	if d, ok := c.w.(deadlines); ok {
 		_ = d.SetReadDeadline(time.Time{})

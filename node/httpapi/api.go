@@ -1,10 +1,9 @@
-// Package httpapi is the HTTP API of a node, version 1: it parses a request once,
-// hands it to the node as a core.Request, and maps the reply to HTTP by one table.
-// The contract is openapi.yaml beside this file; every test call is checked
-// against it.
+// Package httpapi implements version 1 of a node's HTTP API. It parses each request once, hands it to the
+// node as a core.Request, and maps the reply to HTTP using the error table in node/api. openapi.yaml
+// specifies the API, and tests check every call against it.
 //
-// Values are raw bytes whose checksum is taken here when they come in and checked
-// here when they leave. PUT and GET of a key run without JSON and reflection.
+// Values are raw bytes. Their checksum is computed here on the way in and verified here on the way out.
+// Single-key PUT and GET use neither JSON nor reflection.
 package httpapi
 
 import (
@@ -21,29 +20,28 @@ import (
 )
 
 const (
-	// DefaultMaxValue is the contract's default limit of a value, 1 MiB.
+	// DefaultMaxValue is the default size limit of a value.
 	DefaultMaxValue = 1 << 20
-	// DefaultMaxInFlight bounds requests served at a time: each may hold a value and
-	// a goroutine.
+	// DefaultMaxInFlight limits concurrent requests. Each may hold a value and a goroutine.
 	DefaultMaxInFlight = 4096
-	// DefaultMemory bounds the request bodies held at a time, all together, and as much
-	// again the answers.
+	// DefaultMemory is the size in bytes of each server-wide budget: one for request bodies, one for
+	// responses.
 	DefaultMemory = 256 << 20
 )
 
-// Options of New. The zero value of each means its default.
+// Options configures New. Zero fields take their defaults.
 type Options struct {
-	MaxValue    int            // bytes of one value, at most core.MaxValue; DefaultMaxValue
-	MaxInFlight int            // requests worked on at a time; DefaultMaxInFlight
-	MaxConns    int            // connections at a time; h1.DefaultMaxConns
-	Requests    *intake.Budget // of request bodies; DefaultMemory
-	Answers     *intake.Budget // of answers that are being taken; DefaultMemory
+	MaxValue    int            // bytes per value, at most core.MaxValue; DefaultMaxValue
+	MaxInFlight int            // concurrent requests; DefaultMaxInFlight
+	MaxConns    int            // open connections; h1.DefaultMaxConns
+	Requests    *intake.Budget // memory for request bodies; DefaultMemory
+	Answers     *intake.Budget // memory for unsent responses; DefaultMemory
 	Log         *slog.Logger
 	Now         func() time.Time      // time.Now
 	Registerer  prometheus.Registerer // nil: the metrics are kept but not registered
 	Profile     bool                  // serve /debug/pprof
-	// AllowedHosts are the names by which requests may reach the node, besides localhost
-	// and IP addresses. None, or a "*" among them: any name.
+	// AllowedHosts lists the accepted Host names besides localhost and IP addresses. If it is empty or
+	// contains "*", any name is accepted.
 	AllowedHosts []string
 }
 
@@ -69,7 +67,7 @@ func (o *Options) fill() {
 	}
 }
 
-// api is the handler. It owns no goroutine.
+// api implements http.Handler. It owns no goroutines.
 type api struct {
 	Options
 	b       Backend
@@ -84,7 +82,7 @@ type api struct {
 	inFlight atomic.Int64
 }
 
-// New builds the handler of a node's API. It starts nothing.
+// New returns the handler for a node's API. It starts no goroutines.
 func New(b Backend, o Options) http.Handler {
 	o.fill()
 	a := &api{Options: o, b: b, self: b.Self(), origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}

@@ -10,72 +10,67 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// Backend is the node as its front end sees it. All methods are safe for any
-// number of goroutines.
+// Backend is the front end's interface to the node. All methods are safe for concurrent use.
 type Backend interface {
-	// Do hands a request to the shard of its partition and waits for the reply,
-	// which is never nil. A ctx that ends first gives an Internal or timeout reply
-	// whose outcome is unknown.
+	// Do hands a request to its shard and waits for the reply, which is never nil. If ctx ends first, Do
+	// returns an Internal or timeout reply with an unknown outcome.
 	Do(ctx context.Context, req *core.Request) *core.Reply
-	// Admit tells whether the shard of a request's key keeps up. It is asked before
-	// anything costly is done for the request, and what it says of one key may
-	// change at once.
+	// Admit reports whether the request's shard is keeping up. It is called before any expensive work, and
+	// its result may change at any time.
 	Admit(req *core.Request) bool
-	// Ring is the newest ring known here, nil until there is one.
+	// Ring returns the newest ring known locally, or nil if there is none yet.
 	Ring() *hashring.Ring
-	// RefreshRing fetches the newest ring state there is; bounded in time.
+	// RefreshRing fetches the latest ring state. It returns within a bounded time.
 	RefreshRing(ctx context.Context)
-	// Alive is gossip's opinion of a store.
+	// Alive reports whether gossip considers a store alive.
 	Alive(sid hashring.SID) bool
-	// Propose commits a ring command through the Raft leader, wherever it is, and
-	// returns once this node knows the new state. Refusals are hashring's typed
-	// errors; ErrNotProposed says that nothing can have happened, ErrMaybeProposed that
-	// nobody knows.
+	// Propose commits a ring command through the Raft leader and returns once this node has the new state.
+	// It returns one of hashring's typed errors if the command is refused, ErrNotProposed if it had no
+	// effect, and ErrMaybeProposed if the outcome is unknown.
 	Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error)
-	// MovePrimary asks the Raft leader to have a store, a member of the partition's
-	// sets, lead it. It is done when the ring says so, and may be asked again. Errors
-	// are those of Propose.
+	// MovePrimary asks the Raft leader to make a member of the partition its primary. The move is complete
+	// when the ring shows it. The call is idempotent and fails like Propose.
 	MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error
-	// Cluster asks every live node; bounded in time.
+	// Cluster queries every live node, within a bounded time.
 	Cluster(ctx context.Context) ClusterStatus
-	// Hints, Repair and StartRepair ask every live node, bounded in time. Partition
-	// -1 is all of them.
+	// Hints, Repair and StartRepair query every live node, within a bounded time. Partition -1 means all
+	// partitions.
 	Hints(ctx context.Context, partition int) []NodeHints
 	Repair(ctx context.Context) []NodeRepair
 	StartRepair(ctx context.Context, partition int) []NodeAsked
-	// StrongLogs asks every live node where its logs of strong partitions end; those
-	// that answered, bounded in time.
+	// StrongLogs returns the strong log positions of the live nodes that answer within a bounded time.
 	StrongLogs(ctx context.Context) []NodeLogs
-	// Refound says what the stores hold if the Raft group has lost its majority, else nil.
-	// apply founds it anew. Errors say why that was not done; ErrMaybeProposed: nobody knows.
+	// Refound reports what the stores hold if the Raft group has lost its majority, and returns nil
+	// otherwise. With apply it also re-creates the group. Any error except ErrMaybeProposed means that it
+	// did not.
 	Refound(ctx context.Context, apply bool) (*Refound, error)
-	// Ready lists what /readyz needs.
+	// Ready returns the checks for /readyz.
 	Ready() []Check
-	// Self names this node.
+	// Self identifies this node.
 	Self() Self
-	// Gatherer holds what /metrics shows.
+	// Gatherer returns the source of /metrics.
 	Gatherer() prometheus.Gatherer
 }
 
-// ErrNotProposed is wrapped by Propose when the command was certainly not
-// committed: no leader is known, or it refused to take it.
-var ErrNotProposed = errors.New("no Raft leader took the command")
+// ErrNotProposed is wrapped by Propose when the command was certainly not committed: no leader is known,
+// or the leader did not accept it.
+var ErrNotProposed = errors.New("no Raft leader accepted the command")
 
 // ErrMaybeProposed is wrapped by Propose when the command may or may not be committed.
-var ErrMaybeProposed = errors.New("whether the Raft group committed the change is not known")
+var ErrMaybeProposed = errors.New("it is unknown whether the Raft group committed the change")
 
 // Check is one line of /readyz?verbose.
 type Check struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
-	Detail string `json:"detail,omitempty"` // one sentence for a person
+	Detail string `json:"detail,omitempty"` // one human-readable sentence
 }
 
-// Self names the node that serves.
+// Self identifies the local node.
 type Self struct {
 	SID     hashring.SID
 	Node    string // node name
 	Version string // semver of the binary
 	Cluster hashring.ClusterID
-	Manual  bool // this node is set to move replicas for an even load only after "ring apply"
+	Manual  bool // this node rebalances only after "ring apply"
 }

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// MaxBatch is the contract's bound of keys or operations in one request.
+	// MaxBatch is the maximum number of keys or operations in one request.
 	MaxBatch = 1000
 	// maxBatchBody bounds the JSON of one batch: 24 MiB of values as base64.
 	maxBatchBody = 32 << 20
-	// maxKeysBody holds the JSON of the longest keys, every byte of them escaped.
+	// maxKeysBody fits MaxBatch keys of maximum length with every byte escaped.
 	maxKeysBody = 8 << 20
-	// batchAnswer bounds the values of one :get; keys beyond are told to ask again.
+	// batchAnswer limits the value bytes that one :get returns. The remaining keys get a retryable error.
 	batchAnswer = 32 << 20
 )
 
@@ -40,17 +40,18 @@ type batchOperation struct {
 	Key64       string  `json:"key64"`
 	Value       *string `json:"value"` // base64
 	ContentType string  `json:"content_type"`
-	TTLMS       *int64  `json:"ttl_ms"` // 0: for ever; absent: the bucket's
+	TTLMS       *int64  `json:"ttl_ms"` // 0: no expiry; absent: the bucket's default
 	Context     *string `json:"context"`
-	// Of a strong bucket: ETags in quotes, or *.
+	// Strong buckets only: quoted ETags, or *.
 	IfMatch     *string `json:"if_match"`
 	IfNoneMatch *string `json:"if_none_match"`
-	// IdempotencyKey of this operation alone; else the header's is used, with its place.
+	// IdempotencyKey applies to this operation. The default is the header's key plus the operation's
+	// index.
 	IdempotencyKey string `json:"idempotency_key"`
 }
 
-// batchResult is the fate of one key or operation: what a request of its own would
-// have got, in the order that was asked for.
+// batchResult is the result that one key or operation would have had as a separate request. Results are in
+// request order.
 type batchResult struct {
 	Key         *string       `json:"key,omitempty"`
 	Key64       string        `json:"key64,omitempty"`
@@ -58,12 +59,12 @@ type batchResult struct {
 	ETag        string        `json:"etag,omitempty"`
 	Context     string        `json:"context,omitempty"`
 	Receipt     string        `json:"receipt,omitempty"`
-	Consistency string        `json:"consistency,omitempty"` // as the header, of a read of a strong bucket
-	Stale       string        `json:"stale,omitempty"`       // as the header Quorate-Stale
+	Consistency string        `json:"consistency,omitempty"` // the Quorate-Consistency header of a strong read
+	Stale       string        `json:"stale,omitempty"`       // the Quorate-Stale header
 	ContentType string        `json:"content_type,omitempty"`
 	Value       []byte        `json:"value,omitzero"`
 	Count       int           `json:"siblings_count,omitempty"` // when above 1
-	Siblings    []siblingJSON `json:"siblings,omitempty"`       // of a problem that has them, which then leaves them out
+	Siblings    []siblingJSON `json:"siblings,omitempty"`       // moved here from Problem
 	Problem     *problem      `json:"problem,omitempty"`        // with status 400 and above
 }
 
@@ -80,10 +81,10 @@ func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
 	}
 	h := c.h
 	if len(h.Values(hdrContext)) > 0 || len(h.Values(hdrReadAfter)) > 0 {
-		return nil, refuse(codeInvalidArgument, "a causal token belongs to one key, not to a batch")
+		return nil, refuse(codeInvalidArgument, "a causal token applies to one key, not to a batch")
 	}
 	if len(h.Values(hdrIfNoneMatch)) > 0 {
-		return nil, refuse(codeInvalidArgument, "If-None-Match belongs to one key, not to a batch")
+		return nil, refuse(codeInvalidArgument, "If-None-Match applies to one key, not to a batch")
 	}
 	if f = parseCommon(h, &b.base, &c.p); f != nil {
 		return nil, f
@@ -92,7 +93,7 @@ func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
 	c.catchUp(c.p.ring)
 	bucket, ring, f := c.find(b.base.Bucket)
 	if f == nil && bucket.Mode == hashring.Strong && len(h.Values(hdrIfMatch)) > 0 {
-		f = refuse(codeInvalidArgument, "If-Match belongs to one key, not to a batch; operations have an if_match each")
+		f = refuse(codeInvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
 	}
 	if f == nil {
 		f = c.ask(&b.base, bucket, ring)
@@ -147,7 +148,7 @@ func (c *call) batch() {
 		return
 	}
 	b.begin(len(body.Operations))
-	b.largest = 1 // no values are answered
+	b.largest = 1 // writes return no values
 	b.inTurn(body.Operations)
 	b.run(0, func(i int) (*core.Request, *fault) { return b.operation(i, &body.Operations[i]) })
 	c.json(http.StatusOK, batchReply{b.results})
@@ -155,12 +156,12 @@ func (c *call) batch() {
 
 func checkBatch(n int, what string) *fault {
 	if n == 0 || n > MaxBatch {
-		return refuse(codeInvalidArgument, "a batch has 1 to "+strconv.Itoa(MaxBatch)+" "+what+", this one "+strconv.Itoa(n))
+		return refuse(codeInvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
 	}
 	return nil
 }
 
-// request is one key's request with what the whole batch has in common.
+// request returns the request for one key, with the batch's shared parameters.
 func (b *batchRun) request(key *string, key64 string) (*core.Request, *fault) {
 	req := b.base
 	var f *fault
@@ -195,14 +196,14 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *fault) {
 	switch req.ID = randomID(); {
 	case key == "":
 	case !validIdempotencyKey(key):
-		return nil, refuse(codeInvalidArgument, "idempotency_key is UNIX_MS-RANDOM, at most 256 characters")
+		return nil, refuse(codeInvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
 	default:
 		req.ID = hashID(key + "/" + o.Op + "/" + strconv.FormatUint(uint64(req.Sum), 16))
 	}
 	return req, nil
 }
 
-// key is the idempotency key of an operation, "" if it has none.
+// key returns the idempotency key of an operation, or "" if it has none.
 func (b *batchRun) key(i int, o *batchOperation) string {
 	if o.IdempotencyKey != "" {
 		return o.IdempotencyKey
@@ -213,18 +214,18 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 	return ""
 }
 
-// fill puts what is written into the request.
+// fill validates an operation and sets its value, content type and TTL in req.
 func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
 	switch o.Op {
 	case "delete":
 		if o.Value != nil || o.ContentType != "" || o.expires() {
-			return refuse(codeInvalidArgument, "a delete has no value, content_type or ttl_ms")
+			return refuse(codeInvalidArgument, "a delete must not have a value, content_type or ttl_ms")
 		}
 		req.Op = core.OpDelete
 		return nil
 	case "put":
 	default:
-		return refuse(codeInvalidArgument, "op is put or delete")
+		return refuse(codeInvalidArgument, "op must be put or delete")
 	}
 	if o.Value == nil {
 		return refuse(codeInvalidArgument, "a put needs a value, as base64")
@@ -236,12 +237,12 @@ func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
 	case len(value) > b.c.a.MaxValue:
 		return tooLarge(int64(len(value)), b.c.a.MaxValue)
 	case len(o.ContentType) > core.MaxContentType || !printable(o.ContentType):
-		return refuse(codeInvalidArgument, "content_type is at most 256 printable characters")
+		return refuse(codeInvalidArgument, "content_type must be at most 256 printable characters")
 	case o.TTLMS == nil:
 	case *o.TTLMS == 0:
 		req.TTL = core.Forever
 	case *o.TTLMS < 0 || *o.TTLMS > MaxTTL.Milliseconds():
-		return refuse(codeInvalidArgument, "ttl_ms is from 1 to 100 years, or 0 for ever")
+		return refuse(codeInvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	default:
 		req.TTL = time.Duration(*o.TTLMS) * time.Millisecond
 	}
@@ -252,10 +253,10 @@ func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
 	return nil
 }
 
-// expires tells that the operation gives its value an end.
+// expires reports whether the operation sets an expiry.
 func (o *batchOperation) expires() bool { return o.TTLMS != nil && *o.TTLMS != 0 }
 
-// printable tells that text can be a header's value.
+// printable reports whether text is printable ASCII, and so safe as a header value.
 func printable(text string) bool {
 	for i := range len(text) {
 		if text[i] < ' ' || text[i] > '~' {

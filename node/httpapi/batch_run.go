@@ -13,35 +13,35 @@ import (
 )
 
 const (
-	// batchWidth is how many operations of one request run at a time: enough to
-	// share syncs, few enough that one batch is no flood.
+	// batchWidth is how many operations of one request run concurrently: enough to share syncs, but too
+	// few to flood the node.
 	batchWidth = 32
-	// batchPart bounds the values that a :get holds at a time, those that are being read
-	// included. The client takes them before more are read. One value may be larger.
+	// batchPart limits the value bytes that a :get holds at once, including reads in progress. They are
+	// sent before more are read. A single value may exceed it.
 	batchPart = 8 << 20
-	// batchGuess is how large a value is taken to be before one has been read.
+	// batchGuess is the assumed value size until one has been read.
 	batchGuess = DefaultMaxValue
 )
 
-// batchRun carries out the operations of one request.
+// batchRun executes the operations of one request.
 type batchRun struct {
 	c        *call
-	base     core.Request // all but key and value
+	base     core.Request // everything except key and value
 	results  []batchResult
-	deadline time.Time // of the node's work; the time that the client takes does not count
+	deadline time.Time // excludes time spent waiting for the client
 	largest  int       // bytes of the largest value so far, 0: none has been read
 	values   int       // bytes of values in the answer
-	refused  *fault    // why nothing more is begun
+	refused  *fault    // if set, the remaining operations fail with it
 
-	// Of operations whose key has another one before or behind them: closed when that, or
-	// this, is done.
+	// Operations on the same key are chained: operation i waits for before[i] and closes after[i] when it
+	// is done.
 	before, behind map[int]chan struct{}
 }
 
-// maker makes the request of the i-th operation.
+// maker builds the request for operation i.
 type maker func(i int) (*core.Request, *fault)
 
-// begin makes room for the results of n operations and sets their deadline.
+// begin allocates the results of n operations and sets their deadline.
 func (b *batchRun) begin(n int) {
 	b.results = make([]batchResult, n)
 	budget := b.base.Timeout
@@ -51,15 +51,14 @@ func (b *batchRun) begin(n int) {
 	b.deadline = b.c.start.Add(budget)
 }
 
-// inTurn has operations on one key carried out in the order in which they stand: who writes
-// a key twice means the second to last.
+// inTurn makes operations on the same key run in request order, so that the last write wins.
 func (b *batchRun) inTurn(ops []batchOperation) {
 	b.before, b.behind = map[int]chan struct{}{}, map[int]chan struct{}{}
 	last := make(map[string]int, len(ops))
 	for i := range ops {
 		key, f := jsonKey(ops[i].Key, ops[i].Key64)
 		if f != nil {
-			continue // it will not be carried out
+			continue // it will be refused
 		}
 		if j, twice := last[string(key)]; twice {
 			done := make(chan struct{})
@@ -69,9 +68,8 @@ func (b *batchRun) inTurn(ops []batchOperation) {
 	}
 }
 
-// run carries out operations in order, several at a time, until all are done or their
-// values fill one part of the answer. It returns the first that it has not begun, and the
-// bytes of the values.
+// run starts operations in order, several at a time, until all are done or their values fill one part of
+// the response. It returns the index of the first operation not started and the value bytes held.
 func (b *batchRun) run(from int, make1 maker) (next, held int) {
 	type task struct {
 		i       int
@@ -79,7 +77,7 @@ func (b *batchRun) run(from int, make1 maker) (next, held int) {
 	}
 	todo, done := make(chan task, batchWidth), make(chan int, batchWidth)
 	defer close(todo)
-	ctx, cancel := context.WithTimeout(b.c.ctx, b.deadline.Sub(b.c.a.Now())+time.Second) // the core ends its requests first
+	ctx, cancel := context.WithTimeout(b.c.ctx, b.deadline.Sub(b.c.a.Now())+time.Second) // let the core time out first
 	defer cancel()
 	work := func() { // a new goroutine for each operation would grow its stack each time
 		for t := range todo {
@@ -91,7 +89,7 @@ func (b *batchRun) run(from int, make1 maker) (next, held int) {
 	for running, workers := 0, 0; ; running-- {
 		for next < len(b.results) && b.hasRoom(held, running) {
 			if b.refused == nil && b.values > batchAnswer {
-				b.refused = refuse(codeOverloaded, "the answer holds its "+strconv.Itoa(batchAnswer>>20)+" MiB; ask for this key again")
+				b.refused = refuse(codeOverloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
 			}
 			todo <- task{next, b.refused}
 			next++
@@ -107,14 +105,14 @@ func (b *batchRun) run(from int, make1 maker) (next, held int) {
 		n := res.size()
 		held += n
 		b.values += n
-		if res.Status < http.StatusInternalServerError { // else it says nothing about the others
+		if res.Status < http.StatusInternalServerError { // a failure says nothing about value sizes
 			b.largest = max(b.largest, n, 1)
 		}
 	}
 }
 
-// hasRoom tells whether one more operation may begin, if its value and those that are being
-// read are as large as the largest so far.
+// hasRoom reports whether another operation may start, assuming that its value and those being read are as
+// large as the largest so far.
 func (b *batchRun) hasRoom(held, running int) bool {
 	size := b.largest
 	if size == 0 {
@@ -123,10 +121,10 @@ func (b *batchRun) hasRoom(held, running int) bool {
 	return running < batchWidth && (held+running == 0 || held+(running+1)*size <= batchPart)
 }
 
-// one carries out one operation, unless it is refused.
+// one executes operation i, or fails it if refused is set.
 func (b *batchRun) one(ctx context.Context, i int, make1 maker, refused *fault) {
 	if done := b.before[i]; done != nil {
-		<-done // it was begun earlier
+		<-done // the predecessor has already started
 	}
 	if done := b.behind[i]; done != nil {
 		defer close(done)
@@ -145,16 +143,15 @@ func (b *batchRun) one(ctx context.Context, i int, make1 maker, refused *fault) 
 	b.do(ctx, &b.results[i], req)
 }
 
-// limit gives a request what is left of the time; nothing left means that it was
-// not begun.
+// limit gives a request the batch's remaining time, or refuses it if none is left.
 func (b *batchRun) limit(req *core.Request) *fault {
 	if req.Timeout = b.deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
-		return refuse(codeOverloaded, "the deadline of the batch passed before this one was begun")
+		return refuse(codeOverloaded, "the batch's deadline passed before this operation started")
 	}
 	return nil
 }
 
-// do carries out one request and writes its result down.
+// do executes one request and records its result.
 func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) {
 	rep := b.c.a.b.Do(ctx, req)
 	switch {
@@ -210,7 +207,7 @@ func (r *batchResult) size() int {
 	return n
 }
 
-// answer reads keys and answers them part by part.
+// answer reads the keys and streams the response in parts.
 func (b *batchRun) answer(make1 maker) {
 	c := b.c
 	c.holdAnswer()
@@ -226,7 +223,7 @@ func (b *batchRun) answer(make1 maker) {
 	}
 }
 
-// deliver writes the results of a part; false when the client is gone.
+// deliver writes one part of the results. It returns false if the client is gone.
 func (b *batchRun) deliver(from, to, held int) (ok bool) {
 	c := b.c
 	c.deliver(held, func() {
@@ -243,7 +240,7 @@ func (b *batchRun) deliver(from, to, held int) (ok bool) {
 			if enc.Encode(&b.results[i]) != nil {
 				return
 			}
-			b.results[i] = batchResult{} // lets go of the value
+			b.results[i] = batchResult{} // release the value
 		}
 		if to == len(b.results) {
 			_, _ = out.WriteString("]}\n")

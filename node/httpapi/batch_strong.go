@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// strong fills in what an operation on a strong bucket goes by.
+// strong sets the conditions and the id of an operation on a strong bucket.
 func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
 	a := rules.Ask{IdempotencyKey: b.key(i, o)}
 	if o.Context != nil {
@@ -21,17 +21,17 @@ func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
 			continue
 		}
 		if *tag.to = *tag.from; *tag.to == "" {
-			return refuse(codeInvalidArgument, "if_match and if_none_match are *, or ETags in quotes")
+			return refuse(codeInvalidArgument, "if_match and if_none_match must be * or quoted ETags")
 		}
 	}
 	if o.IdempotencyKey != "" && !validIdempotencyKey(o.IdempotencyKey) {
-		return refuse(codeInvalidArgument, "idempotency_key is UNIX_MS-RANDOM, at most 256 characters")
+		return refuse(codeInvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
 	}
 	req.ID = randomID()
 	return asFault(a.Fill(req))
 }
 
-// showStrong writes down what became of a request on a strong bucket.
+// showStrong records the result of a request to a strong bucket.
 func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Reply) {
 	if req.Op != core.OpGet {
 		if res.Status = http.StatusNoContent; rules.Created(req) {

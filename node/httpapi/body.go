@@ -15,15 +15,13 @@ import (
 // checksum is the CRC-32C that travels with a value from here to its readers.
 func checksum(b []byte) uint32 { return rules.Checksum(b) }
 
-// smallBody is the room that any connection may have for a body without being charged.
-// More is charged to the budget of bodies as it comes: an announced length alone holds
-// no memory.
+// smallBody is how much of a body is buffered uncharged. The rest is charged to the request budget as it
+// arrives, so announcing a large length reserves no memory.
 const smallBody = 4 << 10
 
-// body takes the request's whole body, at most limit bytes, or nothing: a body that
-// ends early or is too large is a fault, and no part of it is used. One whose
-// announced length is too large is refused before it is read. Only then does the
-// request take its place among those that are worked on: a slow body holds none.
+// body reads the whole request body, up to limit bytes. A truncated or oversized body is a fault; an
+// oversized Content-Length is refused without reading. The request is admitted only afterwards, so a slow
+// upload holds no in-flight slot.
 func (c *call) body(limit int) ([]byte, *fault) {
 	n := c.length
 	if n > int64(limit) {
@@ -39,11 +37,11 @@ func (c *call) body(limit int) ([]byte, *fault) {
 	return b, c.admit()
 }
 
-// readBody reads n bytes, or when n is below 0 to the end.
+// readBody reads n bytes, or until EOF if n is negative.
 func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 	most := int(n)
 	if n < 0 {
-		most = limit + 1 // one more shows that it is too large
+		most = limit + 1 // one extra byte detects an oversized body
 	}
 	c.mayRead(most)
 	b := make([]byte, 0, min(most, smallBody))
@@ -62,10 +60,10 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 		switch {
 		case err == nil || len(b) == most:
 		case n < 0 && errors.Is(err, io.EOF):
-			b = bytes.Clone(b) // without spare room: the value may live long
+			b = bytes.Clone(b) // drop spare capacity: the value may be long-lived
 			most = len(b)
 		case c.held != nil && !c.held.Complete():
-			return nil, c.refuseBytes() // others needed the room: the read was broken off
+			return nil, c.refuseBytes() // the account was evicted, which aborted the read
 		default:
 			return nil, cutBody(n, err)
 		}
@@ -80,7 +78,7 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 	return b, nil
 }
 
-// room makes room for more of a body of which b has come.
+// room grows the body buffer b and charges the request budget.
 func (c *call) room(b []byte, most int) ([]byte, error) {
 	if c.held == nil {
 		c.held = c.a.Requests.Open(c.stopReading)
@@ -90,17 +88,17 @@ func (c *call) room(b []byte, most int) ([]byte, error) {
 
 func tooLarge(announced int64, limit int) *fault { return asFault(rules.TooLarge(announced, limit)) }
 
-// cutBody: of a body in chunks it is not told how it was cut, since readers of
-// chunks have errors of their own for an end in a trailer.
+// cutBody returns the fault for a failed body read. Chunked bodies get the generic message, because chunk
+// readers differ in how they report EOF inside a trailer.
 func cutBody(n int64, err error) *fault {
 	if n >= 0 && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)) {
-		return refuse(codeInvalidArgument, "the body ended before its announced length; nothing was written")
+		return refuse(codeInvalidArgument, "the body is shorter than its Content-Length; nothing was written")
 	}
-	return refuse(codeInvalidArgument, "the body could not be read to its end; nothing was written")
+	return refuse(codeInvalidArgument, "the body could not be read completely; nothing was written")
 }
 
-// checkDigest compares a body with its Content-Digest (RFC 9530), where there is
-// one: every sha-256 and sha-512 in it must match, and there must be one of them.
+// checkDigest verifies the Content-Digest header (RFC 9530), if present. It must contain a sha-256 or
+// sha-512 digest, and all such digests must match.
 func checkDigest(h headers, body []byte) *fault {
 	lines := h.Values(hdrContentDigest)
 	if len(lines) == 0 {
@@ -126,7 +124,7 @@ func checkDigest(h headers, body []byte) *fault {
 			return refuse(codeInvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
 		}
 		if !bytes.Equal(want, sum) {
-			return refuse(codeDigestMismatch, "the body's "+name+" is not the one in Content-Digest; nothing was written")
+			return refuse(codeDigestMismatch, "the body's "+name+" does not match Content-Digest; nothing was written")
 		}
 	}
 	if !known {
@@ -148,10 +146,10 @@ func digestBytes(value string) ([]byte, bool) {
 // checkRepresentation refuses a body that would read back as something else.
 func checkRepresentation(h headers) *fault {
 	if v := h.Values(hdrContentCoding); len(v) > 0 && !(len(v) == 1 && v[0] == "identity") {
-		return refuse(codeUnsupportedMedia, "Content-Encoding is not kept with a value; send the bytes as they are")
+		return refuse(codeUnsupportedMedia, "Content-Encoding is not stored with a value; send the body without it")
 	}
 	if len(h.Values(hdrContentRange)) > 0 {
-		return refuse(codeInvalidArgument, "a PUT replaces the whole value; Content-Range has no meaning here")
+		return refuse(codeInvalidArgument, "a PUT replaces the whole value; Content-Range is not supported")
 	}
 	return nil
 }

@@ -24,15 +24,15 @@ type bucketJSON struct {
 	Mode     hashring.Mode     `json:"mode"`
 	Conflict hashring.Conflict `json:"conflict"`
 	N        int               `json:"n"`
-	R        int               `json:"r"` // 0: a majority of the owners there are
-	W        int               `json:"w"` // 0: the same
+	R        int               `json:"r"` // 0: a majority of the current owners
+	W        int               `json:"w"` // 0: likewise
 	Sloppy   bool              `json:"sloppy"`
-	TTLMS    int64             `json:"ttl_ms"` // 0: for ever
+	TTLMS    int64             `json:"ttl_ms"` // 0: no expiry
 	// Resizing counts the partitions in which the bucket does not have N yet.
 	Resizing int `json:"resizing,omitempty"`
 }
 
-// showBucketIn also tells how far a change of its n is in a ring.
+// showBucketIn is showBucket plus the progress of a change of n.
 func showBucketIn(s *hashring.State, b *hashring.Bucket) bucketJSON {
 	out := showBucket(b)
 	if s.Resizing == b.ID {
@@ -43,14 +43,13 @@ func showBucketIn(s *hashring.State, b *hashring.Bucket) bucketJSON {
 
 func showBucket(b *hashring.Bucket) bucketJSON {
 	conflict := b.Conflict
-	if b.Mode == hashring.Strong { // which has no concurrent writes to merge
+	if b.Mode == hashring.Strong { // strong buckets have no concurrent writes to merge
 		conflict = hashring.Siblings
 	}
 	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), 0}
 }
 
-// bucketBody is what POST and PATCH take; absent members keep their default or
-// their value.
+// bucketBody is the body of POST and PATCH. Absent members keep their default or current value.
 type bucketBody struct {
 	Name     *string            `json:"name"`
 	Mode     *hashring.Mode     `json:"mode"`
@@ -60,7 +59,7 @@ type bucketBody struct {
 	W        *int               `json:"w"`
 	Sloppy   *bool              `json:"sloppy"`
 	TTLMS    *int64             `json:"ttl_ms"`
-	// Limits have their place in the contract and no effect yet.
+	// Limits is reserved.
 	Limits json.RawMessage `json:"limits"`
 }
 
@@ -148,24 +147,24 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *fault) {
 	}
 	switch {
 	case b.Mode != hashring.Eventual:
-		return b, refuse(codeInvalidArgument, "mode is eventual or strong")
+		return b, refuse(codeInvalidArgument, "mode must be eventual or strong")
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
-		return b, refuse(codeInvalidArgument, "conflict is siblings or lww")
+		return b, refuse(codeInvalidArgument, "conflict must be siblings or lww")
 	}
 	b.TTL, f = checkMutable(body, b, ring.Replicas)
 	return b, f
 }
 
-// checkMutable checks the members that PATCH takes too, together with those that b keeps.
+// checkMutable validates the mutable members of body, combined with b's current values.
 func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *fault) {
 	setIf(&b.N, body.N)
 	setIf(&b.R, body.R)
 	setIf(&b.W, body.W)
 	switch {
 	case b.N < 1:
-		return 0, refuse(codeInvalidArgument, "n is at least 1")
+		return 0, refuse(codeInvalidArgument, "n must be at least 1")
 	case b.N > replicas:
-		return 0, refuse(codeQuorumImpossible, "n is "+strconv.Itoa(b.N)+", the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
+		return 0, refuse(codeQuorumImpossible, "n is "+strconv.Itoa(b.N)+", but the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
 	}
 	for _, m := range []struct {
 		name string
@@ -173,19 +172,19 @@ func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.D
 	}{{"r", b.R}, {"w", b.W}} {
 		switch {
 		case m.v < 0:
-			return 0, refuse(codeInvalidArgument, m.name+" is a number of replicas, or 0 for a majority")
+			return 0, refuse(codeInvalidArgument, m.name+" must be a number of replicas, or 0 for a majority")
 		case m.v > b.N:
-			return 0, refuse(codeQuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", the bucket has n="+strconv.Itoa(b.N))
+			return 0, refuse(codeQuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", but the bucket has n="+strconv.Itoa(b.N))
 		}
 	}
 	if body.Limits != nil {
-		return 0, refuse(codeNotSupported, "limits are reserved, this version does not keep them yet")
+		return 0, refuse(codeNotSupported, "limits is reserved and not supported yet")
 	}
 	if body.TTLMS == nil {
 		return 0, nil
 	}
 	if *body.TTLMS < 0 || *body.TTLMS > MaxTTL.Milliseconds() {
-		return 0, refuse(codeInvalidArgument, "ttl_ms is 0 (for ever) to 100 years")
+		return 0, refuse(codeInvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	}
 	return time.Duration(*body.TTLMS) * time.Millisecond, nil
 }
@@ -234,7 +233,7 @@ func (c *call) patchBucket() {
 	}
 }
 
-// checkResize refuses to change an n that cannot change.
+// checkResize checks that the bucket's n can be changed.
 func (c *call) checkResize(b *hashring.Bucket) *fault {
 	if b.Mode == hashring.Strong {
 		return refuse(codeNotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
@@ -242,7 +241,7 @@ func (c *call) checkResize(b *hashring.Bucket) *fault {
 	return c.checkMoves()
 }
 
-// onlyMutable refuses what is fixed at creation.
+// onlyMutable rejects changes to members that are fixed at creation.
 func onlyMutable(body *bucketBody) *fault {
 	switch {
 	case body.Mode != nil:
@@ -250,9 +249,9 @@ func onlyMutable(body *bucketBody) *fault {
 	case body.Conflict != nil:
 		return refuse(codeNotSupported, "conflict is fixed at creation")
 	case body.Name != nil:
-		return refuse(codeNotSupported, "a bucket keeps its name")
+		return refuse(codeNotSupported, "a bucket cannot be renamed")
 	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.Limits == nil:
-		return refuse(codeInvalidArgument, "nothing to change: give n, r, w, sloppy or ttl_ms")
+		return refuse(codeInvalidArgument, "nothing to change: specify n, r, w, sloppy or ttl_ms")
 	}
 	return nil
 }
@@ -263,7 +262,7 @@ func (c *call) deleteBucket() {
 		_, _, f = c.find(name)
 	}
 	if f == nil && c.length != 0 {
-		f = refuse(codeInvalidArgument, "a DELETE has no body")
+		f = refuse(codeInvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -285,11 +284,10 @@ func setIf[T any](to *T, from *T) {
 	}
 }
 
-// controlTimeout bounds a ring command where the client gives no deadline: a Raft
-// election fits in.
+// controlTimeout is the default timeout of a ring command. It allows for a Raft election.
 const controlTimeout = 10 * time.Second
 
-// propose carries out one step of a control request.
+// propose commits one ring command of a control request.
 func (c *call) propose(cmd hashring.Command) (*hashring.State, error) {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
@@ -301,7 +299,7 @@ func (c *call) propose(cmd hashring.Command) (*hashring.State, error) {
 	return st, err
 }
 
-// proposeFault maps why a ring command was not carried out, or may have been.
+// proposeFault converts the error of a ring command to a fault.
 func proposeFault(err error) *fault {
 	var f *fault
 	var refusal *hashring.Refusal
@@ -311,17 +309,17 @@ func proposeFault(err error) *fault {
 	case errors.Is(err, hashring.ErrUnknownBucket):
 		return refuse(codeBucketNotFound, "there is no such bucket")
 	case errors.Is(err, hashring.ErrExists):
-		return refuse(codeConflict, "the bucket exists with other properties")
+		return refuse(codeConflict, "the bucket already exists with different properties")
 	case errors.Is(err, hashring.ErrNotSupported):
 		return refuse(codeNotSupported, "the ring does not support this yet")
 	case errors.Is(err, hashring.ErrNoCluster):
-		return refuse(codeStarting, "the cluster has not been made yet")
+		return refuse(codeStarting, "the cluster has not been created yet")
 	case errors.Is(err, hashring.ErrTooMany) && errors.As(err, &refusal):
 		return refuse(codeLimitReached, refusal.Detail)
 	case errors.As(err, &refusal):
 		return refuse(codeInvalidArgument, refusal.Error())
 	case errors.Is(err, ErrNotProposed):
-		return refuse(codeQuorumUnavailable, "the Raft group has no leader that took the change: "+err.Error())
+		return refuse(codeQuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
 	case errors.Is(err, ErrMaybeProposed):
 		return refuse(codeWriteQuorumTimeout, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

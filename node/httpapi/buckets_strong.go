@@ -9,10 +9,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// newStrong is a bucket in strong mode: every key is kept by the partition's whole
-// list, a write needs a majority of it, and nothing of that can be chosen. What says
-// just that (r and w 0, sloppy false, ttl_ms 0, conflict siblings, n the list's) is
-// taken, so that a bucket as it is shown can be sent again.
+// newStrong builds a strong bucket. Its replication is not configurable: it uses the partition's whole
+// replica list and majority writes. Values that restate this (r and w 0, sloppy false, ttl_ms 0, conflict
+// siblings, n the list's length) are accepted, so that the output of GET can be posted again.
 func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *fault) {
 	b = hashring.Bucket{Name: *body.Name, Mode: hashring.Strong, Conflict: hashring.Siblings, N: ring.Replicas}
 	if f = checkBucket(b.Name); f != nil {
@@ -20,11 +19,11 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 	}
 	switch {
 	case body.N != nil && *body.N < 1:
-		return b, refuse(codeInvalidArgument, "n is at least 1")
+		return b, refuse(codeInvalidArgument, "n must be at least 1")
 	case body.N != nil && *body.N != ring.Replicas:
 		return b, refuse(codeNotSupported, "strong buckets use the whole replica list: n is "+strconv.Itoa(ring.Replicas)+" in this cluster, "+strconv.Itoa(*body.N)+" is not supported")
 	case body.Conflict != nil && *body.Conflict != hashring.Siblings && *body.Conflict != hashring.LWW:
-		return b, refuse(codeInvalidArgument, "conflict is siblings or lww")
+		return b, refuse(codeInvalidArgument, "conflict must be siblings or lww")
 	case body.Conflict != nil && *body.Conflict == hashring.LWW:
 		return b, refuse(codeInvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
 	}
@@ -34,28 +33,26 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 	return b, f
 }
 
-// checkStrong refuses the defaults that strong buckets do not have.
+// checkStrong rejects settings that do not apply to strong buckets.
 func checkStrong(body *bucketBody) *fault {
 	switch {
 	case body.R != nil && *body.R != 0, body.W != nil && *body.W != 0:
-		return refuse(codeInvalidArgument, "a strong bucket has no r and w: a write needs a majority of the replica list")
+		return refuse(codeInvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
 	case body.Sloppy != nil && *body.Sloppy:
-		return refuse(codeInvalidArgument, "a strong bucket is never sloppy")
+		return refuse(codeInvalidArgument, "a strong bucket cannot be sloppy")
 	case body.TTLMS != nil && *body.TTLMS != 0:
-		return refuse(codeNotSupported, "values of strong buckets do not expire: ttl_ms is not supported")
+		return refuse(codeNotSupported, "values in strong buckets do not expire: ttl_ms is not supported")
 	case body.Limits != nil:
-		return refuse(codeNotSupported, "limits are reserved, this version does not keep them yet")
+		return refuse(codeNotSupported, "limits is reserved and not supported yet")
 	}
 	return nil
 }
 
-// featureLook is how often the ring is looked at for a feature level that is about to
-// rise: in a new cluster it does within a second.
+// featureLook is the polling interval for the feature level. A new cluster raises it within a second.
 const featureLook = 50 * time.Millisecond
 
-// awaitFeature returns when the cluster is able to have strong buckets. While some node
-// runs an older version it refuses at once, naming them; when none does, the level is
-// about to rise.
+// awaitFeature waits until the feature level allows strong buckets. If any node runs an older version, it
+// fails at once and names those nodes; otherwise the level is about to rise.
 func (c *call) awaitFeature() *fault {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
@@ -84,7 +81,7 @@ func (c *call) awaitFeature() *fault {
 	}
 }
 
-// olderThan names the nodes whose binary does not speak a feature level.
+// olderThan returns the nodes that do not support a feature level.
 func olderThan(ring *hashring.Ring, level uint16) (names []string) {
 	if ring == nil {
 		return nil
@@ -97,7 +94,7 @@ func olderThan(ring *hashring.Ring, level uint16) (names []string) {
 	return names
 }
 
-// controlContext ends at the deadline of a control request.
+// controlContext returns a context with the deadline of a control request.
 func (c *call) controlContext() (context.Context, context.CancelFunc, *fault) {
 	limit := controlTimeout
 	if v, given, f := one(c.h, hdrTimeout); f != nil {

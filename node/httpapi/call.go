@@ -20,35 +20,32 @@ type operation struct {
 	name   op
 	params params
 	run    func(*call)
-	// anyQuery leaves the query alone: the answer does not depend on it.
+	// anyQuery skips query parsing, because the response does not depend on it.
 	anyQuery bool
-	// hasBody: it reads the body, and is admitted once that is there.
+	// hasBody defers admission until the operation has read its body.
 	hasBody bool
-	// exempt: it must answer when the node is at its limit. A probe that fails under
-	// load turns an overload into an outage.
+	// exempt bypasses the in-flight limit. A probe that fails under load turns an overload into an outage.
 	exempt bool
 }
 
-// call is one request on its way through the front end. Calls are pooled: nothing
-// may keep one beyond finish.
+// call is one request being served. Calls are pooled and must not be used after finish.
 type call struct {
 	callState
 	hdr headerList
 }
 
-// callState is what starts anew with each request.
+// callState is the part of a call that is reset for each request.
 type callState struct {
 	a *api
-	// A request comes by net/http or by the fast road; the other fields here are the
-	// same for both.
-	w http.ResponseWriter // nil on the fast road
-	r *http.Request       // nil on the fast road
-	x *h1.Exchange        // nil otherwise
+	// A request arrives through net/http or the fast path. Only these three fields differ.
+	w http.ResponseWriter // nil on the fast path
+	r *http.Request       // nil on the fast path
+	x *h1.Exchange        // set only on the fast path
 
 	method   string
 	rawQuery string
 	h        headers
-	length   int64 // of the body, -1: not announced
+	length   int64 // body length, or -1 if unknown
 	src      io.Reader
 	ctx      context.Context
 
@@ -62,18 +59,18 @@ type callState struct {
 	// For the metrics.
 	code code
 	mode hashring.Mode
-	in   int // bytes of the value that came
-	out  int // bytes of the values that left
+	in   int // value bytes received
+	out  int // value bytes sent
 
-	held     *intake.Account // of a large body
-	owed     *intake.Account // of a large answer
-	admitted bool            // counted among those in flight
+	held     *intake.Account // memory of a large body
+	owed     *intake.Account // memory of a large response
+	admitted bool            // holds an in-flight slot
 	changed  bool            // a command of this request has changed the ring
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
 
-// newCall begins a request that came by net/http.
+// newCall starts a request that arrived through net/http.
 func (a *api) newCall(w http.ResponseWriter, r *http.Request, o *operation) *call {
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: w, r: r, method: r.Method, rawQuery: r.URL.RawQuery, h: netHeaders(r.Header), length: r.ContentLength, src: r.Body,
@@ -106,11 +103,11 @@ func (c *call) serve() {
 	c.op.run(c)
 }
 
-// checkOrigin refuses writes that a browser sends from a foreign page: such a page
-// may reach a node on loopback that nobody else can.
+// checkOrigin rejects cross-origin writes from a browser. Any web page could otherwise reach a node on
+// loopback.
 func (c *call) checkOrigin() *fault {
-	if c.r != nil && c.a.origin.Check(c.r) != nil { // the fast road takes no write of a browser
-		return refuse(codePermissionDenied, "a browser sent this write from a page of another origin")
+	if c.r != nil && c.a.origin.Check(c.r) != nil { // the fast path never takes writes from browsers
+		return refuse(codePermissionDenied, "cross-origin writes from a browser are not allowed")
 	}
 	return nil
 }
@@ -124,12 +121,12 @@ func (c *call) finish() {
 	}
 	c.leave()
 	c.a.metrics.observe(c, c.a.Now().Sub(c.start))
-	c.callState = callState{} // let go of the request and what it holds
+	c.callState = callState{} // drop references to the request
 	calls.Put(c)
 }
 
-// find looks a bucket up. A name that is not known here may have been created a
-// moment ago through another node: then the ring is fetched once.
+// find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just
+// have been created through another node.
 func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *fault) {
 	ring := c.a.b.Ring()
 	if ring != nil {
@@ -160,7 +157,7 @@ func (c *call) catchUp(seen uint64) {
 	}
 }
 
-// ask parses what depends on the mode of the bucket.
+// ask parses the parameters that depend on the bucket's mode.
 func (c *call) ask(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *fault {
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
@@ -175,7 +172,7 @@ func (c *call) ask(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *
 	return f
 }
 
-// strong tells that the bucket of the request is a strong one.
+// strong reports whether the request's bucket is strong.
 func (c *call) strong() bool { return c.mode == hashring.Strong }
 
 // nodeName is the name of the node that runs a store; its id while the ring does

@@ -11,33 +11,33 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// ClusterStatus is the one-screen truth of /v1/cluster. The backend fills what only
-// it can know: the nodes, and what they answer. What partitions serve follows from that.
+// ClusterStatus is the response of /v1/cluster. The backend fills in the nodes and their reports;
+// partition health is derived from those.
 type ClusterStatus struct {
 	Cluster     string          `json:"cluster"` // cluster id, 32 hex digits
 	RingVersion uint64          `json:"ring_version"`
 	RaftLeader  string          `json:"raft_leader"` // node name; empty: none known
-	Voters      int             `json:"voters"`      // of the Raft group
+	Voters      int             `json:"voters"`      // Raft voters
 	Nodes       []NodeStatus    `json:"nodes"`
 	Partitions  PartitionHealth `json:"partitions"`
 	Strong      *StrongHealth   `json:"strong,omitempty"` // absent until there has been a strong bucket
 	Hints       HintStatus      `json:"hints"`
 	Repair      RepairStatus    `json:"repair"`
-	// PossibleLoss: what an operator has given up; absent: nothing ever.
+	// PossibleLoss lists the partitions in which an operator has accepted data loss, if any.
 	PossibleLoss *PossibleLoss `json:"possible_loss,omitempty"`
-	// Waiting is why there is no ring yet.
+	// Waiting explains why there is no ring yet.
 	Waiting string `json:"waiting,omitempty"`
-	// Foreign are other clusters whose nodes were met, and refused, in the last minutes.
+	// Foreign lists other clusters whose nodes were refused in the last few minutes.
 	Foreign []ForeignCluster `json:"foreign_clusters,omitempty"`
-	// Testing names what is switched on that only tests may switch on: "n1 peer-via".
+	// Testing lists the test-only options that are enabled, such as "n1 peer-via".
 	Testing []string `json:"testing,omitempty"`
 }
 
-// ForeignCluster is another cluster, of which a node was met.
+// ForeignCluster is another cluster that this one has been in contact with.
 type ForeignCluster struct {
 	Cluster string   `json:"cluster"` // its id, 32 hex digits
-	Node    string   `json:"node"`    // the last of its nodes that was met
-	Address string   `json:"address"` // where that came from
+	Node    string   `json:"node"`    // its most recently seen node
+	Address string   `json:"address"` // that node's address
 	SeenBy  []string `json:"seen_by,omitempty"`
 }
 
@@ -46,24 +46,24 @@ type NodeStatus struct {
 	Name  string    `json:"name"`
 	SID   string    `json:"sid"`
 	State NodeState `json:"state"`
-	Alive bool      `json:"alive"` // as gossip has it
-	// DownSince goes with down and stopped: when the last node that saw it lost sight of
-	// it, or what the ring says. Absent where nobody knows.
+	Alive bool      `json:"alive"` // according to gossip
+	// DownSince is when a down or stopped node was last seen by any other, or else the time recorded in
+	// the ring. It is absent if unknown.
 	DownSince *time.Time `json:"down_since,omitempty"`
 	Zone      string     `json:"zone"`
-	Version   string     `json:"version"` // of the binary; empty: it did not answer
+	Version   string     `json:"version"` // binary version; empty if the node did not answer
 	Boot      uint64     `json:"boot"`
 	API       string     `json:"api"`
 	Voter     bool       `json:"voter"` // has a vote in the Raft group
 	// Partitions is how many replica lists hold the store.
 	Partitions int    `json:"partitions"`
 	Keys       uint64 `json:"keys"`  // live keys of eventual buckets that it holds
-	Bytes      uint64 `json:"bytes"` // of their records, about
+	Bytes      uint64 `json:"bytes"` // approximate size of their records
 	Hints      uint64 `json:"hints"` // held for others
 	HintBytes  uint64 `json:"hint_bytes"`
-	DebtKeys   uint64 `json:"debt_keys"` // about, known to differ from its peers' and not repaired
-	// Room is the free disk space beyond the reserve, Disk what the store takes, Rate the
-	// bytes a second that moves and repair may use now. Absent: it did not say.
+	DebtKeys   uint64 `json:"debt_keys"` // approximate keys known to differ from its peers and not yet repaired
+	// Free is the free disk space beyond the reserve, Disk the store's size, and Rate the bytes per second
+	// currently allowed for moves and repair. They are absent if the node did not report them.
 	Room *int64 `json:"room_bytes,omitempty"`
 	Disk int64  `json:"disk_bytes,omitempty"`
 	Rate int64  `json:"repair_rate_bytes,omitempty"`
@@ -72,18 +72,17 @@ type NodeStatus struct {
 	Reclaiming bool  `json:"reclaiming,omitempty"`
 
 	Note    string   `json:"note,omitempty"`    // for the operator, one sentence
-	Testing []string `json:"testing,omitempty"` // as at the cluster, without the name
+	Testing []string `json:"testing,omitempty"` // like ClusterStatus.Testing, without the node name
 
-	Foreign []ForeignCluster `json:"-"` // the cluster's list has them
+	Foreign []ForeignCluster `json:"-"` // reported in ClusterStatus.Foreign
 }
 
-// PartitionHealth counts partitions by what their owners serve now. An owner that is
-// being filled counts for nothing yet.
+// PartitionHealth counts partitions by how many owners serve them. Building replicas do not count.
 type PartitionHealth struct {
 	Total       int `json:"total"`
 	OK          int `json:"ok"`           // every owner serves and is full
-	Degraded    int `json:"degraded"`     // some do not, the others are a quorum
-	BelowQuorum int `json:"below_quorum"` // at least one does, too few for a quorum
+	Degraded    int `json:"degraded"`     // not all owners serve, but a quorum does
+	BelowQuorum int `json:"below_quorum"` // some owners serve, but not a quorum
 	Lost        int `json:"lost"`         // no full owner serves
 }
 
@@ -91,20 +90,20 @@ type PartitionHealth struct {
 type HintStatus struct {
 	Pending uint64 `json:"pending"`
 	Bytes   uint64 `json:"bytes"`
-	// DirtyPartitions are those of which some store has missed writes that nobody could
-	// keep as hints: they are compared in full once it is back.
+	// DirtyPartitions counts partitions in which a store missed writes that could not be kept as hints.
+	// They are compared in full once it is back.
 	DirtyPartitions int `json:"dirty_partitions"`
 }
 
-// RepairStatus is what repair knows to be out of step.
+// RepairStatus summarises the known differences between replicas.
 type RepairStatus struct {
 	DebtKeys uint64 `json:"debt_keys"`
 }
 
-// NoteOwnsNothing goes with a node that joined after the first ring.
-const NoteOwnsNothing = "owns no partitions yet: it coordinates and stands in for others"
+// NoteOwnsNothing is the note for a node that joined after the first ring was created.
+const NoteOwnsNothing = "owns no partitions yet: it coordinates requests and acts as a fallback"
 
-// Health counts the partitions of a ring; serves tells which stores answer as owners. Pure.
+// Health classifies the partitions of a ring. serves reports whether a store answers as an owner.
 func Health(r *hashring.Ring, serves func(hashring.SID) bool) (h PartitionHealth) {
 	if r == nil {
 		return h
@@ -132,8 +131,8 @@ func Health(r *hashring.Ring, serves func(hashring.SID) bool) (h PartitionHealth
 	return h
 }
 
-// NodesFromRing lists the registered stores that are not retired and how they stand; see
-// gives what is known of each beside the ring. The backend adds what the nodes answer.
+// NodesFromRing returns the status of each registered store, omitting retired stores that own nothing. see
+// supplies each store's liveness. The backend adds the nodes' own reports.
 func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Sight) []NodeStatus {
 	out := []NodeStatus{}
 	if r == nil {
@@ -153,14 +152,14 @@ func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Sight) []NodeStatus 
 			} else if n.Note == "" && r.HasRing() && owned == 0 {
 				n.Note = NoteOwnsNothing
 				if n.State == NodeDown || n.State == NodeStopped {
-					n.Note = "owns no partitions: if it does not come back, \"quorate node remove " + s.Node + " --yes\" takes it out of the cluster"
+					n.Note = "owns no partitions: if it does not come back, \"quorate node remove " + s.Node + " --yes\" removes it from the cluster"
 				}
 			}
 		}
 		if seen.OneWay != "" {
-			n.AddNote("it reaches the others, and they cannot reach it at " + seen.OneWay + ": check its --advertise and --peer, and firewalls")
+			n.AddNote("it can reach the other nodes, but they cannot reach it at " + seen.OneWay + ": check its --advertise and --peer, and firewalls")
 		}
-		if seen.Since.IsZero() && s.SilentMS != 0 { // nobody who runs now had seen it
+		if seen.Since.IsZero() && s.SilentMS != 0 { // no running node has seen it
 			seen.Since = time.UnixMilli(s.SilentMS)
 		}
 		if (n.State == NodeDown || n.State == NodeStopped) && !seen.Since.IsZero() {
@@ -173,29 +172,28 @@ func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Sight) []NodeStatus 
 	return out
 }
 
-// movesNote says what an operator has to know of a store that leaves or was replaced.
+// movesNote returns the operator note for a store that is draining or has been replaced.
 func movesNote(r *hashring.Ring, s *hashring.Store) string {
 	h := r.Holding(s.SID)
 	switch {
 	case s.State == hashring.StoreDraining && h.Drained():
-		return "drained: \"quorate node remove " + s.Node + "\" takes it out of the cluster"
+		return "drained: \"quorate node remove " + s.Node + "\" removes it from the cluster"
 	case s.State == hashring.StoreDraining:
-		return fmt.Sprintf("drains: %d partitions still count on it", h.Counted)
+		return fmt.Sprintf("draining: %d partitions still depend on it", h.Counted)
 	case h.Absent > 0:
-		return fmt.Sprintf("others have rebuilt %d of its replicas: deleted keys take space, and keys of buckets with n=1 that only it may have answer 503, until it has handed over what it holds, or is removed", h.Absent)
+		return fmt.Sprintf("other nodes have rebuilt %d of its replicas; until it hands over its data or is removed, deleted keys keep using space, and keys in buckets with n=1 that only it may have return 503", h.Absent)
 	}
 	return ""
 }
 
-// AddNote puts a sentence beside those that the note has, but not beside why a node does not
-// serve.
+// AddNote appends a sentence to the note, unless the note already explains why the node is not serving.
 func (n *NodeStatus) AddNote(text string) {
 	if n.Note == "" || n.State.Serves() {
 		n.Note = strings.TrimPrefix(n.Note+"; "+text, "; ")
 	}
 }
 
-// Serving tells which stores of the nodes answer as owners.
+// Serving returns a function that reports whether a store answers as an owner.
 func Serving(nodes []NodeStatus) func(hashring.SID) bool {
 	serves := make(map[string]bool, len(nodes))
 	for i := range nodes {
@@ -204,13 +202,13 @@ func Serving(nodes []NodeStatus) func(hashring.SID) bool {
 	return func(sid hashring.SID) bool { return serves[sid.String()] }
 }
 
-// suspectNote says what a suspect store waits for.
+// suspectNote explains what a suspect store is waiting for.
 func suspectNote(r *hashring.Ring, sid hashring.SID) string {
 	const note = "its store is damaged or was rolled back and serves nothing: "
 	if err := r.LastFull(sid); err != nil {
 		return note + "it keeps its data and waits: " + err.Error()
 	}
-	return note + "its node sets it aside and begins a new one"
+	return note + "the node will set it aside and start a new one"
 }
 
 func (c *call) cluster() {

@@ -6,15 +6,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// maxInactive bounds the partitions that /v1/cluster names one by one; Active tells how
-// many there are.
+// maxInactive limits the inactive partitions that /v1/cluster lists. Their total follows from Active.
 const maxInactive = 64
 
 // StrongHealth counts the partitions whose primary serves strong buckets.
 type StrongHealth struct {
-	Partitions int              `json:"partitions"` // that have a strong configuration: all, once there has been a strong bucket
-	Active     int              `json:"active"`     // of them, have an active primary that is alive
-	Inactive   []StrongInactive `json:"inactive"`   // the first of the others
+	Partitions int              `json:"partitions"` // those with a strong configuration: all, once a strong bucket has existed
+	Active     int              `json:"active"`     // those with a live, active primary
+	Inactive   []StrongInactive `json:"inactive"`   // the rest, up to maxInactive
 }
 
 // StrongInactive is one partition whose strong buckets are not served, and why.
@@ -25,8 +24,8 @@ type StrongInactive struct {
 	Why     string  `json:"why"`
 }
 
-// StrongHealthOf looks at every partition's strong configuration; alive is gossip's
-// opinion, name gives the node of a store. Nil while there is none. Pure.
+// StrongHealthOf summarises the strong partitions, or returns nil if there are none. alive reports a
+// store's liveness and name returns its node name.
 func StrongHealthOf(r *hashring.Ring, alive func(hashring.SID) bool, name func(hashring.SID) string) *StrongHealth {
 	if r == nil {
 		return nil
@@ -58,7 +57,7 @@ func StrongHealthOf(r *hashring.Ring, alive func(hashring.SID) bool, name func(h
 	return h
 }
 
-// whyInactive says what a partition waits for; "" if nothing.
+// whyInactive returns why a partition is not served, or "" if it is.
 func whyInactive(p *hashring.Partition, alive func(hashring.SID) bool) string {
 	for _, set := range p.Strong.Sets {
 		up := 0
@@ -68,14 +67,14 @@ func whyInactive(p *hashring.Partition, alive func(hashring.SID) bool) string {
 			}
 		}
 		if need := hashring.Majority(len(set)); up < need {
-			return fmt.Sprintf("%d of its %d members are reachable, it needs %d", up, len(set), need)
+			return fmt.Sprintf("%d of its %d members are reachable; it needs %d", up, len(set), need)
 		}
 	}
 	switch {
 	case p.Primary.IsZero():
 		return "it has no primary yet"
 	case !alive(p.Primary):
-		return "its primary is not reachable; the others will name another one"
+		return "its primary is not reachable; a new one will be chosen"
 	case !p.Strong.Activated:
 		return "its primary is taking over"
 	}

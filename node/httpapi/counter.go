@@ -11,7 +11,7 @@ import (
 // maxCounterBody bounds the JSON of an increment.
 const maxCounterBody = 4 << 10
 
-// counterBody is what an increment takes.
+// counterBody is the body of an increment.
 type counterBody struct {
 	Delta *int64 `json:"delta"`
 }
@@ -21,7 +21,7 @@ type counterJSON struct {
 	Value int64 `json:"value"`
 }
 
-// increment adds to a counter of a strong bucket; an absent one is 0.
+// increment adds to a counter in a strong bucket. A missing counter starts at 0.
 func (c *call) increment() {
 	req, f := c.data(core.OpIncrement)
 	var body counterBody
@@ -29,7 +29,7 @@ func (c *call) increment() {
 		f = c.decode(&body, maxCounterBody)
 	}
 	if f == nil && body.Delta == nil {
-		f = refuse(codeInvalidArgument, "delta is missing: a whole number, which may be below 0")
+		f = refuse(codeInvalidArgument, "delta is missing; it must be an integer and may be negative")
 	}
 	if f != nil {
 		c.fail(f)
@@ -38,7 +38,7 @@ func (c *call) increment() {
 	req.Delta = *body.Delta
 	rep := c.a.b.Do(c.ctx, req)
 	if f = fromReply(rep); f == nil && rep.Strong == nil {
-		f = refuse(codeInternal, "the increment came back without its result")
+		f = refuse(codeInternal, "the increment returned no result")
 	}
 	if f != nil {
 		c.fail(f)
@@ -47,7 +47,7 @@ func (c *call) increment() {
 	c.showCounter(rep, rep.Strong.Count)
 }
 
-// counter reads one.
+// counter reads a counter.
 func (c *call) counter() {
 	req, f := c.data(core.OpGet)
 	if f == nil && !c.strong() {
@@ -82,7 +82,7 @@ func (c *call) counter() {
 
 func (c *call) showCounter(rep *core.Reply, n int64) {
 	body, err := json.Marshal(counterJSON{n})
-	if err != nil { // a number: it cannot fail
+	if err != nil { // cannot happen for a number
 		c.fail(refuse(codeInternal, "the reply could not be encoded"))
 		return
 	}

@@ -10,19 +10,18 @@ import (
 
 const cursorVersion = 1
 
-// cursorText names a place in a bucket's key order: version, bucket id, the last
-// key seen, CRC-32C, as base64url. The id is there so that a cursor of a deleted
-// bucket is an error in its namesake.
+// cursorText encodes a list position as base64url: version, bucket id, last key seen, CRC-32C. The id
+// invalidates the cursor if the bucket is deleted and re-created.
 func cursorText(id hashring.BucketID, last []byte) string {
 	b := binary.AppendUvarint([]byte{cursorVersion}, uint64(id))
 	b = append(b, last...)
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, checksum(b)))
 }
 
-// parseCursor gives the last key seen.
+// parseCursor returns the last key seen.
 func parseCursor(text string, id hashring.BucketID) ([]byte, *fault) {
 	const most = 1 + binary.MaxVarintLen64 + core.MaxKey + 4
-	bad := refuse(codeInvalidArgument, "the cursor is damaged or belongs to another bucket")
+	bad := refuse(codeInvalidArgument, "the cursor is invalid or belongs to another bucket")
 	if base64.RawURLEncoding.DecodedLen(len(text)) > most {
 		return nil, bad
 	}

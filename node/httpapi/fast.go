@@ -7,20 +7,18 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
-// fastHeaders are the request headers that decide about a request for one key.
+// fastHeaders are the headers that affect a single-key request.
 var fastHeaders = []string{hdrContentDigest, hdrContentCoding, hdrContentRange, hdrContentType, hdrIdempotencyKey, hdrIfMatch, hdrIfNoneMatch,
 	hdrConsistency, hdrContext, hdrReadAfter, hdrRing, hdrRoute, hdrTimeout, hdrOrigin, hdrFetchSite}
 
-// fastRoad are the operations on one key, which run without net/http and the
-// router. They are the same operations with the same code behind them.
+// fastRoad serves single-key operations without net/http and the router. It runs the same handlers.
 type fastRoad struct {
 	a   *api
 	ops map[string]*operation // by method; HEAD is a GET
 }
 
-// takes leaves to net/http what is rare: keys in key64 without a slash, bodies where
-// none belongs, writes from a browser, whose origin is to be checked, and hosts that
-// are not allowed.
+// takes reports whether the fast path serves x. Rare cases go to net/http: key64 without a trailing slash,
+// unexpected bodies, browser writes (which need an origin check) and disallowed hosts.
 func (f *fastRoad) takes(x *h1.Exchange) bool {
 	if _, _, _, ok := splitPath(x.Path()); !ok || !f.a.hosts.allow(x.Host()) {
 		return false
@@ -38,8 +36,8 @@ func (f *fastRoad) serve(x *h1.Exchange) {
 	c.serve()
 }
 
-// splitPath finds bucket and key in the paths of one key; named is false where the
-// path names no bucket. These are the router's two key routes, as it matches them.
+// splitPath extracts bucket and key, matching the two key routes exactly as the router does. named is
+// false if the path has no bucket.
 func splitPath(path string) (bucket, key string, named, ok bool) {
 	if rest, found := strings.CutPrefix(path, "/v1/kv/"); found {
 		bucket, key, ok = strings.Cut(rest, "/")
@@ -49,8 +47,8 @@ func splitPath(path string) (bucket, key string, named, ok bool) {
 	return "", key, false, ok
 }
 
-// keptType gives a Content-Type that may live as long as a value: the usual ones
-// are shared, and none holds on to the head that it came in.
+// keptType returns a Content-Type that can be stored with a value without keeping the request head alive.
+// Common types are shared.
 func keptType(kind string) string {
 	switch kind {
 	case typeOctets:

@@ -9,22 +9,21 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// forecast is what is left to do until the replica lists are as they should be, with what it
-// costs. Every replica counts as large as all are on average: what a store has on its disk may
-// be of replicas that it has given away.
+// forecast estimates the remaining moves and their cost. It assumes that all replicas have the average
+// size, because a store's disk usage may include replicas it has already handed over.
 type forecast struct {
 	hashring.Forecast
 	r        *hashring.Ring
 	building int   // replicas that are being built
-	place    int64 // bytes of one replica
-	records  int64 // of one replica
-	rate     int64 // bytes a second that a node may use, the least of those that answered; 0: not known
+	place    int64 // bytes per replica
+	records  int64 // records per replica
+	rate     int64 // lowest bytes per second that any node reported it may use; 0 if unknown
 	nodes    []nodeForecast
-	manual   bool // an even load waits for "ring apply"
-	silent   int  // nodes with data that do not serve
+	manual   bool // rebalancing waits for "ring apply"
+	silent   int  // nodes that hold data but are not serving
 }
 
-// nodeForecast is one node's part in it.
+// nodeForecast is one node's share of a forecast.
 type nodeForecast struct {
 	Name       string `json:"name"`
 	Zone       string `json:"zone"`
@@ -32,12 +31,12 @@ type nodeForecast struct {
 	PlacesThen int    `json:"places_then"`
 	Receives   int64  `json:"receives_bytes"`
 	Sends      int64  `json:"sends_bytes"`
-	// RoomAtWorst is the disk space beyond the reserve before the node has dropped anything
-	// that it gives away; nil: it did not say what it has.
+	// RoomAtWorst is the free disk space beyond the reserve before the node drops the replicas it hands
+	// over. It is nil if the node did not report its free space.
 	RoomAtWorst *int64 `json:"room_worst_bytes"`
 }
 
-// forecast looks ahead from the ring s, which may be another one than what is.
+// forecast computes the forecast for s, which may be a hypothetical ring state.
 func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual}
 	rooms, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
@@ -78,8 +77,7 @@ func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	return f
 }
 
-// takes is how long it lasts at the present pace: as long as the busiest node needs. False
-// where that is not known.
+// takes returns how long the busiest node needs at the current rate, or false if the rate is unknown.
 func (f *forecast) takes() (time.Duration, bool) {
 	busiest := int64(0)
 	for i := range f.nodes {
@@ -88,8 +86,8 @@ func (f *forecast) takes() (time.Duration, bool) {
 	return f.lasts(busiest)
 }
 
-// lasts is how long so many bytes of replicas take. The pacer also charges for each record,
-// which is most of the cost of small ones.
+// lasts returns how long it takes to move the given bytes. The pacer also charges per record, which
+// dominates for small records.
 func (f *forecast) lasts(bytes int64) (time.Duration, bool) {
 	if f.rate == 0 {
 		return 0, false
@@ -98,7 +96,7 @@ func (f *forecast) lasts(bytes int64) (time.Duration, bool) {
 	return time.Duration((float64(bytes) + records*core.RowCost) / float64(f.rate) * float64(time.Second)), true
 }
 
-// objection is why it cannot be carried out, with the numbers; "": nothing speaks against it.
+// objection returns why the moves cannot be carried out, or "" if they can.
 func (f *forecast) objection(fewerZones bool) string {
 	refusals := f.Refusals
 	if fewerZones && len(f.FewerZones) > 0 {
@@ -110,5 +108,5 @@ func (f *forecast) objection(fewerZones bool) string {
 	if why := refusals[0].Detail; len(refusals) > 1 || len(f.FewerZones) == 0 {
 		return why
 	}
-	return refusals[0].Detail + "; fewer_zones accepts that (--fewer-zones)"
+	return refusals[0].Detail + "; set fewer_zones (--fewer-zones) to accept this"
 }

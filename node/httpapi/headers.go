@@ -10,8 +10,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Header names in canonical form: they index http.Header directly, which spares
-// the canonicalisation of Get and Set on every request.
+// Header names in canonical form. Indexing http.Header with them avoids the canonicalisation in Get and
+// Set.
 const (
 	hdrAccept         = "Accept"
 	hdrAllow          = "Allow"
@@ -64,7 +64,7 @@ var (
 	valNoStore = []string{"no-store"}
 )
 
-// headerMax is the most headers one reply has through a headerList.
+// headerMax is the capacity of a headerList.
 const headerMax = 16
 
 // headerList collects header values in one buffer, so that a reply costs two
@@ -77,13 +77,13 @@ type headerList struct {
 	room [512]byte
 }
 
-// headers gives the call's list, empty.
+// headers resets and returns the call's header list.
 func (c *call) headers() *headerList {
 	c.hdr.n, c.hdr.buf = 0, c.hdr.room[:0]
 	return &c.hdr
 }
 
-// done ends the value that was appended to buf and names it.
+// done records the bytes just appended to buf as the value of key.
 func (h *headerList) done(key string) {
 	h.keys[h.n], h.ends[h.n] = key, len(h.buf)
 	h.n++
@@ -99,7 +99,7 @@ func (h *headerList) number(key string, v uint64) {
 	h.done(key)
 }
 
-// version is the ETag of a strong bucket's reply, where it has one.
+// version adds the ETag of a strong reply, if it has one.
 func (h *headerList) version(rep *core.Reply) {
 	if rep.Strong != nil && !rep.Strong.Version.IsZero() {
 		h.buf = rules.AppendVersion(h.buf, rep.Strong.Version)
@@ -107,7 +107,7 @@ func (h *headerList) version(rep *core.Reply) {
 	}
 }
 
-// flush puts everything into dst.
+// flush copies the headers into dst.
 func (h *headerList) flush(dst http.Header) {
 	text, values, start := string(h.buf), make([]string, h.n), 0
 	for i := range values {
@@ -115,11 +115,10 @@ func (h *headerList) flush(dst http.Header) {
 		dst[h.keys[i]] = values[i : i+1 : i+1]
 		start = h.ends[i]
 	}
-	h.buf = nil // a long token's room is not kept with the call
+	h.buf = nil // do not pool a buffer that a long token has enlarged
 }
 
-// render appends everything as header lines. What would end a line early becomes a
-// space, as in net/http.
+// render appends the header lines. CR and LF in values become spaces, as in net/http.
 func (h *headerList) render(b []byte) []byte {
 	if bytes.IndexByte(h.buf, '\n') >= 0 || bytes.IndexByte(h.buf, '\r') >= 0 {
 		for i, c := range h.buf {
@@ -141,13 +140,12 @@ func (h *headerList) render(b []byte) []byte {
 // headers are a request's header fields; name is in canonical form.
 type headers interface{ Values(name string) []string }
 
-// netHeaders are those of net/http, without the canonicalisation of its own Values.
+// netHeaders adapts http.Header, skipping the canonicalisation in its Values method.
 type netHeaders http.Header
 
 func (h netHeaders) Values(name string) []string { return h[name] }
 
-// one gives the single value of a header. Two lines of one header are refused:
-// which of them counts would be a guess.
+// one returns the single value of a header. A repeated header is ambiguous and is rejected.
 func one(h headers, key string) (value string, given bool, f *fault) {
 	switch v := h.Values(key); len(v) {
 	case 0:
@@ -155,7 +153,7 @@ func one(h headers, key string) (value string, given bool, f *fault) {
 	case 1:
 		return v[0], true, nil
 	}
-	return "", true, refuse(codeInvalidArgument, "the header "+key+" stands twice")
+	return "", true, refuse(codeInvalidArgument, "the header "+key+" appears more than once")
 }
 
 // appendETag appends a version's strong ETag.

@@ -9,10 +9,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// NodeHints is what one node keeps for others (E3).
+// NodeHints describes the hints that one node holds (E3).
 type NodeHints struct {
 	Node     string        `json:"node"`
-	Answered bool          `json:"answered"` // false: it did not, the rest is empty
+	Answered bool          `json:"answered"` // if false, the other fields are empty
 	Targets  []TargetHints `json:"targets"`
 }
 
@@ -22,10 +22,11 @@ type TargetHints struct {
 	Hints       uint64 `json:"hints"`
 	Bytes       uint64 `json:"bytes"`
 	OldestAgeMS int64  `json:"oldest_age_ms"` // 0: there is none
-	// DirtyPartitions counts those of which something was not kept: the target makes up
-	// for it by exchanges.
+	// DirtyPartitions counts partitions with writes that were not kept as hints. The target catches up
+	// through exchanges.
 	DirtyPartitions int `json:"dirty_partitions"`
-	// Dirty are their numbers, between nodes only: several nodes may have marked the same.
+	// Dirty lists those partitions, since several nodes may have marked the same one. It is not sent to
+	// clients.
 	Dirty []uint32 `json:"dirty,omitempty"`
 }
 
@@ -35,10 +36,10 @@ func (t *TargetHints) add(o *TargetHints) {
 	t.OldestAgeMS = max(t.OldestAgeMS, o.OldestAgeMS)
 	before := len(t.Dirty)
 	t.Dirty = Union(t.Dirty, o.Dirty)
-	t.DirtyPartitions += len(t.Dirty) - before + o.DirtyPartitions - len(o.Dirty) // older nodes give no numbers
+	t.DirtyPartitions += len(t.Dirty) - before + o.DirtyPartitions - len(o.Dirty) // older nodes do not send Dirty
 }
 
-// Union adds what is in b to a, which is in order.
+// Union returns the sorted union of a and b. It may modify a.
 func Union(a, b []uint32) []uint32 {
 	a = append(a, b...)
 	slices.Sort(a)
@@ -52,19 +53,18 @@ type hintTarget struct {
 	Holders []string `json:"holders"`
 }
 
-// hintsJSON is the answer of /v1/hints.
+// hintsJSON is the response of /v1/hints.
 type hintsJSON struct {
 	Pending         uint64       `json:"pending"`
 	Bytes           uint64       `json:"bytes"`
 	OldestAgeMS     int64        `json:"oldest_age_ms"`
 	DirtyPartitions int          `json:"dirty_partitions"`
 	Targets         []hintTarget `json:"targets"`
-	// Silent are the nodes that did not answer: what they keep is not in here.
+	// Silent lists the nodes that did not answer. Their hints are not included.
 	Silent []string `json:"silent"`
 }
 
-// sumHints turns what each node keeps into what each target is owed, by name of the
-// target. Pure.
+// sumHints groups the nodes' hints by target, sorted by name.
 func sumHints(ring *hashring.Ring, nodes []NodeHints) hintsJSON {
 	out := hintsJSON{Targets: []hintTarget{}, Silent: []string{}}
 	for i := range nodes {
@@ -98,7 +98,7 @@ func (h *hintsJSON) take(ring *hashring.Ring, holder string, t *TargetHints) {
 	h.Targets[i].Holders = append(h.Targets[i].Holders, holder)
 }
 
-// nodeOf is the name of a store's node, empty for a store that the ring does not know.
+// nodeOf returns the name of a store's node, or "" if the store is not in the ring.
 func nodeOf(ring *hashring.Ring, text string) string {
 	sid, err := hashring.ParseSID(text)
 	if err != nil || ring == nil {
@@ -120,7 +120,7 @@ func (c *call) hints() {
 	c.json(http.StatusOK, sumHints(c.a.b.Ring(), c.a.b.Hints(c.ctx, partition)))
 }
 
-// partition is the parameter of that name, -1 when it is not given.
+// partition returns the partition query parameter, or -1 if it is absent.
 func (c *call) partition() (int, *fault) {
 	text, given := c.q.get(paramPartition)
 	if !given {
@@ -136,10 +136,10 @@ func (c *call) partition() (int, *fault) {
 func (c *call) checkPartition(p int) *fault {
 	ring := c.a.b.Ring()
 	if ring == nil || !ring.HasRing() {
-		return refuse(codeStarting, "the cluster has not been made yet")
+		return refuse(codeStarting, "the cluster has not been created yet")
 	}
 	if p < 0 || p >= len(ring.Partitions) {
-		return refuse(codeInvalidArgument, "partition is a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
+		return refuse(codeInvalidArgument, "partition must be a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
 	}
 	return nil
 }

@@ -7,13 +7,11 @@ import (
 	"strings"
 )
 
-// hosts are the names by which requests may reach the node; nil: any.
+// hosts is the set of allowed Host names; nil allows any.
 //
-// A browser that got a page from some name takes this node for the page's own server
-// once the name's owner lets it point here (DNS rebinding): no rule on origins holds
-// the page back then, not even from a node on loopback. Only the Host header still
-// shows the name. Addresses and localhost cannot be made to point elsewhere, and every
-// browser sends a Host.
+// It guards against DNS rebinding. If a web page's owner points its name at this node, the browser treats
+// the node as the page's own origin, even on loopback. Only the Host header, which every browser sends,
+// reveals the name. IP addresses and localhost cannot be rebound, so they are always allowed.
 type hosts map[string]bool
 
 // anyHost in Options.AllowedHosts allows every name.
@@ -33,7 +31,7 @@ func newHosts(allowed []string) hosts {
 	return h
 }
 
-// allow judges a Host header.
+// allow reports whether a Host header is allowed.
 func (h hosts) allow(host string) bool {
 	if h == nil || host == "" || host[0] == '[' {
 		return true
@@ -49,14 +47,14 @@ func (h hosts) allow(host string) bool {
 	return h[name] || strings.HasSuffix(name, ".localhost")
 }
 
-// checkHost refuses a request before anything else is done with it. Probes pass: a load
-// balancer names its targets as it likes, and they tell nothing that needs keeping.
+// checkHost rejects a request with a disallowed Host. Probes are exempt: load balancers use arbitrary
+// names, and probes reveal nothing sensitive.
 func (a *api) checkHost(w http.ResponseWriter, r *http.Request) bool {
 	if a.hosts.allow(r.Host) || r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
 		return true
 	}
 	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(refuse(codePermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed here; --allowed-hosts on the node names those that are", r.Host)))
+	c.fail(refuse(codePermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
 	c.finish()
 	return false
 }

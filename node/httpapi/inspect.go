@@ -10,8 +10,8 @@ import (
 )
 
 type inspectJSON struct {
-	Key         string           `json:"key"`             // with U+FFFD where it is not UTF-8
-	Key64       string           `json:"key64,omitempty"` // then the key itself
+	Key         string           `json:"key"`             // invalid UTF-8 is replaced by U+FFFD
+	Key64       string           `json:"key64,omitempty"` // the exact key, if it is not UTF-8
 	Partition   uint32           `json:"partition"`
 	Epoch       uint64           `json:"epoch"`
 	RingVersion uint64           `json:"ring_version"`
@@ -23,15 +23,15 @@ type inspectReplica struct {
 	SID    string   `json:"sid"`
 	Role   string   `json:"role"`  // owner or fallback
 	State  string   `json:"state"` // present, tombstone, absent, unreachable, suspect, building
-	ETag   string   `json:"etag"`  // empty: it holds nothing
+	ETag   string   `json:"etag"`  // empty if the replica holds nothing
 	Dots   []string `json:"dots"`
-	Size   int      `json:"size"` // bytes, about
+	Size   int      `json:"size"` // approximate bytes
 	HLC    string   `json:"hlc,omitempty"`
-	AgeMS  *int64   `json:"age_ms,omitempty"` // since the newest stamp, by this node's clock
-	InSync bool     `json:"in_sync"`          // with the join of all owners that answered
+	AgeMS  *int64   `json:"age_ms,omitempty"` // since the newest timestamp, by this node's clock
+	InSync bool     `json:"in_sync"`          // equal to the join of all owners that answered
 }
 
-// inspect shows what every owner and hint holder has of a key. It repairs nothing.
+// inspect shows each owner's and hint holder's copy of a key. It does not repair.
 func (c *call) inspect() {
 	req, f := c.data(core.OpInspect)
 	if f != nil {
@@ -39,10 +39,10 @@ func (c *call) inspect() {
 		return
 	}
 	if c.p.noneMatch != "" || c.p.match != "" || c.p.consistency != "" || req.HasAfter {
-		c.fail(refuse(codeInvalidArgument, "inspect asks every replica; it has no conditions and no consistency"))
+		c.fail(refuse(codeInvalidArgument, "inspect queries every replica and does not accept conditions or a consistency level"))
 		return
 	}
-	req.OwnerOnly = false // every node can ask all of them
+	req.OwnerOnly = false // any node can query the replicas
 	rep := c.a.b.Do(c.ctx, req)
 	if f := fromReply(rep); f != nil {
 		c.fail(f)

@@ -14,13 +14,13 @@ import (
 
 func base64Text(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-// decode reads a JSON body into v: one object, no members that v does not have, none twice,
-// at most limit bytes.
+// decode reads a JSON body of at most limit bytes into v. It must be one object without unknown or
+// duplicate members.
 func (c *call) decode(v any, limit int) *fault {
 	return c.decodeBody(v, limit, false)
 }
 
-// decodeMaybe is decode where no body at all is right too.
+// decodeMaybe is like decode but also accepts an empty body.
 func (c *call) decodeMaybe(v any, limit int) *fault {
 	return c.decodeBody(v, limit, true)
 }
@@ -41,20 +41,20 @@ func (c *call) decodeBody(v any, limit int, maybe bool) *fault {
 		return refuse(codeInvalidArgument, "the body is not UTF-8")
 	}
 	if tooManyValues(body) {
-		return refuse(codeInvalidArgument, "the body has more values than any request may have; a batch has at most "+strconv.Itoa(MaxBatch)+" keys or operations")
+		return refuse(codeInvalidArgument, "the body has too many JSON values; a batch has at most "+strconv.Itoa(MaxBatch)+" keys or operations")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return refuse(codeInvalidArgument, "the body is not the JSON of this route: "+jsonError(err))
+		return refuse(codeInvalidArgument, "invalid JSON body: "+jsonError(err))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return refuse(codeInvalidArgument, "the body has something after its JSON value")
+		return refuse(codeInvalidArgument, "the body has trailing data after its JSON value")
 	}
-	// Libraries write the members that a batch's operation lacks as null. Where a missing
-	// member means everything, as in a repair, null must not be taken for one.
+	// Batches allow null, because libraries write it for absent members. Control requests do not: there an
+	// absent member can mean "everything", as in a repair.
 	if why := checkMembers(body, limit > maxControlBody); why != "" {
-		return refuse(codeInvalidArgument, "the body is not the JSON of this route: "+why)
+		return refuse(codeInvalidArgument, "invalid JSON body: "+why)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func tooManyValues(text []byte) bool {
 	return commas > maxValues
 }
 
-// jsonError is a decoder's text without Go's names.
+// jsonError describes a decoding error without Go type names.
 func jsonError(err error) string {
 	var kind *json.UnmarshalTypeError
 	switch {
@@ -92,7 +92,7 @@ func jsonError(err error) string {
 	case errors.As(err, &kind):
 		return "member " + quoteShort(kind.Field) + " cannot be a " + kind.Value
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "it ends too early"
+		return "unexpected end of input"
 	}
 	text := strings.TrimPrefix(err.Error(), "json: ")
 	if len(text) > 120 {
@@ -101,11 +101,11 @@ func jsonError(err error) string {
 	return strings.ToValidUTF8(text, "?")
 }
 
-// checkJSONType takes JSON, nothing, and what curl -d and simple libraries send
-// when nobody told them: forms cannot be meant here.
+// checkJSONType accepts JSON, no Content-Type, and the form type that curl -d and simple libraries send by
+// default.
 func checkJSONType(h headers) *fault {
 	if v := h.Values(hdrContentCoding); len(v) > 0 && !(len(v) == 1 && v[0] == "identity") {
-		return refuse(codeUnsupportedMedia, "Content-Encoding is not taken")
+		return refuse(codeUnsupportedMedia, "Content-Encoding is not supported")
 	}
 	v, given, f := one(h, hdrContentType)
 	if f != nil || !given || v == "" {
@@ -122,7 +122,7 @@ func checkJSONType(h headers) *fault {
 func jsonKey(text *string, text64 string) ([]byte, *fault) {
 	switch {
 	case text != nil && text64 != "":
-		return nil, refuse(codeInvalidArgument, "key and key64 are both given")
+		return nil, refuse(codeInvalidArgument, "key and key64 are mutually exclusive")
 	case text64 != "":
 		key, ok := base64Bytes(text64)
 		if !ok {
@@ -132,10 +132,9 @@ func jsonKey(text *string, text64 string) ([]byte, *fault) {
 	case text == nil:
 		return nil, refuse(codeInvalidArgument, "key or key64 is missing")
 	}
-	// The decoder puts U+FFFD where an escape is half a surrogate pair: it would be
-	// another key.
+	// The decoder replaces an unpaired surrogate with U+FFFD, which would change the key.
 	if strings.ContainsRune(*text, utf8.RuneError) {
-		return nil, refuse(codeInvalidArgument, "the key is not well-formed text; send it as key64")
+		return nil, refuse(codeInvalidArgument, "the key is not valid Unicode; send it as key64")
 	}
 	return []byte(*text), checkKey([]byte(*text))
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// data parses a request for one key. The core request is allocated for each: the
-// core may keep it beyond the reply.
+// data parses a single-key request. The core request is not pooled, because the core may keep it after
+// replying.
 func (c *call) data(kind core.Op) (*core.Request, *fault) {
 	req := &core.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
 	bucket, key, named := c.address()
@@ -36,12 +36,12 @@ func (c *call) data(kind core.Op) (*core.Request, *fault) {
 	if f != nil {
 		return nil, f
 	}
-	req.Bucket = b.Name // the request's own text need not live as long as the core's
+	req.Bucket = b.Name // do not keep the request head alive
 	return req, c.queued(req)
 }
 
-// address gives bucket and key as they stand in the path, with their escapes; named
-// is false on routes of the default bucket.
+// address returns the bucket and key from the path, still escaped. named is false on the default bucket's
+// routes.
 func (c *call) address() (bucket, key string, named bool) {
 	if c.x != nil {
 		bucket, key, named, _ = splitPath(c.x.Path())
@@ -90,7 +90,7 @@ func (c *call) put() {
 func (c *call) del() {
 	req, f := c.data(core.OpDelete)
 	if f == nil && c.length != 0 {
-		f = refuse(codeInvalidArgument, "a DELETE has no body")
+		f = refuse(codeInvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -100,7 +100,7 @@ func (c *call) del() {
 	c.showWrite(req, c.a.b.Do(c.ctx, req))
 }
 
-// bindID makes an id that came from an Idempotency-Key depend on what is written too.
+// bindID applies api.BindID if the request has an Idempotency-Key.
 func (c *call) bindID(req *core.Request) {
 	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
 		rules.BindID(req, key[0])

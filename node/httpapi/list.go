@@ -17,39 +17,39 @@ import (
 
 const (
 	defaultListLimit = 100
-	// valuesPage is how many rows with values are asked for at a time. Each request reads
-	// every partition, so there should be few; the core ends a page of large values early.
+	// valuesPage is how many rows with values are requested at a time. Each request reads every partition,
+	// so pages should be large; the core shortens a page of large values.
 	valuesPage = 128
-	// valuesBytes ends a JSON page with values early, with a cursor to go on.
+	// valuesBytes is the size at which a JSON page with values ends early, with a cursor.
 	valuesBytes = 4 << 20
 )
 
 // listRow is one key of a listing.
 type listRow struct {
-	Key         *string       `json:"key,omitempty"`   // where it is UTF-8
-	Key64       string        `json:"key64,omitempty"` // base64url, else
+	Key         *string       `json:"key,omitempty"`   // if it is UTF-8
+	Key64       string        `json:"key64,omitempty"` // otherwise, as base64url
 	ETag        string        `json:"etag"`
-	HLC         string        `json:"hlc,omitempty"`      // not of a strong bucket
+	HLC         string        `json:"hlc,omitempty"`      // eventual buckets only
 	Siblings    int           `json:"siblings,omitempty"` // when above 1
 	ContentType string        `json:"content_type,omitempty"`
-	Value       []byte        `json:"value,omitzero"`   // of the only sibling
+	Value       []byte        `json:"value,omitzero"`   // when there is one
 	Values      []siblingJSON `json:"values,omitempty"` // when there are several
-	// Context goes with what is shown of an eventual bucket: a write with it replaces just that.
+	// Context covers the values shown, so a write with it replaces only those. Eventual buckets only.
 	Context string `json:"context,omitempty"`
 }
 
 // listPage is the JSON form of a page.
 type listPage struct {
 	Keys []listRow `json:"keys"`
-	// Cursor goes on after this page; absent at the end.
+	// Cursor continues after this page. It is absent on the last page.
 	Cursor string `json:"cursor,omitempty"`
 	// Complete is false when some partition could not be read.
 	Complete bool `json:"complete"`
-	// R labels the read: one replica of each partition was asked.
+	// R is always 1: one replica of each partition was read.
 	R int `json:"r"`
 }
 
-// listEnd is the last line of a stream: a stream without it was cut.
+// listEnd is the last line of a stream. A stream without it was truncated.
 type listEnd struct {
 	End      bool     `json:"end"`
 	Complete bool     `json:"complete"`
@@ -100,8 +100,8 @@ func (c *call) list() {
 	c.json(http.StatusOK, page)
 }
 
-// label says what a listing of a strong bucket shows: what one replica of each
-// partition has applied.
+// label marks the listing of a strong bucket as stale: it shows what one replica of each partition has
+// applied.
 func (l *lister) label() {
 	if l.bucket.Mode == hashring.Strong {
 		l.c.w.Header()[hdrConsistency] = []string{rules.LevelName(core.LevelStale)}
@@ -133,17 +133,17 @@ func (c *call) newLister() (l *lister, stream bool, f *fault) {
 	return l, stream, l.parse(stream)
 }
 
-// oneReplicaOnly refuses what a listing cannot promise.
+// oneReplicaOnly rejects consistency guarantees that a listing cannot give.
 func oneReplicaOnly(h headers, mode hashring.Mode) *fault {
 	word := "one"
 	if mode == hashring.Strong {
 		word = "stale"
 	}
 	if v := h.Values(hdrConsistency); len(v) > 0 && !(len(v) == 1 && v[0] == word) {
-		return refuse(codeInvalidArgument, "a list reads one replica of each partition; consistency is "+word)
+		return refuse(codeInvalidArgument, "a list reads one replica of each partition; consistency must be "+word)
 	}
 	if len(h.Values(hdrReadAfter)) > 0 {
-		return refuse(codeInvalidArgument, hdrReadAfter+" speaks of one key and cannot hold for a list")
+		return refuse(codeInvalidArgument, hdrReadAfter+" applies to one key, not to a list")
 	}
 	return nil
 }
@@ -153,14 +153,14 @@ func (l *lister) parse(stream bool) (f *fault) {
 	if v, given := q.get(paramLimit); given {
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 || !stream && n > core.MaxListLimit {
-			return refuse(codeInvalidArgument, "limit is a number from 1 to "+strconv.Itoa(core.MaxListLimit))
+			return refuse(codeInvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(core.MaxListLimit))
 		}
 		l.left = n
 	}
 	prefix, _ := q.get(paramPrefix)
 	start, hasStart := q.get(paramStart)
 	if len(prefix) > core.MaxKey || len(start) > core.MaxKey {
-		return refuse(codeKeyTooLong, "prefix and start have at most "+strconv.Itoa(core.MaxKey)+" bytes")
+		return refuse(codeKeyTooLong, "prefix and start must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
 	}
 	l.req.List.Prefix = []byte(prefix)
 	if hasStart {
@@ -175,7 +175,7 @@ func (l *lister) parse(stream bool) (f *fault) {
 	return f
 }
 
-// page asks the core for the next rows and moves on.
+// page fetches the next rows from the core and advances the cursor.
 func (l *lister) page() ([]listRow, *fault) {
 	want := core.MaxListLimit
 	if l.req.List.Values {
@@ -184,7 +184,7 @@ func (l *lister) page() ([]listRow, *fault) {
 	if l.left >= 0 {
 		want = min(want, l.left)
 	}
-	req := l.req // a fresh one for each page: the core keeps what it is given
+	req := l.req // copy it: the core keeps the request
 	req.ID = randomID()
 	req.List.Limit = want
 	rep := l.c.a.b.Do(l.c.ctx, &req)
@@ -192,7 +192,7 @@ func (l *lister) page() ([]listRow, *fault) {
 		return nil, f
 	}
 	if rep.List == nil {
-		return nil, refuse(codeInternal, "the listing came back without a page")
+		return nil, refuse(codeInternal, "the listing returned no page")
 	}
 	l.complete = l.complete && rep.List.Complete
 	l.next = rep.List.Next
@@ -217,7 +217,7 @@ func (l *lister) page() ([]listRow, *fault) {
 	return rows, nil
 }
 
-// row shows one key; live is false when nothing of it is left to show.
+// row converts one key. show is false if it has no live value.
 func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f *fault) {
 	if l.bucket.Mode == hashring.Strong {
 		return l.strongRow(from)
@@ -237,7 +237,7 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 	}
 	for _, s := range seen {
 		if checksum(s.Value) != s.Sum {
-			return row, false, refuse(codeInternal, "a value of the page fails its checksum and is not shown")
+			return row, false, refuse(codeInternal, "a value on this page failed its checksum and was not returned")
 		}
 	}
 	row.Context = l.context(from)
@@ -257,7 +257,7 @@ func (l *lister) context(row *core.ListRow) string {
 	return seen.Token()
 }
 
-// strongRow shows one key of a strong bucket, as a replica has applied it.
+// strongRow is row for a strong bucket.
 func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *fault) {
 	v := from.Strong
 	if !v.Live() {
@@ -269,7 +269,7 @@ func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *fault
 		return row, true, nil
 	}
 	if !rules.Whole(v) {
-		return row, false, refuse(codeInternal, "a value of the page fails its checksum and is not shown")
+		return row, false, refuse(codeInternal, "a value on this page failed its checksum and was not returned")
 	}
 	if row.Value = v.Data; row.Value == nil {
 		row.Value = []byte{}
@@ -285,8 +285,8 @@ func (r *listRow) size() int {
 	return n
 }
 
-// keyJSON gives a key as text where it is UTF-8, else as base64url: JSON would
-// change other bytes without a word.
+// keyJSON returns a key as text if it is UTF-8, and as base64url otherwise. JSON encoding would silently
+// alter invalid bytes.
 func keyJSON(key []byte) (text *string, base64 string) {
 	if utf8.Valid(key) {
 		s := string(key)
@@ -295,8 +295,8 @@ func keyJSON(key []byte) (text *string, base64 string) {
 	return nil, base64Text(key)
 }
 
-// stream writes NDJSON to the end of the bucket. The status is out before the end
-// is known, so the last line says how it went.
+// stream writes the rest of the bucket as NDJSON. The status is sent before the result is known, so the
+// last line reports it.
 func (l *lister) stream() {
 	c := l.c
 	rows, f := l.page()
@@ -327,7 +327,7 @@ func (l *lister) stream() {
 	c.deliver(0, func() { _ = enc.Encode(end) })
 }
 
-// deliver writes a page of a stream; false when the client is gone.
+// deliver writes one page of a stream. It returns false if the client is gone.
 func (l *lister) deliver(enc *json.Encoder, rows []listRow) (ok bool) {
 	held := 0
 	for i := range rows {
@@ -338,14 +338,14 @@ func (l *lister) deliver(enc *json.Encoder, rows []listRow) (ok bool) {
 			if enc.Encode(&rows[i]) != nil {
 				return
 			}
-			rows[i] = listRow{} // lets go of the value
+			rows[i] = listRow{} // release the value
 		}
 		ok = http.NewResponseController(l.c.w).Flush() == nil
 	})
 	return ok
 }
 
-// accepts tells whether the client asked for a media type by name.
+// accepts reports whether the Accept header explicitly lists a media type.
 func accepts(h headers, kind string) bool {
 	for _, line := range h.Values(hdrAccept) {
 		for item := range strings.SplitSeq(line, ",") {

@@ -9,17 +9,16 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// What was really lost (D2, T5): how it is shown, and the operator's way out for eventual
-// buckets; recover.go has that of strong ones.
+// This file reports possible data loss (D2, T5) and implements forced recovery of eventual buckets. See
+// recover.go for strong buckets.
 
-// PossibleLoss names the partitions in which an operator has given something up. It is
-// shown for ever.
+// PossibleLoss lists the partitions in which an operator has accepted data loss. Entries are permanent.
 type PossibleLoss struct {
 	Eventual []int `json:"eventual"` // repair force-full
 	Strong   []int `json:"strong"`   // ring recover
 }
 
-// PossibleLossOf reads the ring; nil: nothing was ever given up. Pure.
+// PossibleLossOf returns the losses recorded in the ring, or nil if there are none.
 func PossibleLossOf(r *hashring.Ring) *PossibleLoss {
 	if r == nil {
 		return nil
@@ -40,38 +39,38 @@ func PossibleLossOf(r *hashring.Ring) *PossibleLoss {
 	return l
 }
 
-// forceJSON is the answer to a request for the last resort, carried out or only planned.
+// forceJSON is the response to force_full, whether applied or only planned.
 type forceJSON struct {
 	Applied     bool          `json:"applied"`
 	RingVersion uint64        `json:"ring_version"`
 	Partitions  []forcedJSON  `json:"partitions"`
-	Refused     []refusedJSON `json:"refused"` // of those that were named
+	Refused     []refusedJSON `json:"refused"` // only partitions that the request named
 }
 
-// refusedJSON is a partition that was named and needs no such thing, or cannot have it.
+// refusedJSON is a partition that does not need recovery or cannot be recovered.
 type refusedJSON struct {
 	Partition int    `json:"partition"`
 	Reason    string `json:"reason"`
 }
 
-// forcedJSON is a partition without a full owner that answers.
+// forcedJSON is a partition with no reachable full owner.
 type forcedJSON struct {
 	Partition int         `json:"partition"`
 	Epoch     uint64      `json:"epoch"`
-	N         int         `json:"n"` // of its first n owners none is full that answers
+	N         int         `json:"n"` // none of its first n owners is both full and reachable
 	GivesUp   []ownerJSON `json:"gives_up"`
-	Full      []string    `json:"full"` // nodes that become full; none: the first new store begins empty
+	Full      []string    `json:"full"` // nodes that become full; if none, the first new store starts empty
 }
 
-// ownerJSON is an owner as it stands.
+// ownerJSON is the current state of an owner.
 type ownerJSON struct {
 	Node    string `json:"node"`
-	State   string `json:"state"`   // as the Raft group has it; building: it never was full
-	Answers bool   `json:"answers"` // gossip holds it for alive, or it has just answered
+	State   string `json:"state"`   // from the ring state; "building" if it was never full
+	Answers bool   `json:"answers"` // alive according to gossip, or it has just answered
 }
 
-// forceFull plans, or carries out, what brings partitions back whose last full owner is
-// lost. A plan that has become outdated is refused whole, by the epochs it names.
+// forceFull plans or applies the recovery of partitions that have lost their last full owner. The command
+// carries epochs, so an outdated plan is refused as a whole.
 func (c *call) forceFull(named []int, apply bool) {
 	c.a.b.RefreshRing(c.ctx)
 	r := c.a.b.Ring()
@@ -80,7 +79,7 @@ func (c *call) forceFull(named []int, apply bool) {
 		return
 	}
 	if lost, err := c.a.b.Refound(c.ctx, false); err == nil && lost != nil && lost.Refused == "" {
-		c.fail(refuse(codeConflict, "the Raft group has lost its majority: `quorate ring recover` comes first"))
+		c.fail(refuse(codeConflict, "the Raft group has lost its majority: run `quorate ring recover` first"))
 		return
 	}
 	answers := c.a.b.Alive
@@ -100,7 +99,7 @@ func (c *call) forceFull(named []int, apply bool) {
 	}
 	for _, p := range named {
 		if !slices.ContainsFunc(places, func(pl hashring.ForcePlace) bool { return int(pl.Partition) == p }) {
-			out.Refused = append(out.Refused, refusedJSON{p, "a full owner of it answers, or nothing is left to be given up and it waits for new stores"})
+			out.Refused = append(out.Refused, refusedJSON{p, "it has a reachable full owner, or it has no owner left to give up and is waiting for new stores"})
 		}
 	}
 	if apply && len(out.Refused) > 0 {
@@ -118,7 +117,7 @@ func (c *call) forceFull(named []int, apply bool) {
 	c.json(http.StatusOK, out)
 }
 
-// force commits the places, a command at a time.
+// force commits the places, in several commands if necessary.
 func (c *call) force(places []hashring.ForcePlace) error {
 	for some := range slices.Chunk(places, hashring.MaxForced) {
 		if _, err := c.propose(hashring.Command{Kind: hashring.KindForce, Force: &hashring.Force{Places: some}}); err != nil {
@@ -128,16 +127,16 @@ func (c *call) force(places []hashring.ForcePlace) error {
 	return nil
 }
 
-// lossFault says what has kept a last resort from being carried out.
+// lossFault converts the error of a forced recovery to a fault.
 func lossFault(err error) *fault {
 	f := proposeFault(err)
-	if f.code == codeInvalidArgument { // the ring has moved on from what was planned
+	if f.code == codeInvalidArgument { // the ring has changed since the plan was made
 		f.code = codeConflict
 	}
 	return f
 }
 
-// checkPartitions refuses numbers of partitions that there are not.
+// checkPartitions rejects partition numbers that are out of range.
 func (c *call) checkPartitions(named []int) *fault {
 	f := c.checkPartition(0)
 	for _, p := range named {

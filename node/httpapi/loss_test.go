@@ -46,7 +46,7 @@ func TestRecoverPlans(t *testing.T) {
 	r.want(409, "conflict", "POST", path, `{"partitions":[2],"apply":true}`)
 
 	r.b.dead[testSID(1)], r.b.dead[testSID(2)] = true, true
-	if d := plan(``); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "no member answers") {
+	if d := plan(``); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "no reachable member") {
 		t.Errorf("%+v", d)
 	}
 	r.b.logs = []NodeLogs{logsOf(3, 2, StrongLog{Epoch: 5, Index: 9, Commit: 8, Full: true}), {SID: testSID(4)}}

@@ -6,17 +6,16 @@ import (
 	"slices"
 )
 
-// members walks a valid JSON text for what decoders take in different ways, so that a
-// request never does something other than what its sender meant: a value that is no object,
-// a null among the values of a list, and a member that is named twice.
+// members scans valid JSON for constructs that decoders interpret differently: a top-level value that is
+// not an object, null in a list, and duplicate members. Rejecting them keeps a request from being misread.
 type members struct {
 	text  []byte
 	at    int
-	nulls bool // a member may be null, which is the same as none
+	nulls bool // allow null members, which count as absent
 	fault string
 }
 
-// checkMembers gives the first such fault, for the client; "" if there is none.
+// checkMembers describes the first such construct, or returns "" if there is none.
 func checkMembers(text []byte, nulls bool) string {
 	m := members{text: text, nulls: nulls}
 	if m.next() != '{' {
@@ -26,7 +25,7 @@ func checkMembers(text []byte, nulls bool) string {
 	return m.fault
 }
 
-// next is the first byte of the next token.
+// next returns the first byte of the next token.
 func (m *members) next() byte {
 	for m.at < len(m.text) {
 		if c := m.text[m.at]; c != ' ' && c != '\t' && c != '\r' && c != '\n' && c != ',' && c != ':' {
@@ -45,7 +44,7 @@ func (m *members) value() {
 		m.at++
 		for m.fault == "" && m.next() != ']' {
 			if m.next() == 'n' {
-				m.fault = "a list has null among its values"
+				m.fault = "a list contains null"
 				return
 			}
 			m.value()
@@ -66,8 +65,8 @@ func (m *members) object() {
 	for m.fault == "" && m.next() != '}' {
 		name := m.name()
 		switch {
-		case slices.ContainsFunc(names, func(n []byte) bool { return bytes.EqualFold(n, name) }): // the decoder takes them so
-			m.fault = "member " + quoteShort(string(name)) + " is there twice"
+		case slices.ContainsFunc(names, func(n []byte) bool { return bytes.EqualFold(n, name) }): // encoding/json ignores case
+			m.fault = "member " + quoteShort(string(name)) + " appears more than once"
 		case !m.nulls && m.next() == 'n':
 			m.fault = "member " + quoteShort(string(name)) + " is null; leave it out"
 		default:
@@ -78,20 +77,20 @@ func (m *members) object() {
 	m.at++
 }
 
-// name passes the name of a member and gives it without quotes and escapes.
+// name consumes a member name and returns it unquoted.
 func (m *members) name() []byte {
 	text := m.str()
 	if bytes.IndexByte(text, '\\') < 0 {
 		return text[1 : len(text)-1]
 	}
 	var name string
-	if err := json.Unmarshal(text, &name); err != nil { // the text is valid: it cannot fail
+	if err := json.Unmarshal(text, &name); err != nil { // cannot happen: the text is valid
 		m.fault = err.Error()
 	}
 	return []byte(name)
 }
 
-// str passes a string and gives it with its quotes.
+// str consumes a string and returns it with its quotes.
 func (m *members) str() []byte {
 	from := m.at
 	for m.at++; ; m.at++ {

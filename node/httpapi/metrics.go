@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// op is an operation as metrics know it: a closed set, so that labels are bounded.
+// op is the operation label of the metrics. The set is closed to bound their cardinality.
 type op uint8
 
 const (
@@ -65,21 +65,21 @@ type metrics struct {
 	latencies [opCount]prometheus.Observer
 }
 
-// Buckets of the latency histograms, in seconds: the budgets are tens of
-// microseconds, the longest deadline is a minute.
+// Buckets of the latency histograms, in seconds: from the targets of tens of microseconds to the longest
+// deadline.
 var latencyBuckets = []float64{50e-6, 100e-6, 200e-6, 400e-6, 800e-6, 1.6e-3, 3e-3, 6e-3, 12e-3, 25e-3, 50e-3, 0.1, 0.25, 0.5, 1, 2, 10, 60}
 
-// Buckets of the size histograms, in bytes, to the hard cap of a value.
+// Buckets of the size histograms, in bytes, up to the hard cap of a value.
 var sizeBuckets = []float64{0, 64, 256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20}
 
 func newMetrics(inFlight func() int64, reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quorate_http_requests_total",
-			Help: "Requests answered, by operation, code of the error table and bucket mode."}, []string{"op", "code", "mode"}),
+			Help: "Requests answered, by operation, result code and bucket mode."}, []string{"op", "code", "mode"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "quorate_http_request_seconds",
-			Help: "Time from the parsed headers to the answer, by operation.", Buckets: latencyBuckets}, []string{"op"}),
+			Help: "Time from parsing the headers to sending the response, by operation.", Buckets: latencyBuckets}, []string{"op"}),
 		shed: prometheus.NewCounter(prometheus.CounterOpts{Name: "quorate_http_shed_total",
-			Help: "Requests refused because the node was at its limit."}),
+			Help: "Requests refused because the node was overloaded."}),
 		bytesIn: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_http_value_in_bytes",
 			Help: "Sizes of values written.", Buckets: sizeBuckets}),
 		bytesOut: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_http_value_out_bytes",

@@ -56,7 +56,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 	}
 	r.want(404, "not_found", "POST", "/v1/nodes/n1:stop", "")
 	r.want(409, "conflict", "POST", "/v1/nodes/n1:undrain", "")
-	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it: drain it first") {
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions depend on it: drain it first") {
 		t.Errorf("%s", a.body)
 	}
 	if n := NodesFromRing(r.b.ring, func(sid hashring.SID) Sight { return Sight{Alive: sid != testSID(4)} })[3]; n.State != NodeDown || !strings.Contains(n.Note, "quorate node remove n4") {
@@ -67,7 +67,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	r.want(202, "", "POST", "/v1/nodes/n1:drain", "{}") // again
-	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it: wait until it is drained") {
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions depend on it: wait until it is drained") {
 		t.Errorf("%s", a.body)
 	}
 	version := r.b.ring.Version
@@ -89,7 +89,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	r.want(404, "not_found", "POST", "/v1/nodes/n1:undrain", "")
-	if a := r.want(404, "not_found", "GET", "/v1/operations/drain-n1", ""); !strings.Contains(a.problem(t).Detail, "does not drain, or not any more") {
+	if a := r.want(404, "not_found", "GET", "/v1/operations/drain-n1", ""); !strings.Contains(a.problem(t).Detail, "is not draining; a drain ends") {
 		t.Errorf("who waits for a drain that is taken back is told: %s", a.body)
 	}
 }
@@ -102,10 +102,10 @@ func TestRemoveALostNode(t *testing.T) {
 	s.Partitions = slices.Clone(s.Partitions)
 	s.Partitions[2].Strong = strongRing(t).Partitions[2].Strong // a partition that needs it twice counts once
 	r.b.ring = hashring.NewRing(&s)
-	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions count on it") {
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions depend on it") {
 		t.Errorf("%s", a.body)
 	}
-	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); !strings.Contains(o.Note, "1 nodes with data do not serve") {
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); !strings.Contains(o.Note, "1 nodes with data are not serving") {
 		t.Errorf("nothing moves, and it does not say why: %+v", o)
 	}
 	r.want(200, "", "POST", "/v1/nodes/n2:decommission", `{"accept_loss":true}`)
@@ -179,7 +179,7 @@ func TestStepsThatWereCarriedOut(t *testing.T) {
 	plan := decodeInto[planJSON](t, r.want(200, "", "POST", "/v1/cluster/plans", `{"drain":["n1"]}`))
 	r.b.taken = 1
 	p := r.want(409, "conflict", "POST", "/v1/cluster/plans/"+plan.ID+":apply", "", fmt.Sprint("If-Match: ", plan.RingVersion)).problem(t)
-	if p.Outcome != "unknown" || !strings.Contains(p.Detail, "a part of it was carried out") {
+	if p.Outcome != "unknown" || !strings.Contains(p.Detail, "the request was partly applied") {
 		t.Errorf("n1 drains: %+v", p)
 	}
 }

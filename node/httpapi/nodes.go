@@ -14,15 +14,15 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// nodeBody is what POST /v1/nodes/{name}:{action} takes.
+// nodeBody is the body of POST /v1/nodes/{name}:{action}.
 type nodeBody struct {
-	// FewerZones: a drain may leave partitions in fewer zones.
+	// FewerZones allows a drain to leave partitions in fewer zones.
 	FewerZones bool `json:"fewer_zones"`
-	// AcceptLoss: a lost node is removed though it may hold what nobody else has.
+	// AcceptLoss allows removing a lost node that may hold the only copy of some data.
 	AcceptLoss bool `json:"accept_loss"`
 }
 
-// nodeChanged is the answer: how the node stands in the ring, and what goes on now.
+// nodeChanged is the response: the node's state in the ring and the operation in progress.
 type nodeChanged struct {
 	Node      string `json:"node"`
 	SID       string `json:"sid"`
@@ -31,7 +31,7 @@ type nodeChanged struct {
 	Operation string `json:"operation,omitempty"`
 }
 
-// idAction splits "id:action", the last colon counts.
+// idAction splits "id:action" at the last colon.
 func idAction(r *http.Request) (id, action string) {
 	text := mux.Vars(r)["id"]
 	if plain, err := url.PathUnescape(text); err == nil {
@@ -43,7 +43,7 @@ func idAction(r *http.Request) (id, action string) {
 	return text, ""
 }
 
-// changeNode drains a node, takes that back, or removes the node.
+// changeNode drains, undrains or removes a node.
 func (c *call) changeNode() {
 	name, action := idAction(c.r)
 	var body nodeBody
@@ -68,7 +68,7 @@ func (c *call) changeNode() {
 	case "decommission":
 		f = c.remove(st, body.AcceptLoss)
 	default:
-		f = refuse(codeNotFound, "no such action; nodes have :drain, :undrain and :decommission")
+		f = refuse(codeNotFound, "no such action; nodes support :drain, :undrain and :decommission")
 	}
 	if f != nil {
 		c.fail(f)
@@ -86,14 +86,14 @@ func (c *call) changeNode() {
 	c.json(status, out)
 }
 
-// checkMoves refuses what needs moves while some node does not know them.
+// checkMoves checks that every node supports moves.
 func (c *call) checkMoves() *fault {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return refuse(codeStarting, "the cluster has not been made yet")
+		return refuse(codeStarting, "the cluster has not been created yet")
 	}
 	if r.Feature < hashring.FeatureMoves {
-		return refuse(codeNotSupported, fmt.Sprintf("replicas move once every node is of a version that can move them: the cluster is at feature level %d of %d", r.Feature, hashring.FeatureMoves))
+		return refuse(codeNotSupported, fmt.Sprintf("moving replicas needs every node to be upgraded first: the cluster is at feature level %d and needs %d", r.Feature, hashring.FeatureMoves))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func findNode(r *hashring.Ring, name string) (*hashring.Store, *fault) {
 	return nil, refuse(codeNotFound, fmt.Sprintf("no node %s in the ring; it has %d: %s", quoteShort(name), len(names), text))
 }
 
-// withDraining is s as if those nodes drained.
+// withDraining returns a copy of s in which the given stores are draining.
 func withDraining(s *hashring.State, sids ...hashring.SID) *hashring.State {
 	next := *s
 	next.Stores = slices.Clone(next.Stores)
@@ -141,10 +141,10 @@ func (c *call) drain(st *hashring.Store, fewerZones bool) *fault {
 	return c.setStore(st, hashring.StoreDraining)
 }
 
-// secondDrain is the objection if draining these stores would make two drains at once.
+// secondDrain returns an objection if draining these stores would run two drains at once.
 func secondDrain(s *hashring.State, stores ...*hashring.Store) string {
 	if len(stores) > 1 {
-		return fmt.Sprintf("it drains %d nodes, and nodes drain one at a time", len(stores))
+		return fmt.Sprintf("it drains %d nodes, but nodes must drain one at a time", len(stores))
 	}
 	if len(stores) == 1 && stores[0].State != hashring.StoreDraining {
 		if why := s.OtherDrain(stores[0].SID); why != nil {
@@ -156,12 +156,12 @@ func secondDrain(s *hashring.State, stores ...*hashring.Store) string {
 
 func (c *call) undrain(st *hashring.Store) *fault {
 	if st.State != hashring.StoreDraining {
-		return refuse(codeConflict, "node "+st.Node+" is not draining, it is "+string(st.State))
+		return refuse(codeConflict, "node "+st.Node+" is not draining; it is "+string(st.State))
 	}
 	return c.setStore(st, hashring.StoreUp)
 }
 
-// remove retires a store that holds nothing any more, or one that is lost.
+// remove retires a store that is drained or lost.
 func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 	h := c.a.b.Ring().Holding(st.SID)
 	if !h.Drained() {
@@ -170,11 +170,11 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 			if st.State == hashring.StoreDraining {
 				what = "wait until it is drained"
 			}
-			return refuse(codeConflict, fmt.Sprintf("node %s runs, or did seconds ago, and %d partitions count on it: %s", st.Node, h.Counted, what))
+			return refuse(codeConflict, fmt.Sprintf("node %s is running, or was seconds ago, and %d partitions depend on it: %s", st.Node, h.Counted, what))
 		}
 		if !acceptLoss {
-			return refuse(codeConflict, fmt.Sprintf("node %s does not answer and was not drained: %d partitions count on it, and %d that others have rebuilt wait for what it may hold. "+
-				"Acknowledged writes that only it has would be lost, and hints that it keeps for others; accept that with accept_loss (node remove --yes)", st.Node, h.Counted, h.Absent))
+			return refuse(codeConflict, fmt.Sprintf("node %s does not answer and was not drained: %d partitions depend on it, and %d that were rebuilt elsewhere are waiting for its data. "+
+				"Acknowledged writes and hints that only it holds would be lost; accept that with accept_loss (node remove --yes)", st.Node, h.Counted, h.Absent))
 		}
 	}
 	if !acceptLoss {
@@ -192,7 +192,7 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *fault {
 	return c.setStore(st, hashring.StoreRetired)
 }
 
-// hintsAt is how many hints a store says that it keeps for others.
+// hintsAt returns the number of hints that a store reports holding.
 func hintsAt(nodes []NodeStatus, sid hashring.SID) uint64 {
 	for i := range nodes {
 		if nodes[i].SID == sid.String() {
@@ -202,15 +202,14 @@ func hintsAt(nodes []NodeStatus, sid hashring.SID) uint64 {
 	return 0
 }
 
-// setStore has the ring take over a store's state; that it has it already is as good.
+// setStore commits a store's new state. It succeeds if the store is already in that state.
 func (c *call) setStore(st *hashring.Store, state hashring.StoreState) *fault {
 	alone := state == hashring.StoreDraining && c.a.b.Ring().Feature >= hashring.FeatureLog // two operators may race
 	_, err := c.propose(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state, Boot: st.Boot, Alone: alone}})
 	return movesFault(err)
 }
 
-// movesFault is proposeFault for what operators ask of nodes and moves: what the ring refuses
-// stands against its present state.
+// movesFault is proposeFault for node and move commands. A refusal by the ring becomes a conflict.
 func movesFault(err error) *fault {
 	var refusal *hashring.Refusal
 	switch {
@@ -223,7 +222,7 @@ func movesFault(err error) *fault {
 	return proposeFault(err)
 }
 
-// clusterNodes are the nodes with what they say of themselves.
+// clusterNodes returns the status of all nodes, including their own reports.
 func (c *call) clusterNodes() []NodeStatus {
 	if nodes := c.a.b.Cluster(c.ctx).Nodes; nodes != nil {
 		return nodes

@@ -3,50 +3,47 @@ info:
   title: quorate
   version: "1"
   description: |
-    A distributed key-value store. Any node takes any request and forwards by itself; data requests are never
-    answered with a redirect.
+    A distributed key-value store. Any node accepts any request and forwards it if necessary. Data requests are never redirected.
 
-    `/v1` changes by addition only. Values are raw bytes and keep their Content-Type; JSON is for control and lists.
+    Changes to `/v1` are additive only. Values are raw bytes and keep their Content-Type; control requests and lists use JSON.
 
-    **Keys** are 1 to 1,024 bytes, any bytes: everything after `/{bucket}/`, percent-encoded once. Slashes need no
-    escape, and paths are not cleaned: `a//b` and `..` are keys (curl needs `--path-as-is`, browsers collapse dots).
-    Where a client cannot send a key, it leaves the path's key out and gives `?key64=` (base64url); the slash before
-    the missing key may be left out too.
+    **Keys** are 1 to 1,024 arbitrary bytes: everything after `/{bucket}/`, percent-encoded once. Slashes need no escaping and
+    paths are not cleaned, so `a//b` and `..` are keys (curl needs `--path-as-is`; browsers collapse dots). A client that cannot
+    put a key in the path sends it as `?key64=` (base64url) instead; the trailing slash is then optional.
 
-    **Choosing.** Query parameter beats header beats bucket default. A query parameter that the route does not have
-    is refused (`unknown_parameter`), as is one that stands twice.
+    **Precedence.** A query parameter overrides a header, which overrides the bucket's default. Unknown query parameters
+    (`unknown_parameter`) and repeated ones are rejected.
 
-    **Bodies.** JSON bodies are `application/json`; no Content-Type, and the form type that `curl -d` sends of itself,
-    are taken as JSON too. Members that a route does not have are refused. Writes that a browser sends from a page of
-    another origin are 403.
+    **Bodies.** JSON bodies are `application/json`. A missing Content-Type and the form type that `curl -d` sends by default are
+    also treated as JSON. Unknown members are rejected. Cross-origin writes from a browser return 403.
 
-    **Hosts.** A node on loopback, and any node with `--allowed-hosts`, refuses (403) requests whose Host is neither an IP
-    address nor localhost nor a name that was allowed; `/livez` and `/readyz` answer all. No web page reaches it by a name
-    that is made to point at it.
+    **Hosts.** To prevent DNS rebinding, a node on loopback or with `--allowed-hosts` returns 403 unless the Host is an IP
+    address, localhost or an allowed name. `/livez` and `/readyz` are exempt.
 
-    **Receipts.** `Quorate-Receipt` says what really happened: `n` owners the key has, `need` asked for, `acks`
-    distinct stores that counted, of which `owners` and `fallbacks` (stand-ins that hold a hint), and `synced`, stores
-    that had fsynced before they acknowledged. In a strong bucket `n` are the members of the partition and `need` is a
-    majority of them.
+    **Receipts.** `Quorate-Receipt` reports how a request was served: `n` is the number of owners, `need` the required
+    acknowledgements, and `acks` the distinct stores that counted. Those are split into `owners` and `fallbacks` (other stores
+    that hold a hint). `synced` counts the stores that fsynced before acknowledging. In a strong bucket, `n` is the number of
+    partition members and `need` is a majority of them.
 
-    **Strong buckets** (`mode: strong`) are linearizable per key. Writes go through the partition's one primary and are
-    acknowledged once a majority has synced them. The ETag is the version, `"incarnation.epoch.index"`: it grows with
-    every write of the partition and is never used twice, so it serves as a fencing token. `If-Match` (an ETag, several,
-    or `*`: the key holds something) and `If-None-Match: *` (it holds nothing) compare and set; what does not hold is 412
-    with the current ETag, if there is one. Weak ETags match nothing; both headers at once are 400. A retry with the same
-    `Idempotency-Key` acts once and gets the first answer, within ten minutes of its stamp. Reads say
-    `consistency`: `leader` (default), `lease` (as `leader`, without asking anybody where the primary holds a lease), `quorum`, `replica`,
-    which are all linearizable, or `stale`, which is labelled.
-    r, w, pw, sloppy, and consistency on a write are refused (400), a ttl is 422 not_supported, causal tokens are
-    refused (`context_invalid`); `resolve=newest` changes nothing. While a partition has no active primary, requests
-    wait for one until their deadline (503 primary_unavailable: not applied).
+    **Strong buckets** (`mode: strong`) are linearizable per key. Writes go through the partition's primary and are acknowledged
+    once a majority has synced them. The ETag is the version, `"incarnation.epoch.index"`. It increases with every write to the
+    partition and is never reused, so it can serve as a fencing token. For compare-and-set, use `If-Match` (one or more ETags, or
+    `*` if the key must exist) or `If-None-Match: *` (the key must not exist). A failed condition returns 412 with the current
+    ETag, if any. Weak ETags match nothing, and sending both headers returns 400. A retry with the same `Idempotency-Key`, within
+    ten minutes of its timestamp, is not applied again and gets the original response.
 
-    **Contexts.** In an eventual bucket every answer that shows what a key holds has a `Quorate-Context`, a 404 too: it covers
-    exactly what was seen, nothing at all included. A write that carries it replaces just that; what others wrote
-    meanwhile stays beside it as a sibling. A write without one replaces what its coordinating owner holds.
+    Strong reads take a `consistency` of `leader` (the default), `lease` (like `leader`, but without contacting other nodes while
+    the primary holds a lease), `quorum` or `replica`, all of which are linearizable, or `stale`, which is labelled in the
+    response. Strong buckets reject r, w, pw, sloppy and consistency on a write (400), a ttl (422 not_supported) and causal tokens
+    (`context_invalid`); `resolve=newest` has no effect. While a partition has no active primary, requests wait until their
+    deadline and then return 503 primary_unavailable (not applied).
 
-    **Errors** are `application/problem+json`. `outcome` tells the fate of a write: `not_applied`, `applied` or
-    `unknown`. An `unknown` may be retried with the same `Idempotency-Key` or the same `Quorate-Context`.
+    **Contexts.** In an eventual bucket, every response that shows a key's state, including a 404, has a `Quorate-Context` that
+    covers exactly the versions seen. A write with that context replaces only those; concurrent writes remain as siblings. A write
+    without a context replaces whatever its coordinating owner holds.
+
+    **Errors** are `application/problem+json`. `outcome` gives the fate of a write: `not_applied`, `applied` or `unknown`. An
+    `unknown` write may be retried with the same `Idempotency-Key` or the same `Quorate-Context`.
 
     | code | status | outcome | retryable |
     |---|---|---|---|
@@ -73,16 +70,16 @@ info:
     | write_quorum_timeout | 504 | unknown | yes |
     | insufficient_storage | 507 | not_applied | no |
 
-    What is no HTTP request in good form is `invalid_argument` too (a malformed escape in the path, a missing Host), with the
-    status that HTTP has for it where there is one: 417, 431, 501, 505.
+    Malformed HTTP requests, such as an invalid escape in the path or a missing Host, also return `invalid_argument`. They use
+    HTTP's more specific status if there is one: 417, 431, 501 or 505.
 servers:
   - url: /
 tags:
   - {name: data, description: Keys and values.}
   - {name: buckets, description: Named sets of keys with one mode and its defaults.}
-  - {name: cluster, description: Who owns what and how it is.}
+  - {name: cluster, description: Data placement and cluster health.}
   - {name: node, description: Probes and metrics of one node.}
-  - {name: reserved, description: Places kept for what comes later; 422 not_supported until then.}
+  - {name: reserved, description: Routes reserved for future features. They return 422 not_supported.}
 
 paths:
   /v1/kv/{bucket}/{key}:
@@ -98,9 +95,9 @@ paths:
       operationId: getKey
       summary: Read a value
       description: |
-        Asks r owners, joins what they hold, and answers with the one live value, or with 409 `siblings` and all of them,
-        whatever If-None-Match says. A key without a live value is 404. Never 404 for lack of replies.
-        In a strong bucket there is one value or none. `If-Match` that does not hold is 412 there.
+        Reads from r owners and merges their replies. Returns the live value, or 409 `siblings` with all values if there are
+        several, regardless of If-None-Match. A key without a live value returns 404; missing replies never do. In a strong bucket
+        a key has at most one value, and a failed `If-Match` returns 412.
       parameters: &readParameters
         - {$ref: '#/components/parameters/r'}
         - {$ref: '#/components/parameters/consistencyQuery'}
@@ -111,7 +108,7 @@ paths:
         - {$ref: '#/components/parameters/ifMatch'}
       responses: &readResponses
         '200':
-          description: The value. With `resolve=newest` the newest of several, and a context that covers all.
+          description: The value. With `resolve=newest`, the newest sibling and a context that covers all siblings.
           headers: &readHeaders
             <<: &replyHeaders
               ETag: {$ref: '#/components/headers/ETag'}
@@ -156,10 +153,10 @@ paths:
       operationId: putKey
       summary: Write a value
       description: |
-        With Quorate-Context it overwrites exactly what the client saw. Without one it replaces what the coordinating
-        owner holds; siblings then come only from concurrent coordinators. The body is kept byte for byte;
-        Content-Encoding and Content-Range are refused. Nothing is written of a body that ends early.
-        In a strong bucket it replaces what is there, under If-Match and If-None-Match if they hold.
+        With Quorate-Context, the write replaces exactly what the client saw. Without it, the write replaces what the coordinating
+        owner holds, and siblings arise only from concurrent coordinators. The body is stored byte for byte; Content-Encoding and
+        Content-Range are rejected. A truncated body writes nothing. In a strong bucket the write replaces the current value,
+        subject to If-Match or If-None-Match.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
@@ -200,9 +197,8 @@ paths:
       operationId: deleteKey
       summary: Delete a key
       description: |
-        Idempotent. With Quorate-Context it deletes exactly what the client saw; without one it first reads from r owners and
-        covers what they hold. If all of them hold nothing, nothing is written. In a strong bucket If-Match deletes just
-        the version it names.
+        Idempotent. With Quorate-Context, deletes exactly what the client saw. Without it, first reads from r owners and deletes
+        what they hold; if none has the key, nothing is written. In a strong bucket, If-Match deletes only the given version.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
@@ -214,7 +210,7 @@ paths:
         - {$ref: '#/components/parameters/ifNoneMatch'}
       responses: *writeResponses
   /v1/kv/{bucket}/:
-    description: The same for a key that stands in key64.
+    description: The same operations, with the key given in key64.
     parameters:
       - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
@@ -239,7 +235,7 @@ paths:
     put: {<<: *write, operationId: putDefaultKey}
     delete: {<<: *erase, operationId: deleteDefaultKey}
   /keys/:
-    description: The same for a key that stands in key64.
+    description: The same operations, with the key given in key64.
     parameters:
       - $ref: '#/components/parameters/key64'
       - *timeout
@@ -261,11 +257,11 @@ paths:
       operationId: listKeys
       summary: List keys in order
       description: |
-        One ordered page over all partitions, read from one replica of each and labelled so (`r: 1`). `complete: false`:
-        some partition could not be read, its keys are missing. With `Accept: application/x-ndjson` all keys are
-        streamed, one JSON object a line; the last line is `{"end":true,"complete":...}`, so that a cut stream shows.
-        With `values=true` a page may end early; go on with its cursor. In a strong bucket a list shows what one replica of
-        each partition has applied, which is `stale`; rows have no `hlc`.
+        Returns one ordered page across all partitions, read from one replica of each (`r: 1`). `complete: false` means that a
+        partition could not be read and its keys are missing. With `Accept: application/x-ndjson` all keys are streamed, one JSON
+        object per line. The last line is `{"end":true,"complete":...}`; a stream without it was truncated. With `values=true` a
+        page may end early; continue with its cursor. In a strong bucket the list is `stale`: it shows what one replica of each
+        partition has applied, and rows have no `hlc`.
       parameters:
         - {$ref: '#/components/parameters/prefix'}
         - {$ref: '#/components/parameters/start'}
@@ -307,9 +303,9 @@ paths:
       operationId: multiGet
       summary: Read up to 1,000 keys
       description: |
-        Each key is read on its own; the results stand in the order of `keys`, then `keys64`. The deadline holds for the node's
-        work on the whole. Large answers are sent while the node still reads. Keys behind the first 32 MiB of values, and those
-        for whose values the node has no memory at the moment, have status 503 `overloaded`: ask for them again.
+        Each key is read independently. Results are in the order of `keys`, then `keys64`. The deadline covers the node's work on
+        the whole request. Large responses are streamed. Keys beyond the first 32 MiB of values, and keys for which the node is
+        short of memory, get status 503 `overloaded`; request them again.
       parameters:
         - {$ref: '#/components/parameters/r'}
         - {$ref: '#/components/parameters/consistencyQuery'}
@@ -321,7 +317,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/MultiGet'}}
       responses: &batchResponses
         '200':
-          description: A result for each.
+          description: One result per key or operation.
           headers: *localHeaders
           content:
             application/json: {schema: {$ref: '#/components/schemas/BatchReply'}}
@@ -347,9 +343,10 @@ paths:
       operationId: batch
       summary: Up to 1,000 writes
       description: |
-        Not atomic: each operation has the fate its result tells, as if it had been sent alone. Those on one key are done in
-        the order in which they stand, others in none. The deadline holds for the whole. An Idempotency-Key covers every operation, each by its place; `idempotency_key` is one
-        operation's own. In a strong bucket operations have conditions: `if_match`, `if_none_match`.
+        Not atomic: each operation succeeds or fails as if it had been sent alone. Operations on the same key run in request
+        order; others run in any order. The deadline covers the whole batch. An Idempotency-Key header covers every operation,
+        combined with its index; `idempotency_key` overrides it for one operation. In a strong bucket, operations may have
+        `if_match` or `if_none_match`.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
@@ -374,7 +371,7 @@ paths:
       tags: [data]
       operationId: readCounter
       summary: Read a counter of a strong bucket
-      description: A key that holds something else than a counter is 409 conflict. In an eventual bucket 422 not_supported.
+      description: Returns 409 conflict if the value is not a counter, and 422 not_supported in an eventual bucket.
       parameters:
         - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/ifNoneMatch'}
@@ -405,8 +402,8 @@ paths:
       operationId: addToCounter
       summary: Add to a counter of a strong bucket
       description: |
-        Atomic; a key that holds nothing counts as 0. 409 conflict where the key holds something else than a counter, and where
-        the counter would leave 64 bits. With an Idempotency-Key a retry acts once.
+        Atomic. A missing key counts as 0. Returns 409 conflict if the value is not a counter or would overflow 64 bits. With an
+        Idempotency-Key, retries are applied at most once.
       parameters:
         - {$ref: '#/components/parameters/idempotencyKey'}
         - {$ref: '#/components/parameters/ifMatch'}
@@ -419,10 +416,10 @@ paths:
               type: object
               required: [delta]
               properties:
-                delta: {type: integer, format: int64, description: May be below 0.}
+                delta: {type: integer, format: int64, description: May be negative.}
       responses: {<<: *writeResponses, '200': *counterReply}
   /v1/counter/{bucket}/:
-    description: The same for a key that stands in key64.
+    description: The same operations, with the key given in key64.
     parameters:
       - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
@@ -442,8 +439,8 @@ paths:
     get: &inspect
       tags: [cluster]
       operationId: inspectKey
-      summary: What every owner and hint holder has of a key
-      description: Repairs nothing and is never 404. A row for each owner of the bucket's n, unreachable ones included.
+      summary: Show each replica's and hint holder's copy of a key
+      description: Does not repair, and does not return 404 for a missing key. Has a row for each of the n owners, including unreachable ones.
       responses:
         '200':
           description: A row for each replica.
@@ -461,7 +458,7 @@ paths:
         '504': *e504
     head: {<<: *inspect, operationId: headInspect}
   /v1/inspect/{bucket}/:
-    description: The same for a key that stands in key64.
+    description: The same operations, with the key given in key64.
     parameters:
       - $ref: '#/components/parameters/bucketPath'
       - $ref: '#/components/parameters/key64'
@@ -474,7 +471,7 @@ paths:
     get: &buckets
       tags: [buckets]
       operationId: listBuckets
-      summary: All buckets, by name
+      summary: List buckets, sorted by name
       responses:
         '200':
           description: All buckets.
@@ -524,7 +521,7 @@ paths:
     get: &bucket
       tags: [buckets]
       operationId: getBucket
-      summary: One bucket
+      summary: Get a bucket
       responses:
         '200': {description: The bucket., headers: *localHeaders, content: *bucketContent}
         '400': *e400
@@ -539,16 +536,17 @@ paths:
       operationId: patchBucket
       summary: Change n, r, w, sloppy or ttl_ms
       description: |
-        mode and conflict are fixed at creation, and n of a strong bucket follows the ring: 422 not_supported. A new n is
-        answered once it is committed; the data follows partition by partition, and `resizing` counts those that are left.
-        409 conflict while n of another bucket is changing, and for an r or w above what all keys have now.
+        mode and conflict are fixed at creation, and n of a strong bucket follows the ring; changing them returns 422
+        not_supported. A change of n returns once it is committed. The data then follows partition by partition, and `resizing`
+        counts the remaining partitions. Returns 409 conflict while another bucket's n is changing, or if r or w exceeds the
+        replicas that every key currently has.
       parameters: [*timeout]
       requestBody:
         required: true
         content:
           application/json: {schema: {$ref: '#/components/schemas/BucketPatch'}}
       responses: &changeResponses
-        '200': {description: The bucket as it is now., headers: *localHeaders, content: *bucketContent}
+        '200': {description: The updated bucket., headers: *localHeaders, content: *bucketContent}
         '400': *e400
         '401': *e401
         '403': *e403
@@ -584,10 +582,10 @@ paths:
     get: &cluster
       tags: [cluster]
       operationId: getCluster
-      summary: The cluster on one screen
+      summary: Show the cluster status
       responses:
         '200':
-          description: As this node sees it, with what every live node answered.
+          description: This node's view, combined with reports from all live nodes.
           headers: *localHeaders
           content:
             application/json: {schema: {$ref: '#/components/schemas/Cluster'}}
@@ -620,7 +618,7 @@ paths:
     get: &locate
       tags: [cluster]
       operationId: locate
-      summary: Who holds a key, whether it exists or not
+      summary: Show the nodes responsible for a key, whether or not it exists
       parameters:
         - {name: bucket, in: query, required: true, schema: {$ref: '#/components/schemas/BucketName'}}
         - {name: key, in: query, description: The key; or key64., schema: {type: string}}
@@ -643,13 +641,13 @@ paths:
     get: &hints
       tags: [cluster]
       operationId: hints
-      summary: What is kept for stores that could not be reached
-      description: A row for each store that something is kept for, or that must be compared in full because something was not.
+      summary: Show the hints held for unreachable stores
+      description: Has a row for each store that has hints waiting, or that needs a full comparison because hints could not be kept.
       parameters:
-        - {name: partition, in: query, description: Of this partition only., schema: {type: integer, minimum: 0}}
+        - {name: partition, in: query, description: Show only this partition., schema: {type: integer, minimum: 0}}
       responses:
         '200':
-          description: As the live nodes have it, up to a second old.
+          description: Reported by the live nodes; up to a second old.
           headers: *localHeaders
           content:
             application/json: {schema: {$ref: '#/components/schemas/Hints'}}
@@ -664,8 +662,8 @@ paths:
       operationId: movePrimary
       summary: Hand a partition's primary over to another of its members
       description: |
-        A hand-over without a gap that a client would notice: the next primary begins once it has all that is committed.
-        GET /v1/cluster/ring shows when it is done. Asking again does no harm.
+        The hand-over causes no noticeable gap: the new primary starts once it has all committed writes. GET /v1/cluster/ring
+        shows when it is done. The request is idempotent.
       parameters: [*timeout]
       requestBody:
         required: true
@@ -679,7 +677,7 @@ paths:
                 to: {type: string, description: Node name.}
       responses:
         '202':
-          description: Asked; a partition that the node leads already needs nothing.
+          description: Requested. Nothing happens if the node is already the primary.
           headers: *localHeaders
           content:
             application/json:
@@ -690,7 +688,7 @@ paths:
                   partition: {type: integer}
                   from: {type: string, nullable: true}
                   to: {type: string}
-                  epoch: {type: integer, description: Of the configuration before the move.}
+                  epoch: {type: integer, description: The epoch before the move.}
         '400': *e400
         '401': *e401
         '403': *e403
@@ -705,27 +703,27 @@ paths:
     post:
       tags: [cluster]
       operationId: recoverStrong
-      summary: Go on with what is left of strong partitions that have lost a majority of their members
+      summary: Force the recovery of strong partitions that have lost their majority
       description: |
-        The last resort of an operator: the log of one or two members that answer becomes all there is, under a new
-        incarnation. What was acknowledged may be gone, which is shown for ever; ETags from before are never given again.
-        Without apply it is a plan and changes nothing. It is refused while a majority of the members can be reached.
+        A last resort. The partition continues from the logs of one or two reachable members, under a new incarnation.
+        Acknowledged writes may be lost, which is recorded permanently. Earlier ETags are never reused. Without apply, this
+        returns a plan and changes nothing. It is refused while a majority of the members is reachable.
 
-        Where the Raft group has lost the majority of its voters, it is about the whole cluster: `cluster` says what each store
-        holds, and apply founds the group anew with the newest copies.
+        If the Raft group has lost its majority, the request recovers the whole cluster: `cluster` shows what each store holds,
+        and apply re-creates the group from the newest copies.
       requestBody:
-        description: Without a body a plan for every partition that needs it.
+        description: Without a body, returns a plan for every partition that needs recovery.
         content:
           application/json:
             schema:
               type: object
               properties:
-                partitions: {type: array, items: {type: integer, minimum: 0}, description: 'Only these; without it all that need it.'}
-                from: {type: array, maxItems: 2, items: {type: string}, description: 'Nodes whose logs go on; without it the furthest that answer.'}
+                partitions: {type: array, items: {type: integer, minimum: 0}, description: Partitions to recover. Defaults to all that need it.}
+                from: {type: array, maxItems: 2, items: {type: string}, description: Nodes whose logs are kept. Defaults to the reachable nodes with the newest logs.}
                 apply: {type: boolean}
       responses:
         '200':
-          description: What would be done, or was.
+          description: The plan, and whether it was applied.
           headers: *localHeaders
           content:
             application/json:
@@ -742,8 +740,8 @@ paths:
                       required: [partition, epoch, incarnation, members, from, primary, gives_up, empty]
                       properties:
                         partition: {type: integer}
-                        epoch: {type: integer, description: Of the strong configuration before.}
-                        incarnation: {type: integer, description: The present one; the next one begins.}
+                        epoch: {type: integer, description: The strong epoch before the recovery.}
+                        incarnation: {type: integer, description: The current incarnation. The recovery starts the next one.}
                         members:
                           type: array
                           items:
@@ -756,20 +754,20 @@ paths:
                               log:
                                 type: object
                                 nullable: true
-                                description: Where its log ends; null where it did not say.
+                                description: The end of its log; null if not reported.
                                 required: [epoch, index, commit, full]
                                 properties:
                                   epoch: {type: integer}
                                   index: {type: integer}
-                                  commit: {type: integer, description: Known there to be committed.}
-                                  full: {type: boolean, description: 'False: it is damaged and cannot be gone by.'}
+                                  commit: {type: integer, description: The highest index it knows to be committed.}
+                                  full: {type: boolean, description: False if the log is damaged and cannot be used.}
                         from: {type: array, items: {type: string}}
                         primary: {type: string}
-                        gives_up: {type: array, items: {type: string}, description: Members whose word counts no more; they come back with an empty directory only.}
-                        empty: {type: boolean, description: 'Nobody has a log: it begins without keys.'}
+                        gives_up: {type: array, items: {type: string}, description: Excluded members. They can rejoin only with an empty data directory.}
+                        empty: {type: boolean, description: 'No member has a log, so the partition restarts without keys.'}
                   cluster:
                     type: object
-                    description: Only where the Raft group has lost the majority of its voters; `partitions` and `refused` are empty then.
+                    description: Present only if the Raft group has lost its majority. `partitions` and `refused` are then empty.
                     required: [stores, possible_loss, possible_loss_strong, partitions]
                     properties:
                       refused: {type: string, description: Why it cannot be done now.}
@@ -782,8 +780,8 @@ paths:
                             node: {type: string}
                             store: {type: string}
                             state: {type: string, enum: [in service, rolled back, damaged, no answer]}
-                            ring_version: {type: integer, description: 'The newest that its directory has: the higher, the newer it is.'}
-                            keys: {type: integer, description: Of eventual buckets.}
+                            ring_version: {type: integer, description: The newest ring version in its directory. Higher means a more recent copy.}
+                            keys: {type: integer, description: Keys in eventual buckets.}
                             bytes: {type: integer}
                             log:
                               type: object
@@ -791,12 +789,12 @@ paths:
                               description: The newest position in its logs of strong partitions.
                               required: [epoch, index, commit, full]
                               properties: {epoch: {type: integer}, index: {type: integer}, commit: {type: integer}, full: {type: boolean}}
-                      possible_loss: {type: array, items: {type: integer}, description: Partitions whose eventual buckets may lack something.}
-                      possible_loss_strong: {type: array, items: {type: integer}, description: The same of strong buckets.}
-                      partitions: {type: integer, description: In all.}
+                      possible_loss: {type: array, items: {type: integer}, description: Partitions whose eventual buckets may have lost data.}
+                      possible_loss_strong: {type: array, items: {type: integer}, description: Partitions whose strong buckets may have lost data.}
+                      partitions: {type: integer, description: Total number of partitions.}
                   refused: &lossRefused
                     type: array
-                    description: Partitions that were named and do not need it, or for which it cannot be done like that.
+                    description: Partitions that were named but need no recovery, or that cannot be recovered as requested.
                     items:
                       type: object
                       required: [partition, reason]
@@ -816,12 +814,12 @@ paths:
     get: &safeToStop
       tags: [cluster]
       operationId: safeToStop
-      summary: Whether everything is served while some nodes are stopped
+      summary: Check whether the cluster stays available if some nodes are stopped
       parameters:
-        - {name: nodes, in: query, required: true, description: 'Node names, with commas between them.', schema: {type: string, minLength: 1}}
+        - {name: nodes, in: query, required: true, description: Comma-separated node names., schema: {type: string, minLength: 1}}
       responses:
         '200':
-          description: Yes, or no with the partitions that would suffer.
+          description: The verdict, with any affected partitions.
           headers: *localHeaders
           content:
             application/json:
@@ -840,8 +838,8 @@ paths:
                       type: object
                       required: [partition, why]
                       properties: {partition: {type: integer}, why: {type: string}}
-                  why: {type: array, items: {type: string}, description: What else speaks against it.}
-                  until: {type: array, items: {type: string}, description: 'Nodes that have to serve in full first. None, and not safe: there are too few nodes.'}
+                  why: {type: array, items: {type: string}, description: Other reasons not to stop the nodes.}
+                  until: {type: array, items: {type: string}, description: 'Nodes that must be fully serving first. If this is empty and safe is false, the cluster has too few nodes.'}
         '400': *e400
         '403': *e403
         '404': *e404
@@ -854,8 +852,8 @@ paths:
       operationId: setReplicas
       summary: Change how many replicas a partition has
       description: |
-        Lists grow, or get shorter, one store at a time while clients read and write. Buckets that have all replicas go on having all;
-        the others keep their n. Refused (409) where there are fewer nodes, or a bucket needs more.
+        Replica lists grow or shrink one store at a time while clients read and write. Buckets that use all replicas continue to
+        do so; the others keep their n. Returns 409 if there are too few nodes or a bucket needs more replicas.
       parameters: [*timeout]
       requestBody:
         required: true
@@ -868,7 +866,7 @@ paths:
                 replicas: {type: integer, minimum: 1, maximum: 15}
       responses:
         '200':
-          description: It has begun, or is so already.
+          description: The change has started, or nothing had to change.
           headers: *localHeaders
           content:
             application/json:
@@ -877,7 +875,7 @@ paths:
                 required: [replicas]
                 properties:
                   replicas: {type: integer}
-                  becomes: {type: integer, description: 'What it is to be, while lists are still longer.'}
+                  becomes: {type: integer, description: 'The target, while replica lists are still shrinking.'}
         '400': *e400
         '403': *e403
         '405': *e405
@@ -892,17 +890,17 @@ paths:
     post:
       tags: [cluster]
       operationId: makePlan
-      summary: What would move, and what it would cost
-      description: Nothing is changed. POST /v1/cluster/plans/{id}:apply with `If-Match` and the plan's `ring_version` carries it out.
+      summary: Plan replica moves and estimate their cost
+      description: Changes nothing. To apply the plan, POST /v1/cluster/plans/{id}:apply with its `ring_version` in `If-Match`.
       requestBody:
-        description: Without a body the plan for the nodes as they are.
+        description: Without a body, plans for the current nodes.
         content:
           application/json:
             schema:
               type: object
               properties:
-                drain: {type: array, items: {type: string}, description: Nodes that are to be emptied.}
-                fewer_zones: {type: boolean, description: Partitions may end in fewer zones than now.}
+                drain: {type: array, items: {type: string}, description: Nodes to drain.}
+                fewer_zones: {type: boolean, description: Allow partitions to end up in fewer zones.}
       responses:
         '200':
           description: The plan.
@@ -922,11 +920,11 @@ paths:
                       required: [partition, to]
                       properties:
                         partition: {type: integer}
-                        from: {type: string, description: 'Absent: the list grows, or the replica is built by the others.'}
+                        from: {type: string, description: Absent if the list grows or the replica is rebuilt from the others.}
                         to: {type: string}
-                  bytes: {type: integer, description: 'About, by the average partition of each node.'}
-                  rate_bytes: {type: integer, description: 'A second, that a node may use for it now; 0: not known.'}
-                  takes_ms: {type: integer, description: At that rate.}
+                  bytes: {type: integer, description: Estimated from the average replica size.}
+                  rate_bytes: {type: integer, description: Bytes per second currently allowed per node; 0 if unknown.}
+                  takes_ms: {type: integer, description: Estimated time at that rate.}
                   nodes:
                     type: array
                     items:
@@ -939,9 +937,9 @@ paths:
                         places_then: {type: integer}
                         receives_bytes: {type: integer}
                         sends_bytes: {type: integer}
-                        room_worst_bytes: {type: integer, nullable: true, description: 'The least disk space beyond the reserve that it has on the way; null: it did not say.'}
-                  fewer_zones: {type: integer, description: Partitions that end in fewer zones.}
-                  exposed: {type: integer, description: Partitions that end without a quorum if one more node is lost. There are no others on the way.}
+                        room_worst_bytes: {type: integer, nullable: true, description: Its lowest free disk space beyond the reserve during the moves; null if not reported.}
+                  fewer_zones: {type: integer, description: Partitions that end up in fewer zones.}
+                  exposed: {type: integer, description: Partitions that end up one node failure away from losing their quorum. The moves expose no others.}
                   refused: {type: string, nullable: true, description: Why it cannot be carried out.}
         '400': *e400
         '403': *e403
@@ -952,19 +950,19 @@ paths:
         '422': *e422
         '503': *e503
   /v1/cluster/plans/{id}:
-    description: With the action in the id, as in `plans/ID:apply`.
+    description: The action is appended to the id, as in `plans/ID:apply`.
     parameters: [&id {name: id, in: path, required: true, schema: {type: string}}]
     post:
       tags: [cluster]
       operationId: applyPlan
-      summary: Carry a plan out
-      description: It is refused where the ring has changed so that another plan would be made for it.
+      summary: Apply a plan
+      description: Refused if the ring has changed so that the plan would now be different.
       parameters:
         - *timeout
         - {name: If-Match, in: header, required: true, description: The plan's ring_version., schema: {type: string}}
       responses:
         '202':
-          description: It has begun.
+          description: Started.
           headers: *localHeaders
           content: &operationsContent
             application/json: {schema: {$ref: '#/components/schemas/Operations'}}
@@ -982,10 +980,10 @@ paths:
     get: &operations
       tags: [cluster]
       operationId: listOperations
-      summary: What moves between nodes, and how far it is
+      summary: List replica moves and their progress
       responses:
         '200':
-          description: '`moves` stands for all moves together, `drain-NODE` for a node that is emptied.'
+          description: '`moves` covers all moves together, and `drain-NODE` one draining node.'
           headers: *localHeaders
           content: *operationsContent
         '400': *e400
@@ -994,15 +992,15 @@ paths:
         '503': *e503
     head: {<<: *operations, operationId: headOperations}
   /v1/operations/{id}:
-    description: With the action in the id, as in `operations/moves:pause`.
+    description: The action is appended to the id, as in `operations/moves:pause`.
     parameters: [*id]
     get: &operation
       tags: [cluster]
       operationId: getOperation
-      summary: One of them
+      summary: Get an operation
       responses:
         '200':
-          description: As it is.
+          description: Its current state.
           headers: *localHeaders
           content:
             application/json: {schema: {$ref: '#/components/schemas/Operation'}}
@@ -1017,8 +1015,9 @@ paths:
       operationId: changeOperation
       summary: Pause, resume or cancel
       description: |
-        `moves:pause`: no further move begins, those on their way end. `moves:resume`: they begin again. `moves:cancel`: those on
-        their way are given up too, and the replicas stay where they are. `drain-NODE:cancel` is the same as `nodes/NODE:undrain`.
+        `moves:pause` starts no more moves but lets those in progress finish. `moves:resume` undoes that. `moves:cancel` pauses
+        and also aborts the moves in progress, leaving their replicas where they are. `drain-NODE:cancel` is the same as
+        `nodes/NODE:undrain`.
       parameters: [*timeout]
       responses:
         '200':
@@ -1040,11 +1039,11 @@ paths:
     post:
       tags: [cluster]
       operationId: changeNode
-      summary: Drain a node, take that back, or remove it
+      summary: Drain, undrain or remove a node
       description: |
-        `drain`: its replicas move to other nodes while it serves; refused where these cannot take them, or while another node drains. `undrain`: it keeps what
-        it has and takes its share again. `decommission`: a drained node leaves the cluster for good, and its process ends; so does a lost
-        one, with accept_loss.
+        `drain` moves the node's replicas to other nodes while it keeps serving. It is refused if they lack capacity or another
+        node is draining. `undrain` lets the node keep its replicas and take its share again. `decommission` permanently removes a
+        drained node and stops its process; with accept_loss it also removes a lost node.
       parameters: [*timeout]
       requestBody:
         content:
@@ -1052,8 +1051,8 @@ paths:
             schema:
               type: object
               properties:
-                fewer_zones: {type: boolean, description: 'With drain: partitions may end in fewer zones than now.'}
-                accept_loss: {type: boolean, description: 'With decommission of a lost node: what only it has may be lost.'}
+                fewer_zones: {type: boolean, description: 'For drain: allow partitions to end up in fewer zones.'}
+                accept_loss: {type: boolean, description: 'For decommission: accept losing data that only this node has.'}
       responses:
         '200': &nodeChanged
           description: Done.
@@ -1068,8 +1067,8 @@ paths:
                   sid: {type: string}
                   state: {type: string, enum: [up, suspect, down, draining, retired]}
                   places: {type: integer, description: Replicas that it still has.}
-                  operation: {type: string, description: The operation that shows how it goes.}
-        '202': {<<: *nodeChanged, description: It has begun.}
+                  operation: {type: string, description: The operation that tracks its progress.}
+        '202': {<<: *nodeChanged, description: Started.}
         '400': *e400
         '403': *e403
         '404': *e404
@@ -1086,10 +1085,10 @@ paths:
     get: &repair
       tags: [cluster]
       operationId: getRepair
-      summary: How far replicas are alike, and what purges of deleted keys wait for
+      summary: Show replica differences and pending purges of deleted keys
       responses:
         '200':
-          description: As the live nodes have it. The worst hundred rows of a node stand there, and how many are left out.
+          description: Reported by the live nodes. Each shows its worst hundred rows and counts the rest.
           headers: *localHeaders
           content:
             application/json: {schema: {$ref: '#/components/schemas/Repair'}}
@@ -1103,14 +1102,14 @@ paths:
       operationId: startRepair
       summary: Compare replicas now
       description: |
-        Asks the live owners for complete comparisons that begin from now on. There is no need to: they go on all the
-        time, the most endangered partitions first.
+        Asks the live owners to start complete comparisons now. This is not normally needed: comparisons run continuously,
+        starting with the partitions most at risk.
 
-        With force_full it is an operator's last resort instead, for partitions of which no full owner answers: those that
-        do not are given up, and the replicas that were being filled become full as they are. What was acknowledged may be
-        gone, and deleted keys may come back, which is shown for ever. Without apply it is a plan and changes nothing.
+        force_full is instead a last resort for partitions with no reachable full owner. It gives up the unreachable owners and
+        declares the building replicas full as they are. Acknowledged writes may be lost and deleted keys may reappear, which is
+        recorded permanently. Without apply, it returns a plan and changes nothing.
       requestBody:
-        description: Without a body, or without its member, all partitions.
+        description: Defaults to all partitions.
         content:
           application/json:
             schema:
@@ -1118,11 +1117,11 @@ paths:
               properties:
                 partition: {type: integer, minimum: 0}
                 force_full: {type: boolean}
-                partitions: {type: array, items: {type: integer, minimum: 0}, description: 'With force_full: only these; without it all that need it.'}
-                apply: {type: boolean, description: 'With force_full: do it.'}
+                partitions: {type: array, items: {type: integer, minimum: 0}, description: 'For force_full: the partitions to recover. Defaults to all that need it.'}
+                apply: {type: boolean, description: 'For force_full: apply the plan.'}
       responses:
         '200':
-          description: 'With force_full: what would be done, or was.'
+          description: 'For force_full: the plan, and whether it was applied.'
           headers: *localHeaders
           content:
             application/json:
@@ -1140,7 +1139,7 @@ paths:
                       properties:
                         partition: {type: integer}
                         epoch: {type: integer}
-                        n: {type: integer, description: Of its first n owners none is full that answers.}
+                        n: {type: integer, description: None of its first n owners is both full and reachable.}
                         gives_up:
                           type: array
                           items:
@@ -1150,10 +1149,10 @@ paths:
                               node: {type: string}
                               state: {type: string}
                               answers: {type: boolean}
-                        full: {type: array, items: {type: string}, description: 'Nodes that become full; none: the first new store begins empty.'}
+                        full: {type: array, items: {type: string}, description: 'Nodes that become full. If there are none, the first new store starts empty.'}
                   refused: *lossRefused
         '202':
-          description: Asked; GET shows how it goes.
+          description: Requested. GET shows the progress.
           headers: *localHeaders
           content:
             application/json:
@@ -1185,11 +1184,11 @@ paths:
     get: &livez
       tags: [node]
       operationId: livez
-      summary: The process answers
+      summary: Liveness probe
       parameters: [&verbose {$ref: '#/components/parameters/verbose'}]
       responses:
         '200':
-          description: It does.
+          description: The process is responsive.
           headers: *localHeaders
           content:
             application/json: {schema: {type: object, required: [status], properties: {status: {type: string, enum: [live]}}}}
@@ -1200,13 +1199,13 @@ paths:
     get: &readyz
       tags: [node]
       operationId: readyz
-      summary: The node may be given requests
+      summary: Readiness probe
       parameters:
         - *verbose
-        - {name: sync, in: query, description: 'Ready only once the node also holds everything that it owns: then the next one may be restarted.', allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+        - {name: sync, in: query, description: Also require all of the node's replicas to be full. Use this before restarting the next node., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
       responses:
         '200':
-          description: It may.
+          description: The node is ready for requests.
           headers: *localHeaders
           content:
             application/json:
@@ -1282,45 +1281,45 @@ paths:
 components:
   parameters:
     bucketPath: {name: bucket, in: path, required: true, schema: {$ref: '#/components/schemas/BucketName'}}
-    key: {name: key, in: path, required: true, description: '1 to 1,024 bytes, percent-encoded once; slashes may stand as they are.', schema: {type: string, minLength: 1}}
+    key: {name: key, in: path, required: true, description: '1 to 1,024 bytes, percent-encoded once. Slashes need no escaping.', schema: {type: string, minLength: 1}}
     key64: {name: key64, in: query, required: true, description: The key as base64url., schema: {type: string, minLength: 2, pattern: '^[A-Za-z0-9_-]+=*$'}}
-    r: {name: r, in: query, description: Owners that must answer. Beyond n is 422 quorum_impossible., schema: {type: integer, minimum: 1}}
-    w: {name: w, in: query, description: Stores that must have synced. Beyond n is 422 quorum_impossible., schema: {type: integer, minimum: 1}}
+    r: {name: r, in: query, description: Owners that must answer. More than n returns 422 quorum_impossible., schema: {type: integer, minimum: 1}}
+    w: {name: w, in: query, description: Stores that must have synced. More than n returns 422 quorum_impossible., schema: {type: integer, minimum: 1}}
     pw: {name: pw, in: query, description: 'How many of the w must be owners, not fallbacks; default 0.', schema: {type: integer, minimum: 0}}
-    ttl: {name: ttl, in: query, description: 'Time to live, a duration with its unit such as 90s or 24h, measured by the median of the members'' clocks. 0 or 100 years: for ever; default the bucket''s.', schema: {type: string, pattern: '^([0-9.]+(ms|s|m|h)|0$)'}}
-    sloppy: {name: sloppy, in: query, description: Fallbacks may count; default the bucket's., schema: {type: string, enum: ['true', 'false']}}
-    consistencyQuery: {name: consistency, in: query, description: 'Eventual buckets: one, quorum, all or a number sets r on a read and w on a write to one, a majority, all owners there are, or that many. Reads of strong buckets: leader, lease, quorum, replica or stale.', schema: {$ref: '#/components/schemas/Consistency'}}
-    consistencyHeader: {name: Quorate-Consistency, in: header, description: As the query parameter., schema: {$ref: '#/components/schemas/Consistency'}}
+    ttl: {name: ttl, in: query, description: 'Time to live, such as 90s or 24h, measured by the median of the members'' clocks. 0 or 100 years means no expiry. Defaults to the bucket''s.', schema: {type: string, pattern: '^([0-9.]+(ms|s|m|h)|0$)'}}
+    sloppy: {name: sloppy, in: query, description: Whether fallbacks count towards the quorum. Defaults to the bucket's setting., schema: {type: string, enum: ['true', 'false']}}
+    consistencyQuery: {name: consistency, in: query, description: 'In eventual buckets, sets r for a read or w for a write: one, quorum (a majority), all (all current owners) or a number. For strong reads: leader, lease, quorum, replica or stale.', schema: {$ref: '#/components/schemas/Consistency'}}
+    consistencyHeader: {name: Quorate-Consistency, in: header, description: Same as the query parameter., schema: {$ref: '#/components/schemas/Consistency'}}
     resolve: {name: resolve, in: query, description: 200 with the newest value instead of 409., schema: {type: string, enum: [newest]}}
     prefix: {name: prefix, in: query, description: Keys that begin with these bytes., schema: {type: string}}
-    start: {name: start, in: query, description: The first key wanted., schema: {type: string}}
-    limit: {name: limit, in: query, description: 'Keys at most: 1 to 1,000 for a page (default 100), any number for a stream (default all).', schema: {type: integer, minimum: 1}}
-    cursor: {name: cursor, in: query, description: From the page before., schema: {type: string}}
-    values: {name: values, in: query, description: Values too., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+    start: {name: start, in: query, description: The key to start from., schema: {type: string}}
+    limit: {name: limit, in: query, description: 'Maximum number of keys: 1 to 1,000 for a page (default 100), any number for a stream (default all).', schema: {type: integer, minimum: 1}}
+    cursor: {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
+    values: {name: values, in: query, description: Include values., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
     verbose: {name: verbose, in: query, description: List the checks., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
     timeout: {name: Quorate-Timeout, in: header, description: 'Deadline, carried to the replicas: a duration such as 250ms, at most 60s; default 2s (10s for ring changes).', schema: {type: string, pattern: '^[0-9.]+(ns|us|µs|ms|s|m)'}}
     clientRing: {name: Quorate-Ring, in: header, description: The newest ring version the client has seen., schema: {type: integer, minimum: 0}}
     route: {name: Quorate-Route, in: header, description: '`owner`: answer 421 rather than forward.', schema: {type: string, enum: [owner]}}
-    context: {name: Quorate-Context, in: header, description: What the client saw of this key; from an earlier answer., schema: {$ref: '#/components/schemas/Token'}}
-    readAfter: {name: Quorate-Read-After, in: header, description: 'The answer must include this context, else 503 stale_replica.', schema: {$ref: '#/components/schemas/Token'}}
-    idempotencyKey: {name: Idempotency-Key, in: header, description: 'A UUID of version 7, or `<unix_ms>-<random>`. A retry with the same key and bytes shows as one value; in strong buckets it acts once, within ten minutes of the time in the key.', schema: {type: string, maxLength: 256, pattern: '^([0-9]{1,15}-.+|[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-7[0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12})$'}}
+    context: {name: Quorate-Context, in: header, description: The context from an earlier response for this key., schema: {$ref: '#/components/schemas/Token'}}
+    readAfter: {name: Quorate-Read-After, in: header, description: 'The read must reflect this context, or it returns 503 stale_replica.', schema: {$ref: '#/components/schemas/Token'}}
+    idempotencyKey: {name: Idempotency-Key, in: header, description: 'A UUID of version 7, or `<unix_ms>-<random>`. In eventual buckets, retries with the same key and bytes read as one value. In strong buckets they are applied at most once, within ten minutes of the key''s timestamp.', schema: {type: string, maxLength: 256, pattern: '^([0-9]{1,15}-.+|[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-7[0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12})$'}}
     contentDigest: {name: Content-Digest, in: header, description: 'RFC 9530, sha-256 or sha-512; a body that does not match is 400 digest_mismatch.', schema: {type: string}}
     ifMatch: {name: If-Match, in: header, description: 'ETags, or * for any value. Strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
-    ifNoneMatch: {name: If-None-Match, in: header, description: '304 on a read; on a write *, the key must hold nothing, in strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
+    ifNoneMatch: {name: If-None-Match, in: header, description: 'On a read, a match returns 304. On a write it must be *, which requires the key to be absent; strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
 
   headers:
-    ETag: {description: 'The version, strong.', required: true, schema: {type: string, pattern: '^"([0-9a-f]+|\d+\.\d+\.\d+)"$'}}
-    Receipt: {description: What really happened., required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+$'}}
+    ETag: {description: 'The version, as a strong ETag.', required: true, schema: {type: string, pattern: '^"([0-9a-f]+|\d+\.\d+\.\d+)"$'}}
+    Receipt: {description: The replicas that took part in the request., required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+$'}}
     Context: {description: Token to pass back with the next write or as Quorate-Read-After. Eventual buckets only., schema: {$ref: '#/components/schemas/Token'}}
-    Consistency: {description: 'How the read of a strong bucket was done: leader too, if lease was asked for and there was none.', schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
-    Stale: {description: 'With consistency stale: the log index of the state that the answer shows.', schema: {type: string, pattern: '^applied=\d+$'}}
+    Consistency: {description: The level at which a strong read was served. It is leader if lease was requested but the primary had none., schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
+    Stale: {description: 'For stale reads, the log index that the response reflects.', schema: {type: string, pattern: '^applied=\d+$'}}
     Siblings: {description: 'Concurrent values, when above 1.', schema: {type: integer, minimum: 2}}
     Ring: {description: Ring version; absent until the ring is known., schema: {type: integer, minimum: 1}}
     Epoch: {description: The partition's epoch., required: true, schema: {type: integer, minimum: 0}}
     Partition: {description: The key's partition., required: true, schema: {type: integer, minimum: 0}}
     ServedBy: {description: Name of the node that coordinated., required: true, schema: {type: string, minLength: 1}}
-    RequestId: {description: 32 hex digits. Follows from the Idempotency-Key and the bytes where there is one., required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
-    RetryAfter: {description: Seconds. Only where a whole second or more is meant; retry_after_ms always says how long., schema: {type: integer, minimum: 1}}
+    RequestId: {description: 32 hex digits. Derived from the Idempotency-Key and the body if there is such a key., required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+    RetryAfter: {description: Seconds. Sent only for delays of a second or more; retry_after_ms always gives the delay., schema: {type: integer, minimum: 1}}
     Allow: {description: The methods of the route., required: true, schema: {type: string}}
 
   responses:
@@ -1344,7 +1343,7 @@ components:
     UnsupportedMedia: {<<: *problemResponse, description: unsupported_media}
     NotOwner: {<<: *problemResponse, description: 'not_owner, only with Quorate-Route: owner'}
     Unprocessable: {<<: *problemResponse, description: 'conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported'}
-    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes of the key wait (strong buckets); rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
+    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting (strong buckets); rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
     Internal: {<<: *problemResponse, description: internal}
     Unavailable: {<<: *problemResponse, description: 'overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, replica_failure, primary_changed, clock_skew', headers: *retryHeaders}
     TimedOut: {<<: *problemResponse, description: 'read_quorum_timeout, write_quorum_timeout'}
@@ -1365,25 +1364,25 @@ components:
           mode: {$ref: '#/components/schemas/Mode'}
           conflict: {$ref: '#/components/schemas/ConflictRule'}
           n: {type: integer, minimum: 1, description: Owners per key; at most the cluster's --replicas.}
-          r: &defaultCount {type: integer, minimum: 0, description: 'Default of reads or writes; 0: a majority of the owners there are.'}
+          r: &defaultCount {type: integer, minimum: 0, description: Default for reads (r) or writes (w). 0 means a majority of the current owners.}
           w: *defaultCount
           sloppy: {type: boolean}
-          ttl_ms: {type: integer, minimum: 0, description: '0: for ever.'}
-        resizing: {type: integer, minimum: 1, description: Partitions in which the bucket does not have its n yet; absent when all have.}
+          ttl_ms: {type: integer, minimum: 0, description: 0 means no expiry.}
+        resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}
     NewBucket:
       type: object
       description: |
-        Absent members have their defaults (eventual, siblings, n = --replicas, r = w = 0, sloppy, no ttl). `limits` is reserved
-        (422). A strong bucket has nothing to choose: another n and a ttl are 422 not_supported, r, w, sloppy and
-        conflict lww 400; it is shown with conflict siblings, r = w = 0, not sloppy. While a node runs a version that has no
-        strong buckets, mode strong is 422 not_supported, naming it. The answer comes once it is committed; its partitions
-        are active within 5 seconds.
+        Absent members take their defaults (eventual, siblings, n = --replicas, r = w = 0, sloppy, no ttl). `limits` is reserved
+        (422). A strong bucket has no options: a different n or a ttl returns 422 not_supported, and r, w, sloppy or conflict lww
+        returns 400. It is shown with conflict siblings, r = w = 0 and sloppy false. If a node's version lacks strong buckets,
+        mode strong returns 422 not_supported and names the node. The response is sent once the bucket is committed; its
+        partitions are active within 5 seconds.
       required: [name]
       properties: {<<: *bucketProperties, limits: {}}
     BucketPatch:
       type: object
       minProperties: 1
-      description: Members that are fixed answer 422 not_supported.
+      description: Immutable members return 422 not_supported.
       properties: {<<: *bucketProperties, limits: {}}
     Sibling:
       type: object
@@ -1397,21 +1396,21 @@ components:
       type: object
       required: [etag]
       properties: &listRowProperties
-        key: {type: string, description: Where the key is UTF-8.}
-        key64: {type: string, description: 'base64url, where it is not.'}
+        key: {type: string, description: Present if the key is UTF-8.}
+        key64: {type: string, description: 'The key as base64url, if it is not UTF-8.'}
         etag: {type: string}
         hlc: *hlc
         siblings: {type: integer, minimum: 2}
         content_type: {type: string}
         value: *base64
-        values: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: All siblings where there are several.}
+        values: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: 'All siblings, if there are several.'}
         context: {$ref: '#/components/schemas/Token'}
     ListPage:
       type: object
       required: [keys, complete, r]
       properties:
         keys: {type: array, items: {$ref: '#/components/schemas/ListRow'}}
-        cursor: {type: string, description: Goes on after this page; absent at the end.}
+        cursor: {type: string, description: Continues after this page. Absent on the last page.}
         complete: {type: boolean}
         r: {type: integer, enum: [1]}
     ListEnd:
@@ -1420,7 +1419,7 @@ components:
       properties:
         end: {type: boolean, enum: [true]}
         complete: {type: boolean}
-        cursor: {type: string, description: The client's limit was reached; goes on from there.}
+        cursor: {type: string, description: Continues the listing if the limit was reached.}
         problem: {$ref: '#/components/schemas/Problem'}
     MultiGet:
       type: object
@@ -1444,11 +1443,11 @@ components:
               key64: {type: string}
               value: *base64
               content_type: {type: string, maxLength: 256}
-              ttl_ms: {type: integer, minimum: 0, description: '0: for ever; absent: as the bucket has it.'}
+              ttl_ms: {type: integer, minimum: 0, description: 0 means no expiry. Defaults to the bucket's.}
               context: {$ref: '#/components/schemas/Token'}
               if_match: {type: string, description: 'Strong buckets: ETags, or *.'}
               if_none_match: {type: string, description: 'Strong buckets: *.'}
-              idempotency_key: {type: string, description: 'As the header, for this operation.'}
+              idempotency_key: {type: string, description: 'Like the Idempotency-Key header, for this operation.'}
     Counter:
       type: object
       required: [value]
@@ -1466,23 +1465,23 @@ components:
             properties:
               key: {type: string}
               key64: {type: string}
-              status: {type: integer, description: What a request of its own would have got.}
+              status: {type: integer, description: The status that a separate request would have returned.}
               etag: {type: string}
               context: {$ref: '#/components/schemas/Token'}
               receipt: {type: string}
-              consistency: {type: string, description: 'As the header of an answer, of a read of a strong bucket.'}
-              stale: {type: string, description: As Quorate-Stale.}
+              consistency: {type: string, description: The Quorate-Consistency header of a strong read.}
+              stale: {type: string, description: The Quorate-Stale header.}
               content_type: {type: string}
               value: *base64
               siblings_count: {type: integer, minimum: 2}
-              siblings: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: 'Newest first, with status 409; the problem has them not again.'}
+              siblings: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: 'Newest first, with status 409. Not repeated in problem.'}
               problem: {$ref: '#/components/schemas/Problem'}
     Inspect:
       type: object
       required: [key, partition, epoch, ring_version, replicas]
       properties:
         key: {type: string}
-        key64: {type: string, description: The key where it is not UTF-8.}
+        key64: {type: string, description: 'The key as base64url, if it is not UTF-8.'}
         partition: {type: integer}
         epoch: {type: integer}
         ring_version: {type: integer}
@@ -1496,9 +1495,9 @@ components:
               sid: {type: string}
               role: {type: string, enum: [owner, fallback]}
               state: {type: string, enum: [present, tombstone, absent, unreachable, suspect, building]}
-              etag: {type: string, description: Empty where it holds nothing.}
+              etag: {type: string, description: Empty if the replica holds nothing.}
               dots: {type: array, items: {type: string}}
-              size: {type: integer, description: 'Bytes, about.'}
+              size: {type: integer, description: Approximate bytes.}
               hlc: *hlc
               age_ms: {type: integer}
               in_sync: {type: boolean, description: Equal to the join of all owners that answered.}
@@ -1517,20 +1516,20 @@ components:
             properties:
               id: {type: integer}
               epoch: {type: integer}
-              primary: &primary {type: string, nullable: true, description: Null until strong mode names one.}
+              primary: &primary {type: string, nullable: true, description: Null until strong mode assigns one.}
               replicas: &nodeNames {type: array, items: {type: string}, description: 'Node names, in order.'}
-              possible_loss: {type: boolean, description: 'An operator has given up its last full owner; it stays.'}
-              building: {type: array, items: {type: string}, description: 'Those of the replicas that are being filled: they get every write and count for nothing. Absent when there are none.'}
+              possible_loss: {type: boolean, description: An operator has given up its last full owner. Never cleared.}
+              building: {type: array, items: {type: string}, description: Replicas that are being filled. They receive every write but do not count towards a quorum. Absent if there are none.}
               strong:
                 type: object
-                description: Who orders and who counts in strong buckets. Absent until there has been one.
+                description: The partition's strong configuration. Absent until the first strong bucket is created.
                 required: [epoch, active, sets]
                 properties:
                   epoch: {type: integer}
                   active: {type: boolean, description: The primary of the epoch has begun to serve.}
-                  sets: {type: array, items: {type: array, items: {type: string}}, description: 'Node names; a majority of each set counts. There are two while the members change.'}
+                  sets: {type: array, items: {type: array, items: {type: string}}, description: Node names. A quorum is a majority of each set. There are two sets while the members change.}
                   learners: {type: array, items: {type: string}, description: Nodes that are being filled.}
-                  possible_loss: {type: boolean, description: 'An operator has forced a recovery; it stays.'}
+                  possible_loss: {type: boolean, description: An operator has forced a recovery. Never cleared.}
         nodes:
           type: array
           items:
@@ -1540,17 +1539,17 @@ components:
               name: {type: string}
               sid: {type: string}
               zone: {type: string}
-              state: {type: string, enum: [up, suspect, down, draining, retired], description: 'What the Raft group has decided of the store. Whether its node runs and serves is in `/v1/cluster`.'}
+              state: {type: string, enum: [up, suspect, down, draining, retired], description: The store's state as committed by the Raft group. `/v1/cluster` shows whether its node is running and serving.}
               api: {type: string}
               peer: {type: string}
-              frames: {type: string, description: 'Address of the binary client protocol; absent: the node has none.'}
+              frames: {type: string, description: Address of the binary client protocol. Absent if disabled.}
     Locate:
       type: object
       required: [partition, epoch, primary, replicas, fallbacks]
       properties:
         partition: {type: integer}
         epoch: {type: integer}
-        primary: {type: string, nullable: true, description: Of a key in a strong bucket; null in an eventual one.}
+        primary: {type: string, nullable: true, description: Null for an eventual bucket.}
         replicas: {type: array, items: {type: string}, description: 'Node names, in order; the members, in a strong bucket.'}
         fallbacks: *nodeNames
     Hints:
@@ -1560,14 +1559,14 @@ components:
         pending: {type: integer, description: Hints not delivered yet.}
         bytes: {type: integer}
         oldest_age_ms: {type: integer}
-        dirty_partitions: {type: integer, description: 'Marks: partitions that a store must be compared in full for.'}
+        dirty_partitions: {type: integer, description: Partitions marked as needing a full comparison with some store.}
         targets:
           type: array
           items:
             type: object
             required: [node, sid, hints, bytes, oldest_age_ms, dirty_partitions, holders]
             properties:
-              node: {type: string, description: Empty for a store that the ring does not know any more.}
+              node: {type: string, description: Empty if the store is no longer in the ring.}
               sid: {type: string}
               hints: {type: integer}
               bytes: {type: integer}
@@ -1579,15 +1578,15 @@ components:
       type: object
       required: [debt_keys, behind_ms, partitions, in_sync, running, tombstones, nodes]
       properties:
-        debt_keys: {type: integer, description: 'About how many keys are known to differ and not repaired yet.'}
+        debt_keys: {type: integer, description: Approximate number of keys known to differ between replicas and not yet repaired.}
         behind_ms: {type: integer, description: How long ago the oldest complete comparison of two replicas began.}
         partitions: {type: integer, description: 'Partitions that are compared, counted at each node that does.'}
-        in_sync: {type: integer, description: Those of them known to be alike.}
+        in_sync: {type: integer, description: Those known to be in sync.}
         running: {type: integer, description: Comparisons under way.}
         tombstones: {type: integer, description: 'Deleted keys that wait for a purge, counted at each node.'}
         possible_loss: &possibleLoss
           type: object
-          description: What an operator has given up, for ever. Absent while that is nothing.
+          description: Partitions in which an operator has accepted data loss. Entries are permanent. Absent if there are none.
           required: [eventual, strong]
           properties:
             eventual: {type: array, items: {type: integer}, description: 'Partitions of which the last full owner was given up (force_full).'}
@@ -1600,7 +1599,7 @@ components:
             properties:
               node: {type: string}
               answered: {type: boolean}
-              rate_bytes: {type: integer, description: What background work may read and send in a second now.}
+              rate_bytes: {type: integer, description: Bytes per second that background work may currently read and send.}
               partitions: {type: integer}
               in_sync: {type: integer}
               debt_keys: {type: integer}
@@ -1610,19 +1609,19 @@ components:
               expiring: {type: integer}
               pairs:
                 type: array
-                description: Partitions and peers that are not known to be alike.
+                description: Partitions and peers that are not known to be in sync.
                 items:
                   type: object
                   required: [partition, n, peer, state, keys, behind_ms, sent, received]
                   properties:
                     partition: {type: integer}
-                    n: {type: integer, description: Of the buckets whose keys are compared.}
+                    n: {type: integer, description: The n of the buckets being compared.}
                     peer: {type: string}
                     state: {type: string}
                     doing: {type: string}
-                    building: {type: boolean, description: The peer is being filled from here.}
-                    dirty: {type: boolean, description: A complete comparison is asked for.}
-                    never: {type: boolean, description: There was none since the node's start.}
+                    building: {type: boolean, description: This node is filling the peer.}
+                    dirty: {type: boolean, description: A complete comparison has been requested.}
+                    never: {type: boolean, description: Not compared since the node started.}
                     keys: {type: integer}
                     behind_ms: {type: integer}
                     sent: {type: integer}
@@ -1630,7 +1629,7 @@ components:
               omitted_pairs: {type: integer}
               purges:
                 type: array
-                description: Partitions whose purges this node leads and in which something waits.
+                description: Partitions that have records to purge and whose purge rounds this node leads.
                 items:
                   type: object
                   required: [partition, generation, tombstones, expiring]
@@ -1639,9 +1638,9 @@ components:
                     generation: {type: integer, description: Purges so far.}
                     tombstones: {type: integer}
                     expiring: {type: integer}
-                    phase: {type: string, description: Of the one under way.}
-                    blocked: {type: string, description: What it waits for.}
-                    by: {type: string, description: At which node.}
+                    phase: {type: string, description: Phase of the current round.}
+                    blocked: {type: string, description: What the round is waiting for.}
+                    by: {type: string, description: The node that it is waiting for.}
                     count: {type: integer}
                     for_ms: {type: integer}
               omitted_purges: {type: integer}
@@ -1654,27 +1653,27 @@ components:
         state: {type: string, enum: [running, paused, done]}
         node: {type: string}
         left: {type: integer, description: Replicas that still have to move.}
-        moving: {type: integer, description: Of them on their way.}
-        bytes_left: {type: integer, description: 'About, by the average partition of each node.'}
-        rate_bytes: {type: integer, description: 'A second, that a node may use for it now; 0: not known.'}
-        eta_ms: {type: integer, description: At that rate.}
+        moving: {type: integer, description: Replicas that are moving now.}
+        bytes_left: {type: integer, description: Estimated from the average replica size.}
+        rate_bytes: {type: integer, description: Bytes per second currently allowed per node; 0 if unknown.}
+        eta_ms: {type: integer, description: Estimated time at that rate.}
         note: {type: string}
     Operations:
       type: object
       required: [ring_version, paused, operations, moves]
       properties:
         ring_version: {type: integer}
-        paused: {type: boolean, description: An operator wants no further move to begin.}
+        paused: {type: boolean, description: An operator has paused new moves.}
         operations: {type: array, items: {$ref: '#/components/schemas/Operation'}}
         moves:
           type: array
-          description: On their way now.
+          description: Moves in progress.
           items:
             type: object
             required: [partition, to, stage]
             properties:
               partition: {type: integer}
-              from: {type: string, description: 'Absent: the other replicas build it.'}
+              from: {type: string, description: Absent if the replica is rebuilt from the others.}
               to: {type: string}
               stage: {type: string, enum: [copy, joint, build]}
     Cluster:
@@ -1697,50 +1696,50 @@ components:
                 type: string
                 enum: [up, building, starting, refused, suspect, draining, down, stopped, retired]
                 description: >-
-                  What the node serves now. `up`: all that it owns. `building`: the same, but some of its partitions are still being filled
-                  and count for nothing there. `starting`: it runs and does not answer as an owner yet. `refused`: it runs with a store that the
-                  other nodes do not take, and serves nothing; the note says why. `suspect`: its store is damaged or was rolled back, and
-                  serves nothing. `down`: it does not answer. `stopped`: it said that it stops, and did. New words may come.
-              alive: {type: boolean, description: 'As gossip has it: a process runs there. That does not make it serve.'}
-              down_since: {type: string, format: date-time, description: 'With `down` and `stopped`: when the last node that saw it lost sight of it. Absent where nobody knows.'}
+                  `up`: serves everything it owns. `building`: serves, but some replicas are still being filled and do not count
+                  yet. `starting`: running, but not yet answering as an owner. `refused`: the other nodes reject its store, so it
+                  serves nothing; see the note. `suspect`: its store is damaged or was rolled back, and serves nothing. `down`:
+                  does not answer. `stopped`: shut down gracefully. More states may be added.
+              alive: {type: boolean, description: Gossip sees a running process. It may still not be serving.}
+              down_since: {type: string, format: date-time, description: 'For `down` and `stopped`, when any node last saw it. Absent if unknown.'}
               zone: {type: string}
-              version: {type: string, description: Empty where the node did not answer.}
+              version: {type: string, description: Empty if the node did not answer.}
               boot: {type: integer, description: Registered boot count of the store.}
               api: {type: string}
               voter: {type: boolean, description: Has a vote in the Raft group.}
               partitions: {type: integer, description: Replica lists that hold it.}
               keys: {type: integer, description: Live keys of eventual buckets that it holds.}
-              bytes: {type: integer, description: 'Of their records, about.'}
+              bytes: {type: integer, description: Approximate size of their records.}
               hints: {type: integer, description: Held for others.}
               hint_bytes: {type: integer}
-              debt_keys: {type: integer, description: 'About how many keys differ from its peers'' and are not repaired yet.'}
-              room_bytes: {type: integer, description: Free disk space beyond the reserve; absent where it did not say.}
-              disk_bytes: {type: integer, description: What its store takes on the disk.}
+              debt_keys: {type: integer, description: Approximate number of keys known to differ between replicas and not yet repaired.}
+              room_bytes: {type: integer, description: Free disk space beyond the reserve. Absent if not reported.}
+              disk_bytes: {type: integer, description: Size of its store on disk.}
               dead_bytes: {type: integer, description: 'The part of `disk_bytes` that held deleted or overwritten data when last counted; the rest is live.'}
               reclaiming: {type: boolean, description: The store is rewriting data to give space back.}
-              repair_rate_bytes: {type: integer, description: 'Bytes a second that moves and repair may use there now.'}
+              repair_rate_bytes: {type: integer, description: Bytes per second currently allowed for moves and repair.}
               note: {type: string}
-              testing: {type: array, items: {type: string}, description: 'What is on at this node that only tests switch on; never in production.'}
-        testing: {type: array, items: {type: string}, description: 'The same for all nodes, each entry after its name: `n1 peer-via`.'}
+              testing: {type: array, items: {type: string}, description: Test-only options enabled on this node. Must be empty in production.}
+        testing: {type: array, items: {type: string}, description: 'Test-only options of all nodes, prefixed by node name, such as `n1 peer-via`.'}
         partitions:
           type: object
           required: [total, ok, degraded, below_quorum, lost]
           properties:
             total: {type: integer}
             ok: {type: integer, description: Every owner serves it and holds it in full.}
-            degraded: {type: integer, description: 'Some do not, the others are a quorum.'}
-            below_quorum: {type: integer, description: 'At least one does, too few for a quorum.'}
-            lost: {type: integer, description: No owner that holds it in full serves.}
+            degraded: {type: integer, description: 'Not all owners serve it, but a quorum does.'}
+            below_quorum: {type: integer, description: 'Some owners serve it, but not a quorum.'}
+            lost: {type: integer, description: No full owner serves it.}
         strong:
           type: object
-          description: Absent until there has been a strong bucket.
+          description: Absent until the first strong bucket is created.
           required: [partitions, active, inactive]
           properties:
             partitions: {type: integer, description: Partitions that strong buckets use.}
-            active: {type: integer, description: 'Those of them that have an active primary, alive, and a majority of their members.'}
+            active: {type: integer, description: 'Those with a live, active primary and a majority of their members.'}
             inactive:
               type: array
-              description: The first of the others.
+              description: The first 64 inactive partitions.
               items:
                 type: object
                 required: [id, epoch, primary, why]
@@ -1752,13 +1751,13 @@ components:
         possible_loss: *possibleLoss
         foreign_clusters:
           type: array
-          description: Other clusters whose nodes were met, and refused, in the last two minutes. Absent when there are none.
+          description: Other clusters whose nodes were refused in the last two minutes. Absent if there are none.
           items:
             type: object
             required: [cluster, node, address]
             properties:
               cluster: {type: string, description: Its id.}
-              node: {type: string, description: The last of its nodes that was met.}
+              node: {type: string, description: Its most recently seen node.}
               address: {type: string}
               seen_by: {type: array, items: {type: string}, description: Nodes of this cluster.}
         hints:
@@ -1767,7 +1766,7 @@ components:
           properties:
             pending: {type: integer}
             bytes: {type: integer}
-            dirty_partitions: {type: integer, description: 'Partitions of which some store has missed writes that nobody could keep as hints: they are compared in full once it is back.'}
+            dirty_partitions: {type: integer, description: Partitions in which a store missed writes that could not be kept as hints. They are compared in full once it is back.}
         waiting: {type: string, description: Why there is no ring yet.}
         repair:
           type: object
@@ -1787,7 +1786,7 @@ components:
         type: {type: string}
         title: {type: string}
         status: {type: integer}
-        detail: {type: string, description: 'One sentence with the numbers, never a key or a value.'}
+        detail: {type: string, description: A one-sentence explanation. Never contains a key or a value.}
         instance: {type: string}
         code:
           type: string
@@ -1822,5 +1821,5 @@ components:
         owners: *nodeNames
         etag: {type: string, description: 'The current version, with precondition_failed and siblings.'}
         context: {$ref: '#/components/schemas/Token'}
-        siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}, description: 'Of a read that found several, newest first.'}
-        checks: {type: array, items: {$ref: '#/components/schemas/Check'}, description: 'What is missing, with starting on /readyz.'}
+        siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}, description: 'The values of a read that found several, newest first.'}
+        checks: {type: array, items: {$ref: '#/components/schemas/Check'}, description: 'The readiness checks, when /readyz returns starting.'}

@@ -11,9 +11,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Operations are what the ring shows to be under way: there is one for each node that drains,
-// and one, "moves", for all moves together. They are read off the ring state, so every node
-// answers alike, and nothing is lost with a node.
+// An operation is long-running work: one per draining node, and "moves" for all moves together. Operations
+// are derived from the ring state, so every node reports the same ones and they survive the loss of a
+// node.
 
 const movesID = "moves"
 
@@ -24,11 +24,11 @@ type operationJSON struct {
 	Kind  string `json:"kind"`  // drain or moves
 	State string `json:"state"` // running, paused, done
 	Node  string `json:"node,omitempty"`
-	// Left are places that still move, Moving those of them that are on their way.
+	// Left counts the replicas still to be moved, and Moving those of them in progress.
 	Left      int    `json:"left"`
 	Moving    int    `json:"moving"`
 	BytesLeft int64  `json:"bytes_left"`
-	RateBytes int64  `json:"rate_bytes"`       // that a node may use for it now
+	RateBytes int64  `json:"rate_bytes"`       // bytes per second currently allowed per node
 	ETAMS     *int64 `json:"eta_ms,omitempty"` // at that rate
 	Note      string `json:"note,omitempty"`
 }
@@ -44,10 +44,10 @@ type operationsJSON struct {
 	RingVersion uint64          `json:"ring_version"`
 	Paused      bool            `json:"paused"`
 	Operations  []operationJSON `json:"operations"`
-	Moves       []moveJSON      `json:"moves"` // on their way now
+	Moves       []moveJSON      `json:"moves"` // in progress
 }
 
-// operations lists them all.
+// operations lists all operations.
 func (c *call) operations() {
 	out, f := c.underWay()
 	if f != nil {
@@ -60,7 +60,7 @@ func (c *call) operations() {
 func (c *call) underWay() (out operationsJSON, f *fault) {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return out, refuse(codeStarting, "the cluster has not been made yet")
+		return out, refuse(codeStarting, "the cluster has not been created yet")
 	}
 	nodes := c.clusterNodes()
 	ahead := c.a.forecast(r.State, nodes)
@@ -87,7 +87,7 @@ func (c *call) underWay() (out operationsJSON, f *fault) {
 	return out, nil
 }
 
-// moves is the operation of everything that moves.
+// moves returns the operation that covers all moves.
 func (f *forecast) moves() operationJSON {
 	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong() + f.r.ResizeLeft(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.place}
 	for p := range f.r.Partitions {
@@ -97,16 +97,16 @@ func (f *forecast) moves() operationJSON {
 	}
 	left, known := f.takes()
 	bucket, resizing := f.r.ResizingBucket()
-	o = f.progress(o, left, known && !resizing) // nobody knows how large one bucket is
+	o = f.progress(o, left, known && !resizing) // the size of a single bucket is unknown
 	switch {
 	case f.r.Paused:
-		o.Note = `no moves begin, and nothing lost is rebuilt, until "quorate ring resume"`
+		o.Note = `no moves start and no lost replicas are rebuilt until "quorate ring resume"`
 	case resizing:
 		o.Note = fmt.Sprintf("bucket %s is changing to n=%d: %d partitions are left, and each needs all its nodes to be up", bucket.Name, bucket.N, f.r.ResizeLeft())
 	case f.manual && !f.r.Accepted && o.Left > 0 && o.Moving == 0 && !slices.ContainsFunc(f.r.Stores, func(s hashring.Store) bool { return s.State == hashring.StoreDraining }):
-		o.State, o.Note = "paused", `with --rebalance manual they wait for "quorate ring apply"; "quorate ring plan" shows what would move`
+		o.State, o.Note = "paused", `with --rebalance manual, moves wait for "quorate ring apply"; "quorate ring plan" shows what would move`
 	case f.silent > 0:
-		o.Note = fmt.Sprintf("%d nodes with data do not serve: others rebuild it after --replace-after, unless so many are silent that it may be the network", f.silent)
+		o.Note = fmt.Sprintf("%d nodes with data are not serving: their replicas are rebuilt after --replace-after, unless so many are down that the network may be at fault", f.silent)
 	}
 	return o
 }
@@ -129,7 +129,7 @@ func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 	return f.progress(o, left, known)
 }
 
-// progress says how an operation stands, and how long it still takes.
+// progress sets an operation's state, rate and estimated time.
 func (f *forecast) progress(o operationJSON, left time.Duration, known bool) operationJSON {
 	o.RateBytes = f.rate
 	if known && o.Left > 0 {
@@ -147,7 +147,7 @@ func (f *forecast) progress(o operationJSON, left time.Duration, known bool) ope
 	return o
 }
 
-// operation shows one of them.
+// operation shows one operation.
 func (c *call) operation() {
 	id, action := idAction(c.r)
 	if action != "" {
@@ -164,15 +164,15 @@ func (c *call) operation() {
 			return
 		}
 	}
-	why := "no such operation is under way"
+	why := "no such operation is in progress"
 	if node, drains := strings.CutPrefix(id, drainID("")); drains {
-		why = "node " + quoteShort(node) + " does not drain, or not any more: a drain can be taken back, and ends when the node is removed"
+		why = "node " + quoteShort(node) + " is not draining; a drain ends when it is cancelled or the node is removed"
 	}
-	c.fail(refuse(codeNotFound, why+"; /v1/operations lists what is under way"))
+	c.fail(refuse(codeNotFound, why+"; /v1/operations lists the current operations"))
 }
 
-// changeOperation pauses or resumes all moves, or ends an operation: a drain is taken back,
-// and moves that are on their way are given up and no new ones begun.
+// changeOperation pauses or resumes all moves, or cancels an operation. Cancelling a drain undrains the
+// node. Cancelling moves aborts those in progress and pauses the rest.
 func (c *call) changeOperation() {
 	id, action := idAction(c.r)
 	f := c.decodeMaybe(&struct{}{}, maxControlBody)
@@ -188,9 +188,9 @@ func (c *call) changeOperation() {
 				f = c.undrain(st)
 			}
 		case drains && (action == "pause" || action == "resume"):
-			f = refuse(codeConflict, "a drain is not paused by itself; all moves are: POST /v1/operations/moves:"+action)
+			f = refuse(codeConflict, "a single drain cannot be paused or resumed, only all moves: POST /v1/operations/moves:"+action)
 		case id != movesID:
-			f = refuse(codeNotFound, "no such operation; there are moves and drain-NODE")
+			f = refuse(codeNotFound, "no such operation; valid ids are moves and drain-NODE")
 		case action == "pause", action == "resume":
 			f = c.pause(action == "pause")
 		case action == "cancel":
@@ -198,7 +198,7 @@ func (c *call) changeOperation() {
 				f = c.abortMoves()
 			}
 		default:
-			f = refuse(codeNotFound, "no such action; operations have :pause, :resume and :cancel")
+			f = refuse(codeNotFound, "no such action; operations support :pause, :resume and :cancel")
 		}
 	}
 	var out operationsJSON
@@ -217,7 +217,7 @@ func (c *call) pause(paused bool) *fault {
 	return movesFault(err)
 }
 
-// abortMoves gives up what is on its way: the places stay where they are.
+// abortMoves aborts the moves in progress. The replicas stay where they are.
 func (c *call) abortMoves() *fault {
 	r := c.a.b.Ring()
 	var changes []hashring.PlaceChange

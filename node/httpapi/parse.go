@@ -16,7 +16,7 @@ import (
 // MaxTTL keeps an expiry, unix milliseconds as int64, far from its end.
 const MaxTTL = rules.MaxTTL
 
-// parsed is what the front end needs of a data request beside core.Request.
+// parsed holds the parameters of a data request that are not part of core.Request.
 type parsed struct {
 	newest      bool   // resolve=newest
 	consistency string // one, quorum, all, or ""
@@ -30,9 +30,9 @@ func parseKey(path string, q *query) ([]byte, *fault) {
 	var key []byte
 	if k64, given := q.get(paramKey64); given {
 		if path != "" {
-			return nil, refuse(codeInvalidArgument, "the key stands in the path and in key64")
+			return nil, refuse(codeInvalidArgument, "the key is given both in the path and in key64")
 		}
-		// Longer text cannot be a key: do not decode what is refused anyway.
+		// Do not decode text that is too long to be a key.
 		if len(k64) > (core.MaxKey+2)*4/3+2 {
 			return nil, tooLong(len(k64) * 3 / 4)
 		}
@@ -76,9 +76,8 @@ func checkBucket(name string) *fault {
 	return asFault(rules.CheckBucket(name))
 }
 
-// parseEventual fills req and out from headers and query for a key of an eventual
-// bucket, beside what parseCommon reads. Query beats header; the bucket's defaults are
-// the core's to apply.
+// parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
+// headers. The core applies the bucket's defaults.
 func parseEventual(h headers, q *query, req *core.Request, out *parsed) *fault {
 	write := req.Op == core.OpPut || req.Op == core.OpDelete
 	if f := parseConditions(h, write, out); f != nil {
@@ -110,7 +109,7 @@ func parseCommon(h headers, req *core.Request, out *parsed) *fault {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			return refuse(codeInvalidArgument, hdrRing+" is a ring version, a number")
+			return refuse(codeInvalidArgument, hdrRing+" must be a ring version number")
 		}
 		out.ring = n
 	}
@@ -118,7 +117,7 @@ func parseCommon(h headers, req *core.Request, out *parsed) *fault {
 		return f
 	} else if given {
 		if v != "owner" {
-			return refuse(codeInvalidArgument, hdrRoute+" has one value, owner")
+			return refuse(codeInvalidArgument, hdrRoute+` must be "owner"`)
 		}
 		req.OwnerOnly = true
 	}
@@ -128,13 +127,12 @@ func parseCommon(h headers, req *core.Request, out *parsed) *fault {
 func parseTimeout(v string) (time.Duration, *fault) {
 	d, err := time.ParseDuration(v)
 	if err != nil {
-		d = 0 // no duration is as wrong as one that is out of bounds
+		d = 0 // report it as out of range
 	}
 	return d, asFault(rules.CheckTimeout(d))
 }
 
-// parseConditions refuses compare-and-set where it cannot hold: an eventual bucket
-// has no one version to compare with.
+// parseConditions rejects compare-and-set: an eventual bucket has no single version to compare with.
 func parseConditions(h headers, write bool, out *parsed) *fault {
 	none := h.Values(hdrIfNoneMatch)
 	if len(h.Values(hdrIfMatch)) > 0 || write && len(none) > 0 {
@@ -150,8 +148,7 @@ func parseConditions(h headers, write bool, out *parsed) *fault {
 	return nil
 }
 
-// parseTokens reads the causal tokens. Whether they belong to this key the core
-// checks, against its own ring.
+// parseTokens parses the causal token. The core checks that it belongs to this key, using its own ring.
 func parseTokens(h headers, write bool, req *core.Request) *fault {
 	name := hdrReadAfter
 	if write {
@@ -173,8 +170,8 @@ func parseTokens(h headers, write bool, req *core.Request) *fault {
 	return nil
 }
 
-// parseConsistency: r or w beats consistency in the query only if the other is not
-// given there; both at once would be a guess.
+// parseConsistency parses the consistency level. r or w overrides the header, but is rejected as ambiguous
+// if the query also has consistency.
 func parseConsistency(h headers, q *query, write bool, req *core.Request, out *parsed) *fault {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
@@ -193,7 +190,7 @@ func parseConsistency(h headers, q *query, write bool, req *core.Request, out *p
 	number, hasNumber := q.get(count)
 	if v, given := q.get(paramConsistency); given {
 		if hasNumber {
-			return refuse(codeInvalidArgument, "consistency and "+paramNames[count]+" say the same; send one of them")
+			return refuse(codeInvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
 		}
 		if f := checkConsistency(v); f != nil {
 			return f
@@ -211,12 +208,11 @@ func checkConsistency(v string) *fault {
 	return asFault(rules.CheckConsistency(v))
 }
 
-// parseCount reads a number of replicas. Beyond n is the core's to refuse, with
-// the numbers; here only what is no count at all.
+// parseCount parses a replica count. The core rejects counts above n.
 func parseCount(name, v string, least int) (core.Count, *fault) {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil || int(n) < least {
-		return 0, refuse(codeInvalidArgument, name+" is a number of replicas, from "+strconv.Itoa(least))
+		return 0, refuse(codeInvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
 	}
 	return rules.Count(uint32(n)), nil
 }
@@ -234,12 +230,12 @@ func parseOptions(q *query, req *core.Request, out *parsed) (f *fault) {
 		case "false":
 			req.Sloppy = core.No
 		default:
-			return refuse(codeInvalidArgument, "sloppy is true or false")
+			return refuse(codeInvalidArgument, "sloppy must be true or false")
 		}
 	}
 	if v, given := q.get(paramResolve); given {
 		if v != "newest" {
-			return refuse(codeInvalidArgument, "resolve has one value, newest")
+			return refuse(codeInvalidArgument, `resolve must be "newest"`)
 		}
 		out.newest = true
 	}
@@ -254,7 +250,7 @@ func parseTTL(q *query, req *core.Request) *fault {
 	d, err := time.ParseDuration(v)
 	switch {
 	case err != nil:
-		d = 0 // no duration is as wrong as one that is out of bounds
+		d = 0 // report it as out of range
 	case d == 0:
 		d = core.Forever
 	}
@@ -262,7 +258,7 @@ func parseTTL(q *query, req *core.Request) *fault {
 	return asFault(rules.CheckTTL(d))
 }
 
-// requestID draws an id, or makes it from the client's Idempotency-Key.
+// requestID derives the id from the Idempotency-Key, or returns a random one.
 func requestID(h headers, write bool) (id version.RequestID, f *fault) {
 	if write {
 		v, given, f := one(h, hdrIdempotencyKey)

@@ -14,11 +14,10 @@ import (
 	rules "github.com/quoratedb/quorate/node/api"
 )
 
-// A plan is not kept anywhere: its id says of which ring it was made, which nodes it drains
-// and what it moves, and any node makes it again to carry it out.
+// Plans are not stored. A plan's id encodes the ring version, the nodes to drain and a digest of the
+// moves, so any node can recompute the plan to apply it.
 
-// planBody is what POST /v1/cluster/plans takes; nothing at all is the plan for the ring as
-// it is.
+// planBody is the body of POST /v1/cluster/plans. An empty body plans for the current ring.
 type planBody struct {
 	Drain      []string `json:"drain"` // node names
 	FewerZones bool     `json:"fewer_zones"`
@@ -32,12 +31,12 @@ type planJSON struct {
 	RateBytes   int64          `json:"rate_bytes"`
 	TakesMS     *int64         `json:"takes_ms,omitempty"` // at that rate
 	Nodes       []nodeForecast `json:"nodes"`
-	// FewerZones counts partitions that end in fewer zones; Exposed those that end without a
-	// quorum if one more node is lost. While a place moves both its stores hold it, so there
-	// are no others on the way.
+	// FewerZones counts the partitions that end up in fewer zones, and Exposed those that end up one node
+	// failure away from losing their quorum. Moves expose no others, since both stores hold a replica
+	// while it moves.
 	FewerZones int     `json:"fewer_zones"`
 	Exposed    int     `json:"exposed"`
-	Refused    *string `json:"refused"` // why it cannot be carried out; null: it can
+	Refused    *string `json:"refused"` // why the plan cannot be applied; null if it can
 }
 
 type plannedJSON struct {
@@ -97,7 +96,7 @@ func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Sto
 	return out, stores, nil
 }
 
-// planID is VERSION.DIGEST, then what was asked for.
+// planID returns VERSION.DIGEST followed by the request's options.
 func planID(p *planJSON, drain []string, fewerZones bool) string {
 	h := fnv.New64a()
 	for _, m := range p.Moves {
@@ -110,7 +109,7 @@ func planID(p *planJSON, drain []string, fewerZones bool) string {
 	return fmt.Sprintf("%d.%s.%s.%s", p.RingVersion, hex.EncodeToString(h.Sum(nil)), zones, strings.Join(drain, ","))
 }
 
-// applyPlan carries a plan out if it is still the same one.
+// applyPlan recomputes a plan and applies it if it is unchanged.
 func (c *call) applyPlan() {
 	id, action := idAction(c.r)
 	f := c.decodeMaybe(&struct{}{}, maxControlBody)
@@ -118,17 +117,17 @@ func (c *call) applyPlan() {
 		f = c.checkMoves()
 	}
 	if f == nil && action != "apply" {
-		f = refuse(codeNotFound, "no such action; plans have :apply")
+		f = refuse(codeNotFound, "no such action; plans support :apply")
 	}
 	parts := strings.SplitN(id, ".", 4)
 	if f == nil && len(parts) != 4 {
-		f = refuse(codeNotFound, "that is no id of a plan; POST /v1/cluster/plans makes one")
+		f = refuse(codeNotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 	}
 	var made uint64
 	if f == nil {
 		var err error
 		if made, err = strconv.ParseUint(parts[0], 10, 64); err != nil {
-			f = refuse(codeNotFound, "that is no id of a plan; POST /v1/cluster/plans makes one")
+			f = refuse(codeNotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 		}
 	}
 	if f == nil {
@@ -147,7 +146,7 @@ func (c *call) applyPlan() {
 	switch {
 	case f != nil:
 	case strings.SplitN(now.ID, ".", 3)[1] != parts[1]:
-		f = refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d, and for the present one, %d, it would be another: plan again", made, now.RingVersion))
+		f = refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d and would be different for the current version %d: plan again", made, now.RingVersion))
 	case now.Refused != nil:
 		f = refuse(codeConflict, "the plan cannot be carried out: "+*now.Refused)
 	}
@@ -172,14 +171,14 @@ func (c *call) applyPlan() {
 	c.json(http.StatusAccepted, out)
 }
 
-// madeFor holds If-Match, which must be there, to the ring version of the plan.
+// madeFor checks that If-Match is present and equals the plan's ring version.
 func (c *call) madeFor(version uint64) *fault {
 	v, given, f := one(c.h, hdrIfMatch)
 	switch {
 	case f != nil:
 		return f
 	case !given:
-		return refuse(codeInvalidArgument, "If-Match with the plan's ring_version is needed")
+		return refuse(codeInvalidArgument, "If-Match with the plan's ring_version is required")
 	case v != rules.RingETag(version) && v != strconv.FormatUint(version, 10):
 		return refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
 	}

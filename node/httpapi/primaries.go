@@ -7,13 +7,13 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// primariesBody is what POST /v1/cluster/primaries takes.
+// primariesBody is the body of POST /v1/cluster/primaries.
 type primariesBody struct {
 	Partition *int   `json:"partition"`
 	To        string `json:"to"` // node name
 }
 
-// primariesJSON says what was asked of whom.
+// primariesJSON describes the requested hand-over.
 type primariesJSON struct {
 	Partition int     `json:"partition"`
 	From      *string `json:"from"`
@@ -62,16 +62,15 @@ func (c *call) movePrimary() {
 	c.json(http.StatusAccepted, primariesJSON{p, c.a.primary(r, part.Primary), body.To, part.Strong.Epoch})
 }
 
-// moveTarget is the store that runs on a node, which must be able to lead p: one of its
-// members.
+// moveTarget returns the store of the named node, which must be a member of partition p.
 func moveTarget(r *hashring.Ring, p int, node string) (hashring.SID, *fault) {
 	strong := r.Partitions[p].Strong
 	if strong == nil {
-		return hashring.SID{}, refuse(codeInvalidArgument, fmt.Sprintf("partition %d has no primary: there has been no strong bucket yet", p))
+		return hashring.SID{}, refuse(codeInvalidArgument, fmt.Sprintf("partition %d has no primary: no strong bucket has been created yet", p))
 	}
 	st, ok := r.StoreByNode(node)
 	if !ok {
-		return hashring.SID{}, refuse(codeInvalidArgument, "to is not the name of a node")
+		return hashring.SID{}, refuse(codeInvalidArgument, `"to" is not the name of a node`)
 	}
 	if !strong.IsMember(st.SID) {
 		return hashring.SID{}, refuse(codeInvalidArgument, fmt.Sprintf("node %s is not a member of partition %d and cannot lead it", node, p))

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// livez says that the process answers.
+// livez reports that the process is responsive.
 func (c *call) livez() {
 	if _, f := c.q.boolean(paramVerbose); f != nil {
 		c.fail(f)
@@ -23,7 +23,7 @@ func (c *call) livez() {
 	}{"live"})
 }
 
-// readyz says whether the node should be given requests.
+// readyz reports whether the node is ready for requests.
 func (c *call) readyz() {
 	verbose, f := c.q.boolean(paramVerbose)
 	if f != nil {
@@ -69,7 +69,7 @@ func (a *api) metricsPage() func(*call) {
 //go:embed openapi.yaml
 var openAPISource []byte
 
-// openAPIDocument is openapi.yaml as JSON, made when it is first asked for.
+// openAPIDocument converts openapi.yaml to JSON on first use.
 var openAPIDocument = sync.OnceValues(func() ([]byte, error) {
 	var doc any
 	if err := yaml.Unmarshal(openAPISource, &doc); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
-// problem is an error body, RFC 9457 with the members of the contract.
+// problem is an error body: RFC 9457 plus this API's extension members.
 type problem struct {
 	Type         string         `json:"type"`
 	Title        string         `json:"title"`
@@ -25,7 +25,7 @@ type problem struct {
 	Partition    *uint32        `json:"partition,omitempty"`
 	Owners       []string       `json:"owners,omitempty"`
 	ETag         string         `json:"etag,omitempty"`
-	Context      string         `json:"context,omitempty"`  // as the header Quorate-Context
+	Context      string         `json:"context,omitempty"`  // the Quorate-Context header
 	Siblings     []siblingJSON  `json:"siblings,omitempty"` // newest first
 	Checks       []Check        `json:"checks,omitempty"`
 }
@@ -64,7 +64,7 @@ func (c *call) problem(f *fault) *problem {
 		p.Status = f.status
 	}
 	if c.changed {
-		p.Detail += "; a part of it was carried out: look, and repeat what is left"
+		p.Detail += "; the request was partly applied: check the current state and repeat the rest"
 	}
 	p.RetryAfterMS = f.rule().RetryAfter().Milliseconds()
 	ring := c.a.b.Ring()
@@ -94,11 +94,10 @@ func (c *call) problem(f *fault) *problem {
 	return p
 }
 
-// outcome is the fate of the write. A read has none, but a refusal before any work
-// is labelled the same for both.
+// outcome returns the fate of the request, which is unknown if it was partly applied.
 func (c *call) outcome(f *fault) core.Outcome {
 	o := f.rule().Outcome(c.write)
-	if c.changed && o == core.NotApplied { // an earlier step was
+	if c.changed && o == core.NotApplied { // an earlier step was applied
 		return core.Unknown
 	}
 	return o
@@ -112,14 +111,14 @@ func (c *call) fail(f *fault) {
 	}
 	p := c.problem(f)
 	body, err := json.Marshal(p)
-	if err != nil { // strings and numbers only: it cannot fail
+	if err != nil { // cannot happen for strings and numbers
 		body = []byte(`{"code":"internal"}`)
 	}
 	h := c.headers()
 	h.text(hdrContentType, typeProblem)
 	h.text(hdrNosniff, nosniff)
 	h.number(hdrContentLength, uint64(len(body)))
-	if p.RetryAfterMS >= 1000 { // the header has whole seconds, and HTTP libraries sleep for them by themselves
+	if p.RetryAfterMS >= 1000 { // the header is in whole seconds, and HTTP libraries sleep that long automatically
 		h.number(hdrRetryAfter, uint64((p.RetryAfterMS+999)/1000))
 	}
 	if f.allow != "" {
@@ -139,8 +138,8 @@ func (c *call) fail(f *fault) {
 	c.send(p.Status, h, body)
 }
 
-// send answers with a body that is complete. From here on the request has no place any
-// more, and a body that is not small is charged until the client has taken it.
+// send writes a complete response. It releases the in-flight slot first, and charges a large body to the
+// response budget until it is written.
 func (c *call) send(status int, h *headerList, body []byte) {
 	c.leave()
 	c.mayWrite(len(body))
@@ -150,8 +149,8 @@ func (c *call) send(status int, h *headerList, body []byte) {
 			c.holdAnswer()
 		}
 		if f := c.owe(len(body)); f != nil {
-			if c.write { // it may have been carried out: overloaded would say that it was not
-				f = refuse(codeInternal, "there is no room for the answer: "+f.detail)
+			if c.write { // the write may have been applied, which overloaded would deny
+				f = refuse(codeInternal, "the response could not be sent: "+f.detail)
 			}
 			c.fail(f)
 			return
@@ -165,10 +164,10 @@ func (c *call) send(status int, h *headerList, body []byte) {
 	}
 	h.flush(c.w.Header())
 	c.w.WriteHeader(status)
-	_, _ = c.Write(body) // a client that went away is nobody's error
+	_, _ = c.Write(body) // a disconnected client is not an error
 }
 
-// replyHeaders appends what every reply of the core carries.
+// replyHeaders appends the headers that every core reply has.
 func (c *call) replyHeaders(h *headerList, rep *core.Reply) {
 	if !rep.Context.IsZero() {
 		h.buf = rep.Context.AppendToken(h.buf)
@@ -191,7 +190,7 @@ func (c *call) replyHeaders(h *headerList, rep *core.Reply) {
 	h.done(hdrRequestID)
 }
 
-// localHeaders appends what an answer of this node alone carries.
+// localHeaders appends the headers of a response that this node produced by itself.
 func (c *call) localHeaders(h *headerList) {
 	if ring := c.a.b.Ring(); ring != nil {
 		h.number(hdrRing, ring.Version)
@@ -212,7 +211,7 @@ func (c *call) json(status int, v any) {
 	c.jsonText(status, append(body, '\n'))
 }
 
-// jsonText is json for what has been encoded already.
+// jsonText is like json for a body that is already encoded.
 func (c *call) jsonText(status int, body []byte) {
 	h := c.headers()
 	h.text(hdrContentType, typeJSON)
@@ -223,7 +222,7 @@ func (c *call) jsonText(status int, body []byte) {
 	c.send(status, h, body)
 }
 
-// openJSON begins an answer whose length is not known yet.
+// openJSON starts a streamed response.
 func (c *call) openJSON(kind string) {
 	h := c.headers()
 	h.text(hdrContentType, kind)

@@ -53,11 +53,11 @@ type query struct {
 	val   [paramCount]string
 }
 
-// get gives a parameter and whether the client sent it.
+// get returns a parameter and whether the client sent it.
 func (q *query) get(p param) (string, bool) { return q.val[p], q.given.has(p) }
 
-// parse reads raw without building a map. A parameter outside allowed is refused,
-// so that a typo never weakens a read; so is one that is sent twice.
+// parse parses raw without building a map. It rejects repeated parameters and those not in allowed, so
+// that a typo never weakens a read.
 func (q *query) parse(raw string, allowed params) *fault {
 	for raw != "" {
 		var pair string
@@ -75,7 +75,7 @@ func (q *query) parse(raw string, allowed params) *fault {
 			return refuse(codeUnknownParameter, "unknown query parameter "+quoteShort(name)+allowedText(allowed))
 		}
 		if q.given.has(p) {
-			return refuse(codeInvalidArgument, "the query parameter "+name+" stands twice")
+			return refuse(codeInvalidArgument, "the query parameter "+name+" appears more than once")
 		}
 		if q.val[p], err = url.QueryUnescape(value); err != nil {
 			return refuse(codeInvalidArgument, "the value of "+name+" is not percent-encoded correctly")
@@ -102,12 +102,12 @@ func allowedText(allowed params) string {
 		}
 	}
 	if names == nil {
-		return "; this route has none"
+		return "; this route accepts none"
 	}
-	return "; this route has " + strings.Join(names, ", ")
+	return "; this route accepts " + strings.Join(names, ", ")
 }
 
-// quoteShort shows a name that a client chose, cut to a length for people.
+// quoteShort quotes and truncates a client-supplied name for an error message.
 func quoteShort(s string) string {
 	const most = 40
 	if len(s) > most {
@@ -124,7 +124,7 @@ func (q *query) boolean(p param) (bool, *fault) {
 	case v == "true" || v == "":
 		return true, nil
 	}
-	return false, refuse(codeInvalidArgument, paramNames[p]+" is true or false")
+	return false, refuse(codeInvalidArgument, paramNames[p]+" must be true or false")
 }
 
 // base64Bytes reads base64url, with or without padding.

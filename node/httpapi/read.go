@@ -35,15 +35,15 @@ func (c *call) showRead(rep *core.Reply) {
 	c.send(v.Status, c.readHeaders(rep, &v, "", -1), nil)
 }
 
-// damage logs that a value was not shown because it is not what was written.
+// damage logs f if it is a checksum failure.
 func (c *call) damage(f *rules.Fault, rep *core.Reply) {
 	if f.Damaged {
-		c.a.Log.Error("value fails its checksum at the way out", "request", c.id, "partition", rep.Partition)
+		c.a.Log.Error("value failed its checksum while being served", "request", c.id, "partition", rep.Partition)
 	}
 }
 
-// readHeaders makes the headers of a 200 or 304. An empty kind leaves the
-// Content-Type out; so does a length below zero with Content-Length.
+// readHeaders builds the headers of a 200 or 304. An empty kind omits Content-Type, and a negative length
+// omits Content-Length.
 func (c *call) readHeaders(rep *core.Reply, v *rules.View, kind string, length int) *headerList {
 	h := c.headers()
 	h.buf = appendETag(h.buf, v.Hash)
@@ -65,7 +65,7 @@ func (c *call) readHeaders(rep *core.Reply, v *rules.View, kind string, length i
 	return h
 }
 
-// activeContent tells that a browser might run the value as a page of this origin.
+// activeContent reports whether a browser might run the value as a page of this origin.
 func activeContent(kind string) bool {
 	return strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "svg")
 }

@@ -10,28 +10,28 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Forced recovery of strong partitions (T5), by an operator only, where a majority of a
-// partition's members is silent or gone.
+// This file implements forced recovery of strong partitions (T5). An operator requests it when a majority
+// of a partition's members is unreachable or lost.
 
-// NodeLogs is what one live node has of strong partitions.
+// NodeLogs holds one live node's log positions in strong partitions.
 type NodeLogs struct {
 	SID  hashring.SID         `json:"sid"`
 	Logs map[uint32]StrongLog `json:"logs"` // by partition
 }
 
-// StrongLog is where a store's log of a partition ends.
+// StrongLog is the end of a store's log for one partition.
 type StrongLog struct {
 	Epoch  uint64 `json:"epoch"`
 	Index  uint64 `json:"index"`
-	Commit uint64 `json:"commit"` // known there to be committed
-	Full   bool   `json:"full"`   // false: it is damaged, or the store has forgotten something
+	Commit uint64 `json:"commit"` // highest index that the store knows to be committed
+	Full   bool   `json:"full"`   // false if the log is damaged or the store has lost state
 }
 
-// recoverBody is what POST /v1/cluster/recover takes; nothing at all is a plan for every
-// partition that needs it.
+// recoverBody is the body of POST /v1/cluster/recover. An empty body plans for every partition that needs
+// recovery.
 type recoverBody struct {
 	Partitions []int    `json:"partitions"`
-	From       []string `json:"from"` // node names, at most two; none: the furthest logs that answer
+	From       []string `json:"from"` // at most two node names; default: the reachable nodes with the newest logs
 	Apply      bool     `json:"apply"`
 }
 
@@ -40,36 +40,36 @@ type recoverJSON struct {
 	RingVersion uint64          `json:"ring_version"`
 	Partitions  []recoveredJSON `json:"partitions"`
 	Refused     []refusedJSON   `json:"refused"`
-	// Cluster is set when the Raft group has lost its majority: that comes first, for the
-	// whole cluster, and takes the partitions with it.
+	// Cluster is set if the Raft group has lost its majority. The whole cluster is then recovered first,
+	// including its partitions.
 	Cluster *Refound `json:"cluster,omitempty"`
 }
 
-// recoveredJSON is a partition that has lost a majority, and what would go on.
+// recoveredJSON is the recovery plan for a partition that has lost its majority.
 type recoveredJSON struct {
 	Partition   int          `json:"partition"`
 	Epoch       uint64       `json:"epoch"` // of its strong configuration
 	Incarnation uint64       `json:"incarnation"`
 	Members     []memberJSON `json:"members"`
-	From        []string     `json:"from"` // nodes whose logs go on
+	From        []string     `json:"from"` // nodes whose logs are kept
 	Primary     string       `json:"primary"`
-	GivesUp     []string     `json:"gives_up"` // members whose word counts no more: wipe them before they come back
-	Empty       bool         `json:"empty"`    // nobody has a log: it begins without keys
+	GivesUp     []string     `json:"gives_up"` // excluded members; wipe them before they rejoin
+	Empty       bool         `json:"empty"`    // no member has a log, so the partition restarts empty
 	change      hashring.StrongChange
 }
 
-// memberJSON is a member as it stands, with its log if it answers.
+// memberJSON is the current state of a member, with its log if it answered.
 type memberJSON struct {
 	ownerJSON
 	Log *StrongLog `json:"log"`
 }
 
-// recovery is one look at the ring and at who answers what.
+// recovery is a snapshot of the ring and the nodes' log positions.
 type recovery struct {
 	a     *api
 	r     *hashring.Ring
 	heard map[hashring.SID]*NodeLogs
-	from  []hashring.SID // as the operator names them
+	from  []hashring.SID // chosen by the operator
 }
 
 // recoverStrong plans or carries out a forced recovery.
@@ -101,7 +101,7 @@ func (c *call) recoverStrong() {
 		c.json(http.StatusOK, out)
 		return
 	}
-	if len(out.Refused) > 0 && (len(body.Partitions) > 0 || len(out.Partitions) == 0) { // else the rest is recovered, and the answer names them
+	if len(out.Refused) > 0 && (len(body.Partitions) > 0 || len(out.Partitions) == 0) { // otherwise recover the rest and list the refusals in the response
 		c.fail(refuse(codeConflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
@@ -114,7 +114,7 @@ func (c *call) recoverStrong() {
 	c.json(http.StatusOK, out)
 }
 
-// recoverBatch partitions go into one command: so many fit its bound.
+// recoverBatch is how many partitions fit into one ring command.
 const recoverBatch = 128
 
 func (c *call) recoverAll(rows []recoveredJSON) error {
@@ -129,7 +129,7 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 		}
 		for i := range some {
 			if p := some[i].Partition; st != nil && st.Partitions[p].Strong.Incarnation == some[i].Incarnation {
-				return refuse(codeConflict, fmt.Sprintf("partition %d has changed meanwhile, others may be recovered: look again", p))
+				return refuse(codeConflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
 			}
 		}
 	}
@@ -139,20 +139,20 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 // recoverFrom finds the stores of the named nodes.
 func recoverFrom(r *hashring.Ring, names []string) (out []hashring.SID, f *fault) {
 	if len(names) > 2 {
-		return nil, refuse(codeInvalidArgument, "from names at most two nodes: a recovery goes by the logs of one or two")
+		return nil, refuse(codeInvalidArgument, `"from" must name at most two nodes: a recovery uses one or two logs`)
 	}
 	for _, name := range names {
 		st, ok := r.StoreByNode(name)
 		if !ok || slices.Contains(out, st.SID) {
-			return nil, refuse(codeInvalidArgument, "from names a node twice, or one that is not in the ring")
+			return nil, refuse(codeInvalidArgument, `"from" names a node twice, or one that is not in the ring`)
 		}
 		out = append(out, st.SID)
 	}
 	return out, nil
 }
 
-// plan looks at every partition, or at the named ones, which it refuses where there is a
-// majority.
+// plan plans the recovery of the named partitions, or of all if none are named. It refuses named
+// partitions that still have a majority.
 func (x *recovery) plan(named []int) recoverJSON {
 	out := recoverJSON{RingVersion: x.r.Version, Partitions: []recoveredJSON{}, Refused: []refusedJSON{}}
 	for p := range x.r.Partitions {
@@ -161,7 +161,7 @@ func (x *recovery) plan(named []int) recoverJSON {
 		if len(named) > 0 && !asked {
 			continue
 		}
-		why := "it has no strong configuration: there has been no strong bucket yet"
+		why := "it has no strong configuration: no strong bucket has been created yet"
 		if part.Strong != nil {
 			if why = x.majority(part.Strong); why == "" {
 				var row recoveredJSON
@@ -169,7 +169,7 @@ func (x *recovery) plan(named []int) recoverJSON {
 					out.Partitions = append(out.Partitions, row)
 					continue
 				}
-				asked = true // it needs it, and cannot have it like that
+				asked = true // it needs recovery, so report why that is impossible
 			}
 		}
 		if asked {
@@ -179,7 +179,7 @@ func (x *recovery) plan(named []int) recoverJSON {
 	return out
 }
 
-// majority says that every set has one that is there; "": some set has lost it.
+// majority returns a reason to refuse if every set still has a majority, and "" otherwise.
 func (x *recovery) majority(c *hashring.StrongConfig) string {
 	for _, set := range c.Sets {
 		up := 0
@@ -195,18 +195,18 @@ func (x *recovery) majority(c *hashring.StrongConfig) string {
 	if plant.Is(plant.RecoverAnyway) {
 		return ""
 	}
-	return "a majority of its members is reachable: they bring it back by themselves"
+	return "a majority of its members is reachable, so it will recover automatically"
 }
 
 func (x *recovery) there(sid hashring.SID) bool { return x.heard[sid] != nil || x.a.b.Alive(sid) }
 
-// serves tells whether the ring lets a store stand for what it holds.
+// serves reports whether the ring still trusts a store's data.
 func (x *recovery) serves(sid hashring.SID) bool {
 	st, ok := x.r.Store(sid)
 	return ok && st.State != hashring.StoreSuspect && st.State != hashring.StoreRetired
 }
 
-// log of a store that can be trusted; nil: it has none, or is not to be gone by.
+// log returns a store's log position, or nil if it has no trustworthy log.
 func (x *recovery) log(p int, c *hashring.StrongConfig, sid hashring.SID) *StrongLog {
 	if n := x.heard[sid]; n != nil && x.serves(sid) && !slices.Contains(c.Lost, sid) {
 		if l, ok := n.Logs[uint32(p)]; ok && l.Full {
@@ -216,11 +216,11 @@ func (x *recovery) log(p int, c *hashring.StrongConfig, sid hashring.SID) *Stron
 	return nil
 }
 
-// row says who goes on, or why nobody can.
+// row chooses the members that continue the partition, or returns why none can.
 func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why string) {
 	c := part.Strong
 	row = recoveredJSON{Partition: p, Epoch: c.Epoch, Incarnation: c.Incarnation, GivesUp: []string{}}
-	var able []hashring.SID // members with a log, the furthest first
+	var able []hashring.SID // members with a log, newest first
 	for _, sid := range c.Members() {
 		m := memberJSON{ownerJSON: x.a.owner(x.r, p, sid, x.there(sid))}
 		if n := x.heard[sid]; n != nil {
@@ -242,13 +242,13 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 	case len(stores) > 0:
 		stores = stores[:min(2, len(stores))]
 	case len(able) > 0:
-		return row, "none of the named nodes has its log, and node " + x.a.nodeName(x.r, able[0]) + " has"
+		return row, "none of the named nodes has its log, but node " + x.a.nodeName(x.r, able[0]) + " does"
 	case len(x.from) == 0:
-		return row, "no member answers with a log that can be trusted; name a node in service, and it begins there without keys"
+		return row, "no reachable member has a log that can be trusted; name a node in service to restart the partition there without keys"
 	default:
 		for _, sid := range x.from {
 			if n := x.heard[sid]; n == nil || !x.serves(sid) || slices.Contains(c.Lost, sid) || n.Logs[uint32(p)] != (StrongLog{}) {
-				return row, "node " + x.a.nodeName(x.r, sid) + " is not in service, its log is damaged, or a recovery has left it out before"
+				return row, "node " + x.a.nodeName(x.r, sid) + " is not in service, its log is damaged, or an earlier recovery excluded it"
 			}
 		}
 		stores, row.Empty = x.from[:1], true

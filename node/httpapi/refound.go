@@ -7,38 +7,38 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Refound is what is left of a cluster whose Raft group has lost its majority, and what it
-// would go on with: the first step of POST /v1/cluster/recover.
+// Refound describes what remains of a cluster whose Raft group has lost its majority, and what a recovery
+// would keep. It is the first step of POST /v1/cluster/recover.
 type Refound struct {
 	Refused string         `json:"refused,omitempty"` // why it cannot be done now
-	Stores  []RefoundStore `json:"stores"`            // of the ring, by node name
-	// PossibleLoss are the partitions of eventual buckets in which most owners do not answer,
-	// or some were rolled back; PossibleLossStrong those of strong ones without a majority.
+	Stores  []RefoundStore `json:"stores"`            // all stores in the ring, sorted by node name
+	// PossibleLoss lists the partitions in which most owners are unreachable or some were rolled back.
+	// PossibleLossStrong lists the strong partitions without a majority.
 	PossibleLoss       []int `json:"possible_loss"`
 	PossibleLossStrong []int `json:"possible_loss_strong"`
-	Partitions         int   `json:"partitions"` // in all
+	Partitions         int   `json:"partitions"` // total
 }
 
-// How a store stands in a Refound.
+// States of a store in a Refound.
 const (
 	RefoundServes     = "in service"
-	RefoundRolledBack = "rolled back" // its directory is older than the start that the ring knows (D6)
+	RefoundRolledBack = "rolled back" // its directory is older than the last start recorded in the ring (D6)
 	RefoundDamaged    = "damaged"
 	RefoundSilent     = "no answer"
 )
 
-// RefoundStore is what a store holds, as its node says.
+// RefoundStore is a node's report of what its store holds.
 type RefoundStore struct {
 	Node        string       `json:"node"`
 	Store       hashring.SID `json:"store"`
 	State       string       `json:"state"`
-	RingVersion uint64       `json:"ring_version"` // the newest that its directory has: the higher, the newer
+	RingVersion uint64       `json:"ring_version"` // the newest in its directory; higher means a more recent copy
 	Keys        uint64       `json:"keys"`         // of eventual buckets
 	Bytes       uint64       `json:"bytes"`
 	Log         *StrongLog   `json:"log"` // the newest position in its logs of strong partitions
 }
 
-// refound answers the request when the Raft group has lost its majority; false: it has not.
+// refound answers the request and returns true if the Raft group has lost its majority.
 func (c *call) refound(apply bool) bool {
 	plan, err := c.a.b.Refound(c.ctx, apply)
 	switch {

@@ -5,12 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// refresher shares ring fetches: one runs at a time, whatever the number of
-// requests that want one. A request is served by a fetch that began after it
-// asked, so what it looks for is in it if it existed then.
+// refresher coalesces ring fetches so that one runs at a time. A request waits for a fetch that started
+// after it arrived, so it sees every change that preceded it.
 type refresher struct {
 	fetch   func(context.Context) // bounded in time
-	turn    chan struct{}         // one place
+	turn    chan struct{}         // a mutex that can be used in select
 	started atomic.Uint64
 }
 
@@ -28,9 +27,9 @@ func (f *refresher) wait(ctx context.Context) {
 	}
 	defer func() { <-f.turn }()
 	if f.started.Load() != before {
-		return // somebody fetched while this one waited for its turn
+		return // another caller fetched in the meantime
 	}
 	f.started.Add(1)
-	// Those who wait rely on it: it must not end with this caller's request.
+	// Other callers rely on this fetch, so it must outlive this request.
 	f.fetch(context.WithoutCancel(ctx))
 }

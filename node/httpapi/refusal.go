@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// refusal is the whole answer to what net/http refuses before the router sees it: a
-// malformed escape in the path, a header that is none, a head that is too long. It is a
-// problem as every other refusal is, with net/http's status, and ends the connection.
+// refusal returns the complete response to a request that is refused before routing, such as one with a
+// malformed escape, an invalid header or an oversized head. It is a problem document with net/http's
+// status, and it closes the connection.
 func (a *api) refusal(status int, reason string) []byte {
 	w := refusalWriter{header: http.Header{}}
 	c := calls.Get().(*call)
@@ -20,19 +20,18 @@ func (a *api) refusal(status int, reason string) []byte {
 	res := http.Response{StatusCode: w.status, ProtoMajor: 1, ProtoMinor: 1, Header: w.header, Close: true,
 		ContentLength: int64(w.body.Len()), Body: io.NopCloser(&w.body)}
 	var out bytes.Buffer
-	_ = res.Write(&out) // into memory: it cannot fail
+	_ = res.Write(&out) // writing to memory cannot fail
 	return out.Bytes()
 }
 
-// whyRefused: net/http names the reason in its status line, but not that of a request line
-// which it cannot read, nor which of its headers asks for too much.
+// whyRefused returns the reason from net/http's status line, or supplies one where net/http gives none.
 func whyRefused(status int, reason string) string {
 	if _, why, ok := strings.Cut(reason, ": "); ok {
 		return why
 	}
 	switch status {
 	case http.StatusBadRequest:
-		return "the request is malformed; in its path, % begins an escape of two hexadecimal digits"
+		return "the request is malformed; in the path, % must be followed by two hexadecimal digits"
 	case http.StatusNotImplemented:
 		return "a Transfer-Encoding other than chunked is not supported"
 	case http.StatusExpectationFailed:
@@ -41,7 +40,7 @@ func whyRefused(status int, reason string) string {
 	return strings.ToLower(reason)
 }
 
-// refusalWriter keeps an answer that no request belongs to.
+// refusalWriter buffers a response that has no http.Request.
 type refusalWriter struct {
 	header http.Header
 	status int

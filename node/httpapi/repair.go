@@ -6,25 +6,25 @@ import (
 	"slices"
 )
 
-// Most rows of a kind that one node shows, the worst first; of more it gives the count.
+// MaxRepairRows limits each kind of row per node. The worst rows are shown and the rest counted.
 const MaxRepairRows = 100
 
-// NodeRepair is what one node knows of its repair.
+// NodeRepair is one node's repair status.
 type NodeRepair struct {
 	Node     string `json:"node"`
-	Answered bool   `json:"answered"` // false: it did not, the rest is empty
-	// RateBytes is what its background work may read and send in a second now.
+	Answered bool   `json:"answered"` // if false, the other fields are empty
+	// RateBytes is the bytes per second that background work may currently read and send.
 	RateBytes int64 `json:"rate_bytes"`
-	// Partitions it compares with other owners, and those of them that it knows to be
-	// alike with all of them.
+	// Partitions counts those that the node compares with other owners, and InSync those known to be in
+	// sync with all of them.
 	Partitions int `json:"partitions"`
 	InSync     int `json:"in_sync"`
-	// DebtKeys is about how many keys it knows to differ and has not repaired.
+	// DebtKeys is the approximate number of keys known to differ and not yet repaired.
 	DebtKeys uint64 `json:"debt_keys"`
-	// BehindMS is how long ago the oldest complete comparison began, of all pairs.
+	// BehindMS is the time since the last complete comparison began, for the pair that has waited longest.
 	BehindMS int64 `json:"behind_ms"`
-	Running  int   `json:"running"` // comparisons that it leads now
-	// Tombstones wait here for a purge round, Expiring records for their time.
+	Running  int   `json:"running"` // comparisons that it is leading
+	// Tombstones counts those waiting for a purge round, and Expiring the records with a TTL.
 	Tombstones    uint64        `json:"tombstones"`
 	Expiring      uint64        `json:"expiring"`
 	Pairs         []RepairPair  `json:"pairs"`
@@ -33,59 +33,58 @@ type NodeRepair struct {
 	OmittedPurges int           `json:"omitted_purges"`
 }
 
-// RepairPair is one partition's data of one n, compared with one peer. Pairs that are
-// known to be alike are not shown.
+// RepairPair is the comparison of one partition, for buckets of one n, with one peer. Pairs known to be in
+// sync are not shown.
 type RepairPair struct {
 	Partition uint32 `json:"partition"`
 	N         int    `json:"n"`
 	Peer      string `json:"peer"` // node name
 	State     string `json:"state"`
 	Doing     string `json:"doing,omitempty"`
-	Building  bool   `json:"building,omitempty"` // the peer is being filled from here
-	Dirty     bool   `json:"dirty,omitempty"`    // a complete comparison is asked for
-	Never     bool   `json:"never,omitempty"`    // none since the node's start
+	Building  bool   `json:"building,omitempty"` // this node is filling the peer
+	Dirty     bool   `json:"dirty,omitempty"`    // a complete comparison has been requested
+	Never     bool   `json:"never,omitempty"`    // not compared since the node started
 	Keys      uint64 `json:"keys"`
 	BehindMS  int64  `json:"behind_ms"`
-	Sent      uint64 `json:"sent"`     // objects, by the comparison that runs
+	Sent      uint64 `json:"sent"`     // objects, in the current comparison
 	Received  uint64 `json:"received"` // likewise
 }
 
-// Quiet tells that there is nothing to say of the pair.
+// Quiet reports whether the pair has nothing worth showing.
 func (p *RepairPair) Quiet() bool {
 	return p.Keys == 0 && !p.Never && !p.Dirty && !p.Building && (p.State == "equal" || p.State == "waiting")
 }
 
-// RepairPurge is a partition whose purge rounds the node leads and in which something
-// waits for one.
+// RepairPurge is a partition that has records to purge and whose purge rounds this node leads.
 type RepairPurge struct {
 	Partition  uint32 `json:"partition"`
 	Generation uint64 `json:"generation"` // rounds committed so far
 	Tombstones uint64 `json:"tombstones"`
 	Expiring   uint64 `json:"expiring"`
-	Phase      string `json:"phase,omitempty"` // of the round that runs
-	// Blocked is what the round waits for, or why none goes on; by and count say where
-	// and how much of it.
+	Phase      string `json:"phase,omitempty"` // of the current round
+	// Blocked is what the round is waiting for, or why none is running. By and Count give the node and the
+	// amount.
 	Blocked string `json:"blocked,omitempty"`
 	By      string `json:"by,omitempty"` // node name
 	Count   uint64 `json:"count,omitempty"`
 	ForMS   int64  `json:"for_ms,omitempty"`
 }
 
-// repairJSON is the answer of /v1/repair.
+// repairJSON is the response of /v1/repair.
 type repairJSON struct {
 	DebtKeys   uint64       `json:"debt_keys"`
 	BehindMS   int64        `json:"behind_ms"`
 	Partitions int          `json:"partitions"`
-	InSync     int          `json:"in_sync"` // at every node that compares them
+	InSync     int          `json:"in_sync"` // counted at every node that compares them
 	Running    int          `json:"running"`
 	Tombstones uint64       `json:"tombstones"`
 	Nodes      []NodeRepair `json:"nodes"`
-	// PossibleLoss: what was given up; absent: nothing ever.
+	// PossibleLoss lists the partitions in which an operator has accepted data loss, if any.
 	PossibleLoss *PossibleLoss `json:"possible_loss,omitempty"`
 }
 
-// sumRepair adds up what the nodes say. Pure. A partition counts for each node that
-// compares it, so that one which only some know to be alike shows as progress.
+// sumRepair sums the nodes' reports. A partition counts once per node that compares it, so partial
+// progress is visible.
 func sumRepair(nodes []NodeRepair) repairJSON {
 	out := repairJSON{Nodes: nodes}
 	if nodes == nil {
@@ -105,7 +104,7 @@ func sumRepair(nodes []NodeRepair) repairJSON {
 	return out
 }
 
-// Trim bounds the rows, the worst first, and orders them by partition.
+// Trim keeps the worst MaxRepairRows rows of each kind and sorts them by partition.
 func (n *NodeRepair) Trim() {
 	n.Pairs, n.OmittedPairs = trim(n.Pairs, n.OmittedPairs, func(p *RepairPair) uint64 {
 		worth := 2 * p.Keys
@@ -135,17 +134,17 @@ func (c *call) repair() {
 	c.json(http.StatusOK, out)
 }
 
-// repairBody is what POST /v1/repair takes: nothing at all is all partitions.
+// repairBody is the body of POST /v1/repair. An empty body means all partitions.
 type repairBody struct {
 	Partition *int `json:"partition"`
-	// ForceFull asks for the last resort instead, of the partitions or of all that need
-	// it; without Apply what it would do.
+	// ForceFull requests a forced recovery instead, of Partitions or of all that need it. Without Apply it
+	// only returns the plan.
 	ForceFull  bool  `json:"force_full"`
 	Partitions []int `json:"partitions"`
 	Apply      bool  `json:"apply"`
 }
 
-// startRepair asks all owners for a complete comparison now, beside what they do anyway.
+// startRepair asks all owners for an immediate complete comparison, in addition to the periodic ones.
 func (c *call) startRepair() {
 	var body repairBody
 	partition := -1
@@ -155,7 +154,7 @@ func (c *call) startRepair() {
 		c.forceFull(body.Partitions, body.Apply)
 		return
 	case f == nil && (body.ForceFull || body.Apply || body.Partitions != nil):
-		f = refuse(codeInvalidArgument, "partitions and apply go with force_full, and partition goes without it")
+		f = refuse(codeInvalidArgument, `"partitions" and "apply" require force_full, and "partition" cannot be combined with it`)
 	}
 	if f == nil && body.Partition != nil {
 		partition = *body.Partition
@@ -172,10 +171,10 @@ func (c *call) startRepair() {
 	}{c.a.b.StartRepair(c.ctx, partition)})
 }
 
-// NodeAsked is what a node made of POST /v1/repair.
+// NodeAsked is one node's response to POST /v1/repair.
 type NodeAsked struct {
 	Node     string `json:"node"`
 	Answered bool   `json:"answered"`
-	// Comparisons that it will lead or ask for.
+	// Comparisons is how many it will lead or request.
 	Comparisons int `json:"comparisons"`
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// replicasJSON is what POST /v1/cluster/replicas takes, and answers.
+// replicasJSON is the response of POST /v1/cluster/replicas.
 type replicasJSON struct {
 	Replicas int `json:"replicas"`
-	// Becomes is in the answer, while lists are still longer.
+	// Becomes is the target while replica lists are still shrinking.
 	Becomes int `json:"becomes,omitempty"`
 }
 
@@ -42,7 +42,7 @@ func (c *call) setReplicas() {
 	c.json(http.StatusOK, replicasJSON{r.Replicas, r.Fewer})
 }
 
-// roomFor refuses more replicas than the disks can take.
+// roomFor checks that the disks have space for more replicas.
 func (c *call) roomFor(replicas int) *fault {
 	next := *c.a.b.Ring().State
 	if replicas <= next.Replicas {
@@ -55,7 +55,7 @@ func (c *call) roomFor(replicas int) *fault {
 	return nil
 }
 
-// mayHold refuses what no cluster may have, and more replicas than there are stores.
+// mayHold checks that the replica count is in range and that there are enough stores.
 func mayHold(r *hashring.Ring, replicas int) *fault {
 	stores := 0
 	for i := range r.Stores {
@@ -65,9 +65,9 @@ func mayHold(r *hashring.Ring, replicas int) *fault {
 	}
 	switch {
 	case replicas < 1 || replicas > hashring.MaxReplicas:
-		return refuse(codeInvalidArgument, fmt.Sprintf("replicas is %d, not 1 to %d", replicas, hashring.MaxReplicas))
+		return refuse(codeInvalidArgument, fmt.Sprintf("replicas is %d, but must be 1 to %d", replicas, hashring.MaxReplicas))
 	case replicas > stores && replicas > r.Replicas:
-		return refuse(codeConflict, fmt.Sprintf("%d replicas need as many nodes, there are %d that do not drain: add nodes first", replicas, stores))
+		return refuse(codeConflict, fmt.Sprintf("%d replicas need as many nodes, but only %d are available and not draining: add nodes first", replicas, stores))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 // ringJSON is the ring as clients are shown it.
 type ringJSON = rules.RingView
 
-// ring serves the ring state, as of this node; its ETag is the ring version.
+// ring serves this node's ring state. Its ETag is the ring version.
 func (c *call) ring() {
 	if v, given, f := one(c.h, hdrRing); f != nil {
 		c.fail(f)
@@ -19,7 +19,7 @@ func (c *call) ring() {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			c.fail(refuse(codeInvalidArgument, hdrRing+" is a ring version, a number"))
+			c.fail(refuse(codeInvalidArgument, hdrRing+" must be a ring version number"))
 			return
 		}
 		c.catchUp(n)
@@ -66,12 +66,12 @@ func (a *api) names(r *hashring.Ring, sids []hashring.SID) []string {
 type locateJSON struct {
 	Partition uint32   `json:"partition"`
 	Epoch     uint64   `json:"epoch"`
-	Primary   *string  `json:"primary"`   // of a key in a strong bucket
-	Replicas  []string `json:"replicas"`  // of a strong bucket: the members
-	Fallbacks []string `json:"fallbacks"` // in the order in which they are asked; a strong bucket has none
+	Primary   *string  `json:"primary"`   // strong buckets only
+	Replicas  []string `json:"replicas"`  // the members, for a strong bucket
+	Fallbacks []string `json:"fallbacks"` // in the order they are tried; empty for a strong bucket
 }
 
-// locate says who holds a key, whether it exists or not.
+// locate shows the nodes responsible for a key, whether or not the key exists.
 func (c *call) locate() {
 	name, given := c.q.get(paramBucket)
 	f := checkBucket(name)
@@ -88,7 +88,7 @@ func (c *call) locate() {
 		b, r, f = c.find(name)
 	}
 	if f == nil && !r.HasRing() {
-		f = refuse(codeStarting, "the first ring has not been made yet")
+		f = refuse(codeStarting, "the first ring has not been created yet")
 	}
 	if f != nil {
 		c.fail(f)
@@ -97,7 +97,7 @@ func (c *call) locate() {
 	c.json(http.StatusOK, c.a.place(r, b, r.PartitionOf(hashring.Hash(name, key))))
 }
 
-// place says who holds the keys of a bucket in a partition.
+// place returns the nodes that hold a bucket's keys in partition p.
 func (a *api) place(r *hashring.Ring, b *hashring.Bucket, p uint32) locateJSON {
 	part := &r.Partitions[p]
 	if b.Mode == hashring.Strong && part.Strong != nil {
@@ -112,7 +112,7 @@ func (c *call) queryKey() ([]byte, *fault) {
 	text, given := c.q.get(paramKey)
 	_, given64 := c.q.get(paramKey64)
 	if given && given64 {
-		return nil, refuse(codeInvalidArgument, "key and key64 are both given")
+		return nil, refuse(codeInvalidArgument, "key and key64 are mutually exclusive")
 	}
 	if given64 {
 		return parseKey("", &c.q)

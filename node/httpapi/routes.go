@@ -9,9 +9,8 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// endpoint is all methods of one route. One mux route per path, and the method
-// chosen here: mux would try every other route for a method it does not know, and
-// its 405 has no Allow.
+// endpoint dispatches one route by method. mux is not used for this because it would try every other route
+// for an unknown method, and its 405 has no Allow header.
 type endpoint struct {
 	a                             *api
 	get, put, post, patch, delete *operation
@@ -51,7 +50,7 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if o == nil {
 		c := e.a.newCall(w, r, &operation{name: opOther})
-		c.fail(&fault{code: codeMethodNotAllowed, detail: "this route takes " + e.allow, allow: e.allow})
+		c.fail(&fault{code: codeMethodNotAllowed, detail: "this route allows " + e.allow, allow: e.allow})
 		c.finish()
 		return
 	}
@@ -64,9 +63,8 @@ var (
 	writeParams = paramSet(paramW, paramPW, paramTTL, paramSloppy, paramConsistency, paramKey64)
 )
 
-// routes builds the router. Paths are matched as they came, escapes and double
-// slashes included: cleaning would redirect a key to another one. The key routes
-// stand first because mux tries its routes in order.
+// routes builds the router. It matches raw paths, including escapes and double slashes, since cleaning
+// would redirect one key to another. The key routes come first because mux tries routes in order.
 func (a *api) routes() *mux.Router {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	kv := a.endpoint(endpoint{
@@ -130,8 +128,7 @@ func (a *api) routes() *mux.Router {
 	return m
 }
 
-// bucketRoute serves /v1/kv/{bucket}: the list, :get and :batch, and a single key
-// that stands in key64.
+// bucketRoute serves /v1/kv/{bucket}: the list, :get, :batch, and a single key given in key64.
 func (a *api) bucketRoute(kv http.Handler) http.Handler {
 	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramLimit, paramCursor, paramValues), run: (*call).list}})
 	multiGet := a.endpoint(endpoint{post: &operation{name: opMultiGet, params: paramSet(paramR, paramConsistency, paramResolve, paramSloppy), run: (*call).multiGet, hasBody: true}})
@@ -153,7 +150,7 @@ func (a *api) bucketRoute(kv http.Handler) http.Handler {
 	})
 }
 
-// bucketAction splits "bucket:action", where some client escaped the colon too.
+// bucketAction splits "bucket:action", even if the client escaped the colon.
 func bucketAction(path string) (bucket, action string) {
 	if text, err := url.PathUnescape(path); err == nil {
 		if bucket, action, ok := strings.Cut(text, ":"); ok {
@@ -173,8 +170,7 @@ func (a *api) notFound(w http.ResponseWriter, r *http.Request) {
 	c.finish()
 }
 
-// reserved are the places the contract keeps for what comes later. They are never
-// answered with something weaker.
+// reserved lists the routes kept for future features. They return not_supported.
 var reserved = []struct{ path, methods, what string }{
 	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
 	{"/v1/hotkeys", "GET", "hot-key detection"},
@@ -186,7 +182,7 @@ var reserved = []struct{ path, methods, what string }{
 func (a *api) reserve(m *mux.Router) {
 	for _, route := range reserved {
 		answer := &operation{name: opReserved, anyQuery: true, run: func(c *call) {
-			c.fail(refuse(codeNotSupported, route.what+": the route is reserved, this version does not serve it yet"))
+			c.fail(refuse(codeNotSupported, route.what+": the route is reserved and not supported yet"))
 		}}
 		e := endpoint{}
 		if strings.Contains(route.methods, "GET") {

@@ -15,10 +15,10 @@ type safeJSON struct {
 	RingVersion uint64      `json:"ring_version"`
 	Nodes       []string    `json:"nodes"`
 	Suffer      int         `json:"suffer"`     // partitions that could not be read or written
-	Partitions  []sufferRow `json:"partitions"` // the first of them
-	Why         []string    `json:"why"`        // what else speaks against it
-	// Until names the nodes that have to serve in full before it is safe; none: it is safe, or
-	// there are too few nodes whatever becomes of them.
+	Partitions  []sufferRow `json:"partitions"` // the first maxAffectedRows of them
+	Why         []string    `json:"why"`        // other reasons not to stop
+	// Until lists the nodes that must be fully serving before it is safe. It is empty if it is safe
+	// already, or if the cluster is simply too small.
 	Until []string `json:"until"`
 }
 
@@ -27,22 +27,21 @@ type sufferRow struct {
 	Why       string `json:"why"`
 }
 
-// sufferShown bounds the rows.
 const sufferShown = 100
 
-// safeToStop says whether the cluster serves everything while those nodes are stopped.
+// safeToStop reports whether the cluster stays fully available while the given nodes are stopped.
 func (c *call) safeToStop() {
 	text, _ := c.q.get(paramNodes)
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		c.fail(refuse(codeStarting, "the cluster has not been made yet"))
+		c.fail(refuse(codeStarting, "the cluster has not been created yet"))
 		return
 	}
 	var stop []hashring.SID
 	out := safeJSON{RingVersion: r.Version, Nodes: []string{}, Partitions: []sufferRow{}, Why: []string{}, Until: []string{}}
 	for _, name := range strings.Split(text, ",") {
 		if name = strings.TrimSpace(name); name == "" {
-			c.fail(refuse(codeInvalidArgument, "nodes is a list of node names with commas between them"))
+			c.fail(refuse(codeInvalidArgument, "nodes must be a comma-separated list of node names"))
 			return
 		}
 		st, f := findNode(r, name)
@@ -76,7 +75,7 @@ func (out *safeJSON) check(found hashring.StopCheck) {
 		why[p] = "too few of its replicas would be left for a quorum"
 	}
 	for _, p := range found.Already {
-		why[p] += ", as there are now"
+		why[p] += ", which is already the case"
 	}
 	out.Suffer = len(why)
 	for _, p := range slices.Sorted(maps.Keys(why)) {
@@ -86,7 +85,7 @@ func (out *safeJSON) check(found hashring.StopCheck) {
 	}
 }
 
-// voters says what becomes of the Raft group.
+// voters adds an objection if the Raft group would lose its majority.
 func (out *safeJSON) voters(nodes []NodeStatus, stop []string) {
 	all, left := 0, 0
 	for i := range nodes {
@@ -97,6 +96,6 @@ func (out *safeJSON) voters(nodes []NodeStatus, stop []string) {
 		}
 	}
 	if need := hashring.Majority(all); all > 0 && left < need {
-		out.Why = append(out.Why, fmt.Sprintf("%d of the Raft group's %d voters would be left, it needs %d: no primary could be replaced, and no bucket made", left, all, need))
+		out.Why = append(out.Why, fmt.Sprintf("%d of the Raft group's %d voters would be left, but it needs %d: no primary could be replaced and no bucket created", left, all, need))
 	}
 }

@@ -9,27 +9,26 @@ import (
 )
 
 const (
-	// MaxHeaderBytes holds a request line with a key of 1,024 escaped bytes and two
+	// MaxHeaderBytes fits a request line with a key of 1,024 escaped bytes and two
 	// context tokens of 1,024 actors.
 	MaxHeaderBytes = 64 << 10
-	// headerTimeout ends connections that send their headers by the byte.
+	// headerTimeout closes connections that trickle their headers.
 	headerTimeout = 10 * time.Second
 	// readTimeout covers headers and body: the largest value at 100 KB/s.
 	readTimeout = core.MaxDeadline
-	// writeTimeout begins with the headers: reading the body, the longest deadline,
-	// and as long again to take the answer. Streams move it forward page by page.
+	// writeTimeout starts after the headers. It covers reading the body, the longest deadline, and as long
+	// again for the response. Streams extend it with each page.
 	writeTimeout = readTimeout + 2*core.MaxDeadline
-	// answerTimeout is for an answer that is complete: the largest object at the rate
-	// of readTimeout, and twice that.
+	// answerTimeout limits writing a complete response. The largest object is twice the largest value, so
+	// it gets twice readTimeout.
 	answerTimeout = 2 * core.MaxDeadline
-	// idleTimeout is longer than the idle time of common clients' and balancers'
-	// pools, so that they close a connection, not this side under a request.
+	// idleTimeout exceeds that of common clients and load balancers, so that they close idle connections
+	// first and the server never closes one just as a request arrives.
 	idleTimeout = 3 * time.Minute
 )
 
-// NewServer is a server with every limit set for a handler made by New: requests
-// for one key go by the fast road, all others by net/http. The listener is the
-// caller's. A server of another handler is net/http's alone.
+// NewServer returns a server for h with all limits set. If h came from New, single-key requests use the
+// fast path; everything else goes through net/http. The caller provides the listener.
 func NewServer(h http.Handler) *h1.Server {
 	cfg := h1.Config{Other: netServer(h), MaxHeaderBytes: MaxHeaderBytes,
 		HeaderTimeout: headerTimeout, BodyTimeout: readTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout}
@@ -42,7 +41,7 @@ func NewServer(h http.Handler) *h1.Server {
 	return h1.New(cfg)
 }
 
-// netServer is net/http's server with the same limits.
+// netServer returns a net/http server with the same limits.
 func netServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,

@@ -7,42 +7,41 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// NodeState is how a node stands in its cluster, judged by what it serves: a process
-// that runs and serves nothing is not up.
+// NodeState describes a node by what it serves. A running process that serves nothing is not up.
 type NodeState string
 
 const (
 	NodeUp       NodeState = "up"       // serves all that it owns
 	NodeBuilding NodeState = "building" // serves, but some of its partitions are still being filled
-	NodeStarting NodeState = "starting" // runs, and does not answer as an owner yet
-	NodeRefused  NodeState = "refused"  // runs with a store that the other nodes do not take
+	NodeStarting NodeState = "starting" // running, but not yet answering as an owner
+	NodeRefused  NodeState = "refused"  // running with a store that the other nodes reject
 	NodeSuspect  NodeState = "suspect"  // its store is damaged or was rolled back, and serves nothing
 	NodeDraining NodeState = "draining"
 	NodeDown     NodeState = "down"    // does not answer
-	NodeStopped  NodeState = "stopped" // said that it stops, and did
+	NodeStopped  NodeState = "stopped" // shut down gracefully
 	NodeRetired  NodeState = "retired"
 )
 
-// Serves tells whether a node of this state answers for the partitions that it holds in full.
+// Serves reports whether a node in this state serves its full replicas.
 func (s NodeState) Serves() bool { return s == NodeUp || s == NodeBuilding || s == NodeDraining }
 
-// Sight is what is known of a registered store beside the ring state. The zero value is a
-// store that nobody has seen.
+// Sight is what is known about a registered store apart from the ring state. The zero value is a store
+// that no node has seen.
 type Sight struct {
-	Alive   bool      // as gossip has it
-	Stopped bool      // it is not alive, and had said that it stops
-	Since   time.Time // not alive: since when, zero if unknown
-	// Why the node serves nothing though a process runs under its name. The first that is
-	// set counts.
-	Refused  string // the other nodes do not take its store
-	Unfit    string // its own word: its store must not serve
-	Starting string // it has not taken up service
+	Alive   bool      // according to gossip
+	Stopped bool      // not alive, and announced its shutdown
+	Since   time.Time // when it stopped being alive; zero if unknown
+	// Reasons why a running node serves nothing. The first that is set applies.
+	Refused  string // the other nodes reject its store
+	Unfit    string // it reports that its own store must not serve
+	Starting string // it has not started serving
 	Silent   string // no peer connection to it can be made
-	// OneWay is the address at which nobody reaches it, though it has connections of its own.
+	// OneWay is the node's address if it can connect to others but they cannot connect to it.
 	OneWay string
 }
 
-// state judges a store that has building partitions to be filled; why is for the operator.
+// state returns a store's state and a note for the operator. building is the number of its partitions
+// still being filled.
 func (s *Sight) state(r *hashring.Ring, st *hashring.Store, building int) (state NodeState, why string) {
 	switch {
 	case st.State == hashring.StoreRetired:
@@ -50,13 +49,13 @@ func (s *Sight) state(r *hashring.Ring, st *hashring.Store, building int) (state
 	case st.State == hashring.StoreSuspect:
 		return NodeSuspect, suspectNote(r, st.SID)
 	case s.Refused != "":
-		return NodeRefused, "the other nodes do not take its store: " + s.Refused
+		return NodeRefused, "the other nodes reject its store: " + s.Refused
 	case s.Unfit != "":
 		return NodeSuspect, s.Unfit
 	case s.Starting != "":
 		return NodeStarting, s.Starting
 	case s.Silent != "":
-		return NodeDown, "gossip reaches it and its peer port does not answer: " + s.Silent
+		return NodeDown, "gossip reaches it, but its peer port does not answer: " + s.Silent
 	case s.Stopped:
 		return NodeStopped, ""
 	case !s.Alive:
@@ -69,7 +68,7 @@ func (s *Sight) state(r *hashring.Ring, st *hashring.Store, building int) (state
 	return NodeUp, ""
 }
 
-// BuildingNote tells how far a store is from being full.
+// BuildingNote describes a store's fill progress.
 func BuildingNote(building, owned int) string {
 	return fmt.Sprintf("building: %d of its %d partitions are not full yet", building, owned)
 }

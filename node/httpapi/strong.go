@@ -8,11 +8,11 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// countParams are those that mean something in eventual buckets only.
+// countParams are the parameters that apply only to eventual buckets.
 var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 
-// parseStrong fills req and out from headers and query for a key of a strong bucket,
-// beside what parseCommon reads. Query beats header.
+// parseStrong fills req and out with the parameters specific to strong buckets. The query overrides
+// headers.
 func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault) {
 	var a rules.Ask
 	if q.given != 0 {
@@ -22,7 +22,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 			}
 		}
 		if v, given := q.get(paramResolve); given && v != "newest" {
-			return refuse(codeInvalidArgument, "resolve has one value, newest")
+			return refuse(codeInvalidArgument, `resolve must be "newest"`)
 		}
 		if f = parseTTL(q, req); f != nil {
 			return f
@@ -50,7 +50,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 		a.Token = hdrContext
 	}
 	a.IfMatch, a.IfNoneMatch = match, none
-	if key := h.Values(hdrIdempotencyKey); len(key) > 0 { // it was checked when the request began
+	if key := h.Values(hdrIdempotencyKey); len(key) > 0 { // validated by requestID
 		a.IdempotencyKey = key[0]
 	}
 	return asFault(a.Fill(req))
@@ -60,7 +60,7 @@ func isWriteOp(op core.Op) bool {
 	return op == core.OpPut || op == core.OpDelete || op == core.OpIncrement
 }
 
-// parseLevel is the word of consistency, from query or header.
+// parseLevel returns the consistency level from the query or the header.
 func parseLevel(h headers, q *query) (string, *fault) {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
@@ -75,8 +75,8 @@ func parseLevel(h headers, q *query) (string, *fault) {
 	return v, nil
 }
 
-// tagList joins the lines of a header that is a list of ETags. One that is there and
-// empty is refused: it must not mean the same as none.
+// tagList joins the lines of an ETag list header. It rejects an empty header, which must not be mistaken
+// for no condition.
 func tagList(h headers, name string) (string, *fault) {
 	v := h.Values(name)
 	if len(v) == 0 {
@@ -87,12 +87,12 @@ func tagList(h headers, name string) (string, *fault) {
 		list = strings.Join(v, ",")
 	}
 	if strings.Trim(list, ", \t") == "" {
-		return "", refuse(codeInvalidArgument, name+" is empty; it is *, or ETags in quotes")
+		return "", refuse(codeInvalidArgument, name+" is empty; it must be * or quoted ETags")
 	}
 	return list, nil
 }
 
-// lookStrong is what the client sees of a reply to a read.
+// lookStrong returns the client's view of a strong read.
 func (c *call) lookStrong(rep *core.Reply) (rules.StrongLook, *fault) {
 	v, f := rules.LookStrong(rep, c.p.match, c.p.noneMatch)
 	if f != nil {
@@ -129,7 +129,7 @@ func (c *call) showStrong(rep *core.Reply) {
 	c.send(v.Status, h, v.Value.Data)
 }
 
-// strongHeaders label a read of a strong bucket with how it was done.
+// strongHeaders adds the consistency level at which a strong read was served.
 func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
 	s := rep.Strong
 	if s == nil || c.write {

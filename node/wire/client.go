@@ -9,46 +9,40 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// The messages between a client and a node, by frames. docs/FRAMES.md has the byte
-// tables. Like all of this package they are canonical: a bit that is set for an
-// empty field, and a bit without a meaning, are refused.
+// Messages between a client and a node; docs/FRAMES.md has the byte layouts. Like everything in this
+// package they are canonical: the decoder rejects unknown flags and flags set for empty fields.
 //
-// Everything that is text stands together, behind the numbers, so that decoding
-// makes one string of it and cuts that up: a usual PUT or GET is decoded with one
-// allocation, and with none where the same text came before (TextCache).
+// All text fields are stored together after the numbers, so the decoder can allocate one string and slice
+// it. A typical PUT or GET costs one allocation, or none if the text repeats (TextCache).
 
-// ClientMin and ClientMax are the versions of these messages that this binary
-// speaks. The hello picks one for a connection.
-// Version 2 brought strong buckets: an increment, and Strong in replies.
+// ClientMin and ClientMax are the client message versions this binary supports; the handshake picks one.
+// Version 2 added strong buckets: increments, and Strong in replies.
 const ClientMin, ClientMax uint16 = 1, 2
 
-// Bounds of what the decoders accept. Those of a request are wider than the
-// contract's, so that what is too long is refused by the contract's own error.
+// Decoder limits, in bytes. The request limits exceed the API's, so that an oversized request gets the
+// proper API error.
 const (
-	// MaxClientKey in bytes.
+	// MaxClientKey limits a key.
 	MaxClientKey = 16 << 10
-	// MaxClientText in bytes of one text of a request: a context of
-	// version.MaxContextActors process starts takes 25 KiB.
+	// MaxClientText limits one text field. A context with version.MaxContextActors actors takes 25 KiB.
 	MaxClientText = 32 << 10
-	// MaxClientRequest in bytes of one encoded request: the largest value, and room for
-	// the rest at its bounds.
+	// MaxClientRequest limits an encoded request: the largest value plus all other fields at their limits.
 	MaxClientRequest = core.MaxValue + 256<<10
-	// MaxClientReply in bytes of one encoded reply: an object at its bound with all
-	// that stands around it.
+	// MaxClientReply limits an encoded reply: the largest object plus overhead.
 	MaxClientReply = MaxMessage
 )
 
-// ClientOp is what a client asks for.
+// ClientOp is the operation of a client request.
 type ClientOp uint8
 
-// The operations. Ring answers with the ring as /v1/cluster/ring does, in JSON.
+// The operations. ClientRing returns the same JSON as /v1/cluster/ring.
 const (
 	ClientGet ClientOp = iota + 1
 	ClientHead
 	ClientPut
 	ClientDelete
 	ClientRing
-	ClientIncrement // of a counter; from version 2 on
+	ClientIncrement // since version 2
 	clientOpEnd
 )
 
@@ -61,52 +55,50 @@ func (o ClientOp) String() string {
 	return "unknown"
 }
 
-// Write tells that the operation may change something.
+// Write reports whether the operation is a write.
 func (o ClientOp) Write() bool { return o == ClientPut || o == ClientDelete || o == ClientIncrement }
 
-// ClientRequest is one request of a client. The zero value of each member but Op,
-// Bucket and Key means that it is not given. Nothing is checked here beyond the
-// bounds above: node/api has the rules.
+// ClientRequest is a request from a client. Apart from Op, Bucket and Key, a zero field means that it was
+// not given. This package checks only the limits above; node/api validates the rest.
 type ClientRequest struct {
 	Op             ClientOp
 	Bucket         string // at most 255 bytes
 	Key            []byte
-	Value          []byte // of a put; nil and empty are the same
+	Value          []byte // put only; nil and empty are equivalent
 	ContentType    string
 	Context        string // token
 	ReadAfter      string // token
 	Consistency    string
 	R, W, PW       uint32 // at most 1<<31 - 1
 	Sloppy         core.Tri
-	TTL, Timeout   time.Duration // not below 0
+	TTL, Timeout   time.Duration // not negative
 	OwnerOnly      bool
 	Newest         bool
 	IfMatch        string
 	IfNoneMatch    string
 	IdempotencyKey string
 	RingVersion    uint64
-	Delta          int64 // of an increment
+	Delta          int64 // increment only
 }
 
-// ClientReply is the verdict on one request. With Status 400 and above, Code and
-// what belongs to an error are set.
+// ClientReply is the reply to a ClientRequest. Code and the other error fields are set if Status is 400 or
+// above.
 type ClientReply struct {
-	Status     uint16 // as HTTP has it
+	Status     uint16 // HTTP status
 	Outcome    core.Outcome
 	Retryable  bool
 	Code       string // "" for a success
 	Detail     string
 	RetryAfter time.Duration // whole milliseconds
-	// Quorum tells that Receipt and Failed belong to an error.
+	// Quorum is set if Receipt and Failed describe an error.
 	Quorum bool
 	Failed []ClientFailure
-	Owners []string // node names, of not_owner
+	Owners []string // node names, for not_owner
 
 	HasETag bool
-	ETag    uint64 // the version; api.AppendETag writes it
+	ETag    uint64 // the version; api.AppendETag formats it
 	Context string // token
-	// Token is Context in a buffer of the sender's, who sets one of both. Decoding
-	// never sets it.
+	// Token is an alternative to Context that lets the sender reuse a buffer. The decoder never sets it.
 	Token []byte
 
 	Receipt     ClientReceipt
@@ -117,32 +109,31 @@ type ClientReply struct {
 	ServedBy    string // node name
 	RequestID   [16]byte
 
-	Siblings    uint32 // live siblings there are; 0: not said, as of 1
+	Siblings    uint32 // number of live siblings; 0 unless there are several
 	ContentType string
-	Size        uint64          // bytes of the value; of HEAD too
-	Value       []byte          // status 200, but of HEAD
+	Size        uint64          // value size in bytes; also set for HEAD
+	Value       []byte          // status 200, except for HEAD
 	Values      []ClientSibling // status 300, newest first
 
-	// Strong is what strong buckets have to tell; a connection of version 1 cannot carry
-	// it, and whoever encodes for one leaves it zero.
+	// Strong holds the fields of strong buckets. It must be zero on a version 1 connection.
 	Strong ClientStrong
 }
 
-// ClientStrong belongs to a reply of a strong bucket; zero: it is of none.
+// ClientStrong is the part of a reply that is specific to strong buckets. It is zero for other buckets.
 type ClientStrong struct {
-	Version strong.Version // the ETag; zero: there is none
-	Level   core.Level     // of a read: how it was done
-	Stale   bool           // Applied is the log index that a stale read shows
+	Version strong.Version // the ETag; zero if there is none
+	Level   core.Level     // reads: the consistency level used
+	Stale   bool           // if set, Applied is the log index that the stale read reflects
 	Applied uint64
-	Again   bool // of a write: it was done before, by another copy of the request
-	Counted bool // Count is the counter after an increment
+	Again   bool // writes: an earlier copy of the request had already been applied
+	Counted bool // if set, Count is the counter's value
 	Count   int64
 }
 
 // ClientReceipt is quorum.Receipt.
 type ClientReceipt struct{ N, Need, Acks, Owners, Fallbacks, Synced uint32 }
 
-// ClientFailure is one node that did not count, and why.
+// ClientFailure names a node that did not count towards the quorum, and the reason.
 type ClientFailure struct{ Node, Reason string }
 
 // ClientSibling is one of several concurrent values.
@@ -153,8 +144,8 @@ type ClientSibling struct {
 	Value          []byte
 }
 
-// TextCache remembers the text of the last request decoded, so that a connection
-// on which it is always the same makes one string of it. The zero value is empty.
+// TextCache remembers the text of the last decoded request, so that repeated text is not allocated again.
+// The zero value is ready to use.
 type TextCache struct{ last string }
 
 func (c *TextCache) of(b []byte) string {
@@ -167,10 +158,10 @@ func (c *TextCache) of(b []byte) string {
 	return c.last
 }
 
-// ErrTooLarge is a request that no node would take.
+// ErrTooLarge means that a request exceeds the decoder limits.
 var ErrTooLarge = errors.New("the request is too large to be sent")
 
-// Check tells whether r can be encoded: ErrTooLarge if not.
+// Check returns ErrTooLarge if r cannot be encoded.
 func (r *ClientRequest) Check() error {
 	if len(r.Bucket) > maxClientBucket || len(r.Key) > MaxClientKey || len(r.Value) > MaxClientValue {
 		return fmt.Errorf("%w: bucket of %d, key of %d, value of %d bytes", ErrTooLarge, len(r.Bucket), len(r.Key), len(r.Value))
@@ -180,7 +171,7 @@ func (r *ClientRequest) Check() error {
 	}
 	for _, t := range r.texts() {
 		if len(*t) > MaxClientText {
-			return fmt.Errorf("%w: a text of %d bytes", ErrTooLarge, len(*t))
+			return fmt.Errorf("%w: a text field of %d bytes", ErrTooLarge, len(*t))
 		}
 	}
 	return nil
@@ -189,11 +180,11 @@ func (r *ClientRequest) Check() error {
 const (
 	maxClientBucket = 255
 	maxClientCount  = 1<<31 - 1
-	// MaxClientValue in bytes that are read, so that what is too large is refused by
-	// the contract's own error.
+	// MaxClientValue is the decoder's limit for a value in bytes. It exceeds the API's limit, so that an
+	// oversized value gets the proper API error.
 	MaxClientValue = MaxClientRequest
-	// maxClientNames of one reply.
+	// maxClientNames limits each list of nodes in a reply.
 	maxClientNames = MaxStores
-	// maxClientName in bytes: a node name or a reason.
+	// maxClientName limits a node name or a reason, in bytes.
 	maxClientName = 256
 )

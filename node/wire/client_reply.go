@@ -23,12 +23,12 @@ const (
 	crpSize
 	crpValue
 	crpNames         // failed and owners
-	crpValues        // of a 300
-	crpStrong        // from version 2 on
+	crpValues        // siblings, with status 300
+	crpStrong        // since version 2
 	crpUnused uint16 = 1 << 15
 )
 
-// Flags of what a reply has of strong buckets; the highest three bits are the level.
+// Flags of ClientStrong. The highest three bits are the level.
 const (
 	crsVersion byte = 1 << iota
 	crsStale
@@ -71,7 +71,7 @@ func (d *decoder) clientStrong(s *ClientStrong) {
 	}
 }
 
-// texts of a reply, each with its length in front of the block.
+// texts returns the text fields in wire order.
 func (r *ClientReply) texts() [5]*string {
 	return [5]*string{&r.ServedBy, &r.Context, &r.ContentType, &r.Code, &r.Detail}
 }
@@ -197,10 +197,10 @@ func (sp *splitter) appendClientValues(dst []byte, values []ClientSibling) []byt
 	return dst
 }
 
-// minClientValue is the least a sibling takes: actor, counter, stamp, two lengths.
+// minClientValue is the minimum encoded size of a sibling: actor, counter, timestamp, two lengths.
 const minClientValue = 8 + 1 + 8 + 1 + 1
 
-// ClientReplySize is at least the encoded size of r, without encoding it.
+// ClientReplySize returns an upper bound on the encoded size of r.
 func ClientReplySize(r *ClientReply) int {
 	n := 192 + len(r.Value) + len(r.Token)
 	for _, t := range r.texts() {
@@ -218,8 +218,7 @@ func ClientReplySize(r *ClientReply) int {
 	return n
 }
 
-// DecodeClientReply reads one reply into r. Value and Values alias b. Errors:
-// ErrMalformed.
+// DecodeClientReply decodes b into r or returns ErrMalformed. Value and Values alias b.
 func DecodeClientReply(b []byte, r *ClientReply) error {
 	d := decoder{b: b}
 	*r = ClientReply{}
@@ -289,7 +288,7 @@ func (d *decoder) clientReply(r *ClientReply) {
 	}
 }
 
-// clientTexts reads the lengths, then makes one string of all texts.
+// clientTexts reads the lengths, then slices all text fields from one string.
 func (d *decoder) clientTexts(r *ClientReply, failed, owners int) {
 	texts := r.texts()
 	var lengths [len(texts)]int
@@ -298,7 +297,7 @@ func (d *decoder) clientTexts(r *ClientReply, failed, owners int) {
 		lengths[i] = int(d.uvarintTo(limit))
 		all += lengths[i]
 	}
-	var room [16]int // enough for the usual ones
+	var room [16]int // usually enough
 	names := room[:min(len(room), 2*failed+owners)]
 	if n := 2*failed + owners; n > len(room) {
 		names = make([]int, n)

@@ -13,28 +13,28 @@ import (
 const (
 	crqOwnerOnly uint16 = 1 << iota
 	crqNewest
-	crqSloppy // one bit is not enough: sloppy=false is said by crqStrict
+	crqSloppy // sloppy=true; crqStrict is sloppy=false
 	crqStrict
 	crqCounts
 	crqTTL
 	crqTimeout
 	crqRing
-	crqTexts // the texts of texts(), from here on
+	crqTexts // this and the next six: one flag per field of texts()
 	_
 	_
 	_
 	_
 	_
 	_
-	crqDelta // of an increment; from version 2 on
+	crqDelta // increment only; since version 2
 )
 
-// texts are the optional texts of a request in the order of their flags.
+// texts returns the optional text fields in the order of their flags.
 func (r *ClientRequest) texts() [7]*string {
 	return [7]*string{&r.ContentType, &r.Context, &r.ReadAfter, &r.Consistency, &r.IfMatch, &r.IfNoneMatch, &r.IdempotencyKey}
 }
 
-// AppendClientRequest appends r, which passes Check:
+// AppendClientRequest appends r, which must pass Check:
 //
 //	op(1) flags(2) bucket length(1) key length(uvarint)
 //	[r w pw (uvarint each)] [ttl ns (uvarint)] [timeout ns (uvarint)] [ring version (uvarint)] [delta (varint)]
@@ -89,7 +89,7 @@ func AppendClientRequest(dst []byte, r *ClientRequest) []byte {
 	return append(append(dst, r.Key...), r.Value...)
 }
 
-// ClientRequestSize is at least the encoded size of r, without encoding it.
+// ClientRequestSize returns an upper bound on the encoded size of r.
 func ClientRequestSize(r *ClientRequest) int {
 	n := 64 + len(r.Bucket) + len(r.Key) + len(r.Value)
 	for _, t := range r.texts() {
@@ -98,8 +98,7 @@ func ClientRequestSize(r *ClientRequest) int {
 	return n
 }
 
-// DecodeClientRequest reads one request into r. Key and Value alias b; texts are
-// looked up in cache, which may be nil. Errors: ErrMalformed.
+// DecodeClientRequest decodes b into r or returns ErrMalformed. Key and Value alias b. cache may be nil.
 func DecodeClientRequest(b []byte, r *ClientRequest, cache *TextCache) error {
 	d := decoder{b: b}
 	*r = ClientRequest{}

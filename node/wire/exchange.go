@@ -10,17 +10,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Bounds of an exchange's message, from what antientropy asks for in one go.
+// Limits of an exchange message, derived from antientropy's batch sizes.
 const (
-	// maxNodes in one list, and digests: all leaves, and a root with its children.
+	// maxNodes limits a list of tree nodes or digests: all leaves, or a root with its children.
 	maxNodes = antientropy.Leaves + 1
-	// maxExchangeRows: a compare's answer when none of its two ends' rows is the other's.
+	// maxExchangeRows is reached by a compare reply when the two sides have no row in common.
 	maxExchangeRows = 2 * antientropy.CompareRows
-	// maxPlaces of rows or nodes in a request.
+	// maxPlaces limits a list of indexes into a request's rows or nodes.
 	maxPlaces = 2 * antientropy.LookKeys
 )
 
-// What each kind of an exchange's message carries, beside its head.
+// Fields that an exchange message may carry after its header.
 const (
 	exLevel uint16 = 1 << iota
 	exNodes
@@ -50,13 +50,13 @@ var exchangeFields = [antientropy.KindCount]uint16{
 	antientropy.MsgEnd:          exReason,
 }
 
-// Flags of an exchange's message.
+// Flags of an exchange message.
 const (
 	exThorough byte = 1 << iota
 	exTheirs        // compare only
 )
 
-// Flags of an exchange's row.
+// Flags of an exchange row.
 const (
 	exVersion byte = 1 << iota
 	exObject
@@ -144,8 +144,7 @@ func (d *decoder) exchange() (n uint8, m *antientropy.Message) {
 	return n, m
 }
 
-// appendNodes appends numbers that rise, each as what lies between it and the one
-// before: neighbours, the usual ones, take a byte.
+// appendNodes delta-encodes increasing numbers. Adjacent ones, the common case, take one byte each.
 func appendNodes(dst []byte, nodes []uint16) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(nodes)))
 	next := uint16(0)
@@ -230,8 +229,8 @@ func (d *decoder) places() []uint16 {
 	return places
 }
 
-// appendExchangeRows appends rows with their objects, or, in a look, with their
-// clocks: what is in an object beside decides nothing there.
+// appendExchangeRows appends rows with their objects. If clocks is set it appends only each object's
+// clock, which is all that MsgLook needs.
 func (sp *splitter) appendExchangeRows(dst []byte, rows []antientropy.Row, clocks bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {

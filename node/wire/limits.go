@@ -1,15 +1,11 @@
-// Package wire is the binary form of everything that leaves a shard's memory: the
-// records of the store and the messages between nodes. It is pure, hand-written
-// and canonical: for every accepted input, encoding what was decoded gives the
-// same bytes again.
+// Package wire encodes everything that leaves a shard's memory: stored records and messages. It is pure,
+// hand-written and canonical: re-encoding any accepted input gives the same bytes.
 //
-// Shape. Numbers that are usually small are uvarints in their shortest form; ids,
-// hashes and stamps have fixed width, big endian; byte strings carry their length
-// in front. An empty byte string and a nil one are the same. What is optional
-// stands behind a bit of a flags byte, and a bit that is set for an empty field is
-// refused, as is every bit without a meaning.
+// Numbers that are usually small are uvarints in their shortest form. Ids, hashes and timestamps are
+// fixed-width and big-endian. Byte strings are length-prefixed; empty and nil are equivalent. Optional
+// fields are announced by a flags byte. Decoders reject unknown flags and flags set for empty fields.
 //
-// Decoded values alias the input: whoever decodes gives the buffer away.
+// Decoded values alias the input, so the caller must not reuse the buffer.
 package wire
 
 import (
@@ -21,60 +17,58 @@ import (
 )
 
 const (
-	// ProtocolMin and ProtocolMax are the message versions this binary speaks. The
-	// hello exchanges them.
+	// ProtocolMin and ProtocolMax are the message versions this binary supports. Peers exchange them in
+	// the handshake.
 	ProtocolMin, ProtocolMax uint16 = 2, 9
-	// protocolConvergence brought exchanges, purge rounds and marks. The rest is as it
-	// was, so that a cluster can be upgraded node by node.
+	// protocolConvergence added exchanges, purge rounds and marks. Older messages are unchanged, so a
+	// cluster can be upgraded node by node.
 	protocolConvergence uint16 = 3
-	// protocolStrong brought the messages of strong partitions, and what requests and
-	// replies have of strong buckets.
+	// protocolStrong added the messages of strong partitions and the strong fields of requests and
+	// replies.
 	protocolStrong uint16 = 4
-	// 5 brought no messages: the ring state may tell of losses (hashring.FeatureLoss).
-	// 6 brought leases: a few bits that are only set at hashring.FeatureLease.
-	// 7 brought what control calls tell of founders and copies.
-	// 8 brought places that move from store to store, in the ring state (hashring.FeatureMoves),
-	// and ring changes in control calls.
-	// protocolBeats brought heartbeats of many strong partitions in one message.
+	// 5 added no messages, only losses in the ring state (hashring.FeatureLoss).
+	// 6 added leases: a few bits that are set only at hashring.FeatureLease.
+	// 7 added information on founders and copies to control calls.
+	// 8 added moves to the ring state (hashring.FeatureMoves) and ring changes to control calls.
+	// protocolBeats added heartbeats for many strong partitions in one message.
 	protocolBeats uint16 = 8
-	// protocolUnless brought reads that name the version which the asker has (E17).
+	// protocolUnless added reads that carry the version the requester already has (E17).
 	protocolUnless uint16 = 9
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )
 
-// Bounds of what a decoder accepts. Where the contract has a limit for a client's
-// write, the bound here is wider: replicas that took writes on both sides of a
-// split may join to more than one write may make, and E15 forbids to drop any.
+// Decoder limits. They exceed the API's limits for a write, because replicas that accepted writes on both
+// sides of a network split may merge to something larger, and E15 forbids dropping any of it.
 const (
-	// MaxSiblings of one object: sixteen sides of a split, each at its cap.
+	// MaxSiblings limits an object's siblings: sixteen sides of a split, each at its limit.
 	MaxSiblings = 16 * core.MaxSiblings
-	// MaxActors of one object's context: process starts a key was written through.
+	// MaxActors limits an object's context, which has one actor per process start that wrote the key.
 	MaxActors = 1 << 16
-	// MaxEncodedObject in bytes: four sides of a split, each at its cap.
+	// MaxEncodedObject limits an object's bytes: four sides of a split, each at its limit.
 	MaxEncodedObject = 4 * core.MaxObject
-	// MaxMessage in bytes: one object at its bound with all that stands around it.
+	// MaxMessage limits a message's bytes: the largest object plus overhead.
 	MaxMessage = MaxEncodedObject + 1<<20
-	// MaxRows of one slice: a page of the longest listing and a little more.
+	// MaxRows limits the rows in one slice: the largest list page plus a margin.
 	MaxRows = core.MaxListLimit + 24
-	// MaxCursor in bytes: a store's key, which holds a client's key.
+	// MaxCursor limits a cursor's bytes. A cursor is a storage key, which contains a client key.
 	MaxCursor = core.MaxKey + 64
-	// MaxBucketName in bytes: far above what the API lets a bucket be called.
+	// MaxBucketName limits a bucket name's bytes, far above the API's limit.
 	MaxBucketName = 256
-	// MaxDetail in bytes of a reply's sentence; longer ones are cut when encoded.
+	// MaxDetail limits the bytes of a reply's detail text. The encoder truncates longer ones.
 	MaxDetail = 4096
-	// MaxStores named in one reply: owners and stand-ins that were asked.
+	// MaxStores limits the stores named in one reply: the owners and fallbacks that were asked.
 	MaxStores = 1024
 )
 
 var (
-	// ErrMalformed is any message or object that this codec did not make.
+	// ErrMalformed means that the input is not a valid encoding.
 	ErrMalformed = errors.New("malformed encoding")
-	// ErrCorrupt is a record whose checksum or shape is wrong; it is core.ErrCorrupt.
+	// ErrCorrupt means that a record has a wrong checksum or layout.
 	ErrCorrupt = core.ErrCorrupt
 )
 
-// VersionError is a message or record of a version this binary does not know.
+// VersionError reports a message or record version that this binary does not support.
 type VersionError struct {
 	What     string // "message" or "record"
 	Got      uint16
@@ -82,11 +76,11 @@ type VersionError struct {
 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("%s version %d, known are %d to %d", e.What, e.Got, e.Min, e.Max)
+	return fmt.Sprintf("%s version %d is not supported (supported: %d to %d)", e.What, e.Got, e.Min, e.Max)
 }
 
-// SizeHint is about the encoded size of m in bytes, never less than its payload.
-// It costs no encoding, so that a sender can choose the road before.
+// SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a
+// sender choose a connection before encoding.
 func SizeHint(m *core.Message) int {
 	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + m.Object.Size()
 	for i := range m.Rows {

@@ -31,9 +31,9 @@ var messageFlags = [core.KindCount]byte{
 	core.MsgHintPage:  msgMore,
 }
 
-// protocolOf is the version that a kind came with; its bytes have not changed since.
-// A message is sent as that, so that it is understood by all who can: from convergence
-// on core sends the newer kinds only once all stores of the ring know them.
+// protocolOf returns the version that introduced a kind; its encoding has not changed since. Messages are
+// sent with that version so that older nodes understand them. The core sends kinds from
+// protocolConvergence onwards only once all stores in the ring support them.
 func protocolOf(k core.Kind) uint16 {
 	switch {
 	case k >= core.MsgBeats:
@@ -46,8 +46,8 @@ func protocolOf(k core.Kind) uint16 {
 	return ProtocolMin
 }
 
-// protocolFor is the version that m is sent as: that of its kind, or the later one that
-// a field of it came with. Such fields are set only when all stores know them.
+// protocolFor returns the version to send m with: that of its kind, or of the newest field it uses. Such
+// fields are set only once all stores support them.
 func protocolFor(m *core.Message) uint16 {
 	strong := false
 	switch m.Kind {
@@ -68,9 +68,8 @@ func protocolFor(m *core.Message) uint16 {
 	return protocolOf(m.Kind)
 }
 
-// AppendMessage appends m as the body of a frame: version, kind, what is in every
-// message, then the fields of its kind. From, To and Request.Waiter stay behind.
-// What m points at is valid; m is of a known kind.
+// AppendMessage appends m as a frame payload: version, kind, the common header, then the fields of its
+// kind. From, To and Request.Waiter are not encoded. m must be valid and of a known kind.
 func AppendMessage(dst []byte, m *core.Message) []byte { return unsplit.appendMessage(dst, m) }
 
 func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
@@ -136,7 +135,7 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 	case core.MsgStrong, core.MsgBeats:
 		return sp.appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
 	}
-	return dst // hint notice: the head says it all
+	return dst // a hint notice has no body
 }
 
 func appendEcho(dst []byte, e core.Echo) []byte {
@@ -151,8 +150,8 @@ func appendKey(dst []byte, m *core.Message) []byte {
 	return appendBytes(dst, m.Key)
 }
 
-// DecodeMessage reads the body of one frame, which it may keep: keys and values
-// alias b. Errors: ErrMalformed, or a *VersionError.
+// DecodeMessage decodes a frame payload. Keys and values alias b. It returns ErrMalformed or a
+// *VersionError on failure.
 func DecodeMessage(b []byte) (core.Message, error) {
 	if len(b) < 2 || len(b) > MaxMessage {
 		return core.Message{}, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
@@ -187,7 +186,7 @@ func (d *decoder) head(m *core.Message) {
 	}
 }
 
-// reason is one that this binary has a name for: reasons are metric labels.
+// reason rejects unknown reasons, because reasons are used as metric labels.
 func (d *decoder) reason() quorum.Reason {
 	r := quorum.Reason(d.u8())
 	if r.String() == unknownReason {
@@ -199,8 +198,7 @@ func (d *decoder) reason() quorum.Reason {
 
 var unknownReason = quorum.Reason(255).String()
 
-// body reads the fields of a kind; strong tells whether it may say something of strong
-// buckets.
+// body reads the fields of m's kind. Fields of strong buckets are allowed only if strong is set.
 func (d *decoder) body(m *core.Message, strong bool) {
 	var f byte
 	if known := messageFlags[m.Kind]; known != 0 {

@@ -23,8 +23,8 @@ const (
 	minSibling = 1 + minDot + 8 + 4 + 1 // flags, dot, HLC, sum, length of the value
 )
 
-// AppendObject appends o, which is valid and not nil: the context's dots, then the
-// siblings, each list behind its length.
+// AppendObject appends o, which must be valid and not nil: the context's dots, then the siblings. Each
+// list is length-prefixed.
 func AppendObject(dst []byte, o *version.Object) []byte { return unsplit.appendObject(dst, o) }
 
 func (sp *splitter) appendObject(dst []byte, o *version.Object) []byte {
@@ -67,7 +67,7 @@ func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	return sp.appendValue(dst, s.Value)
 }
 
-// DecodeObject reads exactly one object; its values alias b. Errors: ErrMalformed.
+// DecodeObject decodes exactly one object or returns ErrMalformed. Its values alias b.
 func DecodeObject(b []byte) (*version.Object, error) {
 	d := decoder{b: b}
 	o := d.object()
@@ -77,8 +77,7 @@ func DecodeObject(b []byte) (*version.Object, error) {
 	return o, nil
 }
 
-// small is an object with room for what most objects hold: a few process starts
-// of three owners and one sibling. One allocation instead of three.
+// small holds a typical object, with a few actors and one sibling, in one allocation instead of three.
 type small struct {
 	object  version.Object
 	context [4]version.Dot
@@ -127,7 +126,7 @@ func (d *decoder) dot() version.Dot {
 	return version.Dot{Actor: version.Actor(d.u64()), Counter: d.uvarint()}
 }
 
-// vector is one with at most limit actors, valid.
+// vector reads a valid vector of at most limit actors.
 func (d *decoder) vector(limit int) version.Vector {
 	n := d.count(limit, minDot)
 	if n == 0 {
@@ -165,7 +164,7 @@ func (d *decoder) sibling(s *version.Sibling) {
 	s.Value = d.bytes(core.MaxValue)
 }
 
-// contentType is the text of b, without an allocation for the usual ones.
+// contentType converts b to a string, without allocating for common types.
 func contentType(b []byte) string {
 	switch string(b) {
 	case "application/octet-stream":

@@ -23,7 +23,7 @@ func ClientReplyParts(r *ClientReply) [][]byte {
 	return sp.finish(sp.appendClientReply(nil, r))
 }
 
-// PartsSize is the number of bytes in parts.
+// PartsSize returns the number of bytes in parts.
 func PartsSize(parts [][]byte) (n int) {
 	for _, p := range parts {
 		n += len(p)

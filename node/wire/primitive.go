@@ -18,7 +18,7 @@ func appendString(dst []byte, s string) []byte {
 
 func appendDuration(dst []byte, d time.Duration) []byte { return binary.AppendVarint(dst, int64(d)) }
 
-// bitIf is bit when set is true, else 0.
+// bitIf returns bit if set is true, and 0 otherwise.
 func bitIf(set bool, bit byte) byte {
 	if set {
 		return bit
@@ -26,8 +26,8 @@ func bitIf(set bool, bit byte) byte {
 	return 0
 }
 
-// decoder reads from the front of b. The first fault sticks: b is emptied, and
-// every later read gives a zero value, so that callers check bad once at the end.
+// decoder reads from the front of b. Errors are sticky: after the first, every read returns a zero value,
+// so callers check bad once at the end.
 type decoder struct {
 	b   []byte
 	bad bool
@@ -35,7 +35,7 @@ type decoder struct {
 
 func (d *decoder) fail() { d.bad, d.b = true, nil }
 
-// done tells that all was read and nothing was wrong.
+// done reports whether all input was read without error.
 func (d *decoder) done() bool { return !d.bad && len(d.b) == 0 }
 
 func (d *decoder) u8() byte {
@@ -48,7 +48,7 @@ func (d *decoder) u8() byte {
 	return v
 }
 
-// flags is a byte with no bits but those of known.
+// flags reads a byte in which only the known bits may be set.
 func (d *decoder) flags(known byte) byte {
 	v := d.u8()
 	if v&^known != 0 {
@@ -58,7 +58,7 @@ func (d *decoder) flags(known byte) byte {
 	return v
 }
 
-// upTo is a byte of at most limit: an enumeration.
+// upTo reads a one-byte enumeration of at most limit.
 func (d *decoder) upTo(limit byte) byte {
 	v := d.u8()
 	if v > limit {
@@ -101,13 +101,13 @@ func (d *decoder) id16() (v [16]byte) {
 func (d *decoder) sid() hashring.SID { return d.id16() }
 
 func (d *decoder) uvarint() uint64 {
-	if len(d.b) > 0 && d.b[0] < 0x80 { // nearly all are
+	if len(d.b) > 0 && d.b[0] < 0x80 { // the common case
 		v := uint64(d.b[0])
 		d.b = d.b[1:]
 		return v
 	}
 	v, n := binary.Uvarint(d.b)
-	if n <= 0 || n > 1 && d.b[n-1] == 0 { // cut, too long, or not the shortest form
+	if n <= 0 || n > 1 && d.b[n-1] == 0 { // truncated, too long, or not the shortest form
 		d.fail()
 		return 0
 	}
@@ -115,7 +115,7 @@ func (d *decoder) uvarint() uint64 {
 	return v
 }
 
-// uvarintTo is a uvarint of at most limit.
+// uvarintTo reads a uvarint of at most limit.
 func (d *decoder) uvarintTo(limit uint64) uint64 {
 	v := d.uvarint()
 	if v > limit {
@@ -125,7 +125,7 @@ func (d *decoder) uvarintTo(limit uint64) uint64 {
 	return v
 }
 
-// nonZero fails on 0, where a flag has said that there is something.
+// nonZero fails if v is 0. It is used for fields that a flag marked as present.
 func (d *decoder) nonZero(v uint64) uint64 {
 	if v == 0 {
 		d.fail()
@@ -144,7 +144,7 @@ func (d *decoder) varint() int64 {
 
 func (d *decoder) duration() time.Duration { return time.Duration(d.varint()) }
 
-// number is a count that an int holds everywhere.
+// number reads a varint that fits an int on every platform.
 func (d *decoder) number() int {
 	v := d.varint()
 	if v > math.MaxInt32 || v < math.MinInt32 {
@@ -154,8 +154,8 @@ func (d *decoder) number() int {
 	return int(v)
 }
 
-// count is a length of a list whose elements take at least each bytes: what it
-// lets through may be allocated.
+// count reads the length of a list whose elements take at least each bytes. The result is bounded by the
+// remaining input, so it is safe to allocate.
 func (d *decoder) count(limit, each int) int {
 	n := d.uvarintTo(uint64(limit))
 	if n > uint64(len(d.b)/each) {
@@ -165,8 +165,8 @@ func (d *decoder) count(limit, each int) int {
 	return int(n)
 }
 
-// bytes is a byte string of at most limit bytes that aliases the input; an empty
-// one is nil. Its capacity is cut, so that an append cannot reach its neighbour.
+// bytes reads a byte string of at most limit bytes, or nil if empty. The result aliases the input; its
+// capacity is clipped so that an append cannot overwrite the next field.
 func (d *decoder) bytes(limit int) []byte {
 	n := d.count(limit, 1)
 	if n == 0 {
@@ -177,7 +177,7 @@ func (d *decoder) bytes(limit int) []byte {
 	return v
 }
 
-// some is bytes that must not be empty.
+// some is like bytes but rejects an empty string.
 func (d *decoder) some(limit int) []byte {
 	v := d.bytes(limit)
 	if len(v) == 0 {

@@ -12,18 +12,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const recordOverhead = 1 + 4 // format byte, checksum
 
-// AppendRecord appends the stored form of o, which is valid and not nil: format
-// byte, object, CRC-32C of both. The checksums of the values travel inside as they
-// are; they are for the reader at the far end, this one is for the disk.
+// AppendRecord appends the stored form of o, which must be valid and not nil: format byte, object, and the
+// CRC-32C of both. This checksum detects disk corruption; the values keep their own end-to-end checksums.
 func AppendRecord(dst []byte, o *version.Object) []byte {
 	from := len(dst)
 	dst = AppendObject(append(dst, RecordFormat), o)
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
 
-// DecodeRecord reads a stored record; its values alias b. Errors: ErrCorrupt when
-// the checksum or the shape is wrong (D4: quarantine, never "absent"); a
-// *VersionError when the record is whole but of a newer format.
+// DecodeRecord decodes a stored record; its values alias b. It returns ErrCorrupt if the checksum or
+// layout is wrong (D4: quarantine, never "absent"), and a *VersionError if the record is intact but has a
+// newer format.
 func DecodeRecord(b []byte) (*version.Object, error) {
 	if len(b) < recordOverhead {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))

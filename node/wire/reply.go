@@ -18,26 +18,26 @@ const (
 	repNothingWritten
 	repServedBy
 	repList
-	repComplete // of the list
-	repStrong   // from protocolStrong on, as are strong values in the list and versions in the inspection
+	repComplete // the list is complete
+	repStrong   // since protocolStrong, like lisStrong and insVersion
 	repKnown    = repObject | repContext | repNothingWritten | repServedBy | repList | repComplete
 )
 
-// Flags of a row of an inspection.
+// Flags of an inspection row.
 const (
 	insFallback byte = 1 << iota
 	insInSync
-	insVersion // of a strong bucket
+	insVersion // strong buckets only
 	insKnown   = insFallback | insInSync
 )
 
-// Flags of a row of a list.
+// Flags of a list row.
 const (
 	lisObject byte = 1 << iota
 	lisStrong
 )
 
-// Flags of what a reply has of strong buckets only.
+// Flags of the strong part of a reply.
 const (
 	rpsVersion byte = 1 << iota
 	rpsValue
@@ -47,7 +47,7 @@ const (
 	rpsKnown = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain
 )
 
-// strongReply tells that a reply has what only strong buckets know.
+// strongReply reports whether a reply uses any field or code of strong buckets.
 func strongReply(r *core.Reply) bool {
 	return r.Code > core.ClockSkew || r.Strong != nil ||
 		slices.ContainsFunc(r.Inspect, func(x core.InspectRow) bool { return !x.Version.IsZero() }) ||
@@ -140,7 +140,7 @@ func (sp *splitter) appendReply(dst []byte, r *core.Reply) []byte {
 	return dst
 }
 
-// clip cuts a sentence that a receiver would refuse, at a character's border.
+// clip truncates s to MaxDetail bytes, at a character boundary.
 func clip(s string) string {
 	if len(s) <= MaxDetail {
 		return s
@@ -181,7 +181,7 @@ func (sp *splitter) appendList(dst []byte, l *core.ListPage) []byte {
 	return dst
 }
 
-// reply reads one; strong tells whether it may be of a strong bucket.
+// reply reads a reply. Fields of strong buckets are allowed only if strong is set.
 func (d *decoder) reply(strong bool) *core.Reply {
 	codes, known := core.ClockSkew, repKnown
 	if strong {
@@ -275,7 +275,7 @@ func (d *decoder) inspect(known byte) []core.InspectRow {
 	return out
 }
 
-// dots are those of siblings: any order, and an actor may be there twice.
+// dots reads sibling dots. Unlike in a vector, they are unordered and an actor may repeat.
 func (d *decoder) dots() []version.Dot {
 	n := d.count(MaxSiblings, minDot)
 	if n == 0 {

@@ -15,13 +15,13 @@ const (
 	reqAfter
 	reqOwnerOnly
 	reqList
-	reqValues // of the list
+	reqValues // the list includes values
 	reqReadFirst
-	reqStrong // level, condition, id or delta; from protocolStrong on
+	reqStrong // level, condition, id or delta; since protocolStrong
 	reqKnown  = reqID | reqContext | reqAfter | reqOwnerOnly | reqList | reqValues | reqReadFirst
 )
 
-// Flags of what a request has of strong buckets only.
+// Flags of the strong part of a request.
 const (
 	rqsMatch byte = 1 << iota
 	rqsOr
@@ -32,7 +32,7 @@ const (
 	rqsKnown = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta
 )
 
-// strongRequest tells that a request has what only strong buckets know.
+// strongRequest reports whether a request uses any field or operation of strong buckets.
 func strongRequest(r *core.Request) bool { return r.Op == core.OpIncrement || hasStrong(r) }
 
 func hasStrong(r *core.Request) bool {
@@ -85,7 +85,7 @@ func (d *decoder) strongRequest(r *core.Request) {
 	}
 }
 
-// versions are further ones of a condition.
+// versions reads the additional versions of a condition.
 func (d *decoder) versions() []strong.Version {
 	n := int(d.upTo(strong.MaxMatches))
 	if n == 0 {
@@ -99,8 +99,8 @@ func (d *decoder) versions() []strong.Version {
 	return out
 }
 
-// appendRequest appends every field but Waiter. A context travels only when its
-// Has flag is set, the list part only with OpList.
+// appendRequest appends every field except Waiter. A context is encoded only if its Has flag is set, and
+// the list fields only for OpList.
 func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	list := r.Op == core.OpList
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
@@ -131,7 +131,7 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	return sp.appendValue(dst, r.Value)
 }
 
-// request reads one; strong tells whether it may be of a strong bucket.
+// request reads a request. Fields of strong buckets are allowed only if strong is set.
 func (d *decoder) request(strong bool) *core.Request {
 	ops, known := core.OpList, reqKnown
 	if strong {
@@ -176,7 +176,7 @@ func (d *decoder) request(strong bool) *core.Request {
 	return r
 }
 
-// quota is a number of replicas: All, 0 for the default, or a count.
+// quota reads a replica count: All, 0 for the default, or a number.
 func (d *decoder) quota() core.Count {
 	c := core.Count(d.u8())
 	if c < core.All {

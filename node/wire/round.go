@@ -7,9 +7,9 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// Flags of a purge round's question or answer.
+// Flags of a purge round's request or reply.
 const (
-	roundConfirmation byte = 1 << iota // it is about a confirmation, else a report
+	roundConfirmation byte = 1 << iota // a confirmation rather than a report
 	roundSurvey                        // with Seen; confirmations only
 	roundKnown        = roundConfirmation | roundSurvey
 )

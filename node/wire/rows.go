@@ -12,13 +12,13 @@ const (
 	rowObject byte = 1 << iota
 	rowTarget
 	rowCursor
-	rowStrong // a value of a strong bucket; from protocolStrong on
+	rowStrong // a value of a strong bucket; since protocolStrong
 )
 
 const minRow = 1 + 1 + 2 + 1 // flags, bucket, key of one byte, generation
 
-// appendRows appends rows; objects only when asked for (a hint done names hints,
-// it does not send them back).
+// appendRows appends rows, with their objects if objects is set. MsgHintDone omits them, since it only
+// identifies hints.
 func (sp *splitter) appendRows(dst []byte, rows []core.Row, objects bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {

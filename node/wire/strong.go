@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// MaxStrongMessages that travel as one.
+	// MaxStrongMessages limits the strong messages bundled into one peer message.
 	MaxStrongMessages = 1 << 12
-	// MaxStrongEntries of one message: 256 KiB of them, each of the least size.
+	// MaxStrongEntries limits the entries per message: 256 KiB of minimum-size entries.
 	MaxStrongEntries = 1 << 16
-	// MaxStrongRows of one slice of a snapshot; 256 are asked for.
+	// MaxStrongRows limits the rows per snapshot slice. Replicas request 256.
 	MaxStrongRows = 1 << 12
 )
 
-// Fields of a strong message, in the order in which they stand.
+// Fields of a strong message, in wire order.
 const (
 	smPrev uint32 = 1 << iota
 	smLast
@@ -35,12 +35,12 @@ const (
 	smAfter
 	smNext
 	smLogTime
-	smSum   // behind a flag: SumAt, Sum
-	smAsked // behind a flag: Asked
-	smLease // with it: Lease
-	smValue // behind a flag
+	smSum   // optional: SumAt, Sum
+	smAsked // optional: Asked
+	smLease // present with Asked: Lease
+	smValue // optional
 	smRows
-	smEntries // they follow Prev; in a snapshot, Match
+	smEntries // their indexes follow Prev, or Match in a snapshot
 )
 
 // Flags of a strong message.
@@ -53,11 +53,11 @@ const (
 	smHasValue
 	smDiffers
 	smHasSum
-	smHasAsked = smHasValue // of those that have no value; from FeatureLease on
+	smHasAsked = smHasValue // reuses the bit in kinds that have no value; since FeatureLease
 )
 
-// strongKinds is what each kind carries, as strong/message.go says. A kind without
-// flags has no flags byte.
+// strongKinds lists the fields of each kind; see strong/message.go. A kind without flags has no flags
+// byte.
 var strongKinds = [strong.MessageKindCount]struct {
 	fields uint32
 	flags  byte
@@ -83,12 +83,11 @@ var strongKinds = [strong.MessageKindCount]struct {
 
 const minStrongMessage = 2 // kind, epoch
 
-// clockInPrev tells that the place of Prev.Index holds the sender's clock. Only an ack that
-// refuses something has a Prev; binaries that know of no clock write 0 in the others, and
-// do not read it.
+// clockInPrev reports whether the Prev.Index field carries the sender's clock instead. Only a rejecting
+// ack needs Prev. In other acks, older binaries write 0 there and ignore it.
 func clockInPrev(m *strong.Message) bool { return m.Kind == strong.MsgAppendAck && !m.Reject }
 
-// appendStrong appends the messages of one partition, or calm ones of several.
+// appendStrong appends the messages of one partition or, if several is set, the heartbeats of many.
 func (sp *splitter) appendStrong(dst []byte, messages []*strong.Message, several bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(messages)))
 	for _, m := range messages {
@@ -167,10 +166,10 @@ func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 func (d *decoder) strong(several bool) []*strong.Message {
 	n := d.count(MaxStrongMessages, minStrongMessage)
 	if n == 0 {
-		d.fail() // nobody sends nothing
+		d.fail() // an empty bundle is never sent
 		return nil
 	}
-	// One by one: a message takes a hundred times its least size in memory.
+	// Do not preallocate: in memory a message is a hundred times its minimum encoded size.
 	out := make([]*strong.Message, 0, min(n, 4))
 	for range n {
 		m := &strong.Message{Calm: several}
@@ -259,13 +258,13 @@ func (d *decoder) strongMessage(m *strong.Message) {
 	}
 }
 
-// lasting is a duration above zero.
+// lasting reads a duration above zero.
 func (d *decoder) lasting() time.Duration {
 	return time.Duration(d.nonZero(d.uvarintTo(math.MaxInt64)))
 }
 
-// Flags of a row of a snapshot.
-const rowDone byte = 1 // a completion record, else a value
+// Flags of a snapshot row.
+const rowDone byte = 1 // a completion record rather than a value
 
 const minStrongRow = 1 + 1 + 2 + 3 + 1 // flags, bucket, key of one byte, version, flags of the value
 
@@ -303,11 +302,12 @@ func (d *decoder) strongRows() []strong.Row {
 
 const (
 	minStrongEntry = 3 // flags, epoch, time
-	// entriesTogether share an allocation: a log lets go of them about together.
+	// entriesTogether is how many entries share an allocation. A log releases neighbours at about the same
+	// time.
 	entriesTogether = 16
 )
 
-// appendStrongEntries appends entries that follow each other: their indexes are not said.
+// appendStrongEntries appends consecutive entries, omitting their indexes.
 func (sp *splitter) appendStrongEntries(dst []byte, entries []*strong.Entry) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(entries)))
 	for _, e := range entries {
@@ -316,7 +316,7 @@ func (sp *splitter) appendStrongEntries(dst []byte, entries []*strong.Entry) []b
 	return dst
 }
 
-// strongEntries reads those behind index after. Epochs do not fall along a log.
+// strongEntries reads the entries that follow index after. Their epochs must not decrease.
 func (d *decoder) strongEntries(after uint64) []*strong.Entry {
 	n := d.count(MaxStrongEntries, minStrongEntry)
 	if n == 0 {

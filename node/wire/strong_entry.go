@@ -15,20 +15,20 @@ import (
 const (
 	entryKind byte = 3
 	entryDone byte = 4
-	entryOld  byte = 8 // effects
+	entryOld  byte = 8 // effects only
 )
 
 // Flags of a value.
 const (
-	valTombstone byte = 1 << iota // and nothing else
+	valTombstone byte = 1 << iota // excludes all other flags
 	valCounter
 	valContentType
 	valKnown = valTombstone | valCounter | valContentType
 )
 
-// appendEntry appends e without its index. The versions of an effect and of its
-// completion record are the entry's place, so only the incarnation is said. Of a
-// barrier there is only epoch and time, of a refusal its answer with them.
+// appendEntry appends e without its index. The version of an effect and of its completion record is the
+// entry's position, so only the incarnation is encoded. A barrier has only epoch and time; a refusal adds
+// its completion record.
 func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 	f := byte(e.Kind) | bitIf(e.Done != nil, entryDone) | bitIf(e.Kind == strong.Effect && e.Old != 0, entryOld)
 	dst = append(dst, f)
@@ -47,13 +47,13 @@ func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 	return dst
 }
 
-// effect is an entry with its value: nearly every entry has one.
+// effect allocates an entry together with its value, since nearly every entry has one.
 type effect struct {
 	entry strong.Entry
 	value strong.Value
 }
 
-// entry reads the one at index into room; nil if it is malformed.
+// entry decodes the entry at index into space. It returns nil if the entry is malformed.
 func (d *decoder) entry(index uint64, room *effect) *strong.Entry {
 	f := d.flags(entryKind | entryDone | entryOld)
 	e := &room.entry
@@ -78,7 +78,7 @@ func (d *decoder) entry(index uint64, room *effect) *strong.Entry {
 		}
 	}
 	if kind == 0 || f&entryOld != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
-		d.fail() // a refusal is an answer, a barrier is none
+		d.fail() // a refusal must have a completion record, and a barrier must not
 	}
 	if d.bad {
 		return nil
@@ -132,7 +132,7 @@ func (d *decoder) valueBody(v *strong.Value) {
 	v.Data = d.bytes(core.MaxValue)
 }
 
-// appendCompletion appends c, with its version if nothing else says it.
+// appendCompletion appends c. Callers omit the version if the enclosing entry implies it.
 func appendCompletion(dst []byte, c *strong.Completion, version bool) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(c.ID.StampMS)), c.ID.Nonce[:]...)
 	dst = append(binary.BigEndian.AppendUint64(dst, c.Digest), byte(c.Code))
@@ -155,9 +155,9 @@ func (d *decoder) strongID() strong.RequestID {
 	return strong.RequestID{StampMS: int64(d.uvarintTo(math.MaxInt64)), Nonce: d.id16()}
 }
 
-// What lies on disk of a strong partition is a format byte, the body, and the CRC-32C
-// of both. Decoders give ErrCorrupt when the checksum or the shape is wrong (D4), and
-// a *VersionError when the row is whole but of a newer format.
+// Each stored row of a strong partition is a format byte, the body, and the CRC-32C of both. Decoders
+// return ErrCorrupt if the checksum or layout is wrong (D4), and a *VersionError if the row is intact but
+// has a newer format.
 
 // StrongFormat is the first byte of every such row.
 const StrongFormat = 1
@@ -166,7 +166,7 @@ func sealRow(dst []byte, from int) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
 
-// openRow is the body of a row.
+// openRow verifies a row and returns a decoder for its body.
 func openRow(what string, b []byte) (decoder, error) {
 	if len(b) < recordOverhead {
 		return decoder{}, fmt.Errorf("%w: %s of %d bytes", ErrCorrupt, what, len(b))
@@ -181,7 +181,7 @@ func openRow(what string, b []byte) (decoder, error) {
 	return decoder{b: body[1:]}, nil
 }
 
-// closeRow is the fault of a row that was read through.
+// closeRow returns ErrCorrupt unless the whole row was decoded without error.
 func (d *decoder) closeRow(what string, size int) error {
 	if !d.done() {
 		return fmt.Errorf("%w: %s of %d bytes", ErrCorrupt, what, size)
@@ -195,7 +195,7 @@ func AppendStrongEntry(dst []byte, e *strong.Entry) []byte {
 	return sealRow(unsplit.appendEntry(binary.AppendUvarint(append(dst, StrongFormat), e.Index), e), from)
 }
 
-// DecodeStrongEntry reads it; key and data alias b.
+// DecodeStrongEntry decodes a stored entry. Its key and data alias b.
 func DecodeStrongEntry(b []byte) (*strong.Entry, error) {
 	const what = "log entry"
 	d, err := openRow(what, b)
@@ -212,7 +212,7 @@ func AppendStrongValue(dst []byte, v *strong.Value) []byte {
 	return sealRow(unsplit.appendStrongValue(append(dst, StrongFormat), v), from)
 }
 
-// DecodeStrongValue reads it; the data alias b.
+// DecodeStrongValue decodes a stored value. Its data aliases b.
 func DecodeStrongValue(b []byte) (*strong.Value, error) {
 	const what = "strong value"
 	d, err := openRow(what, b)
@@ -229,7 +229,7 @@ func AppendCompletion(dst []byte, c *strong.Completion) []byte {
 	return sealRow(appendCompletion(append(dst, StrongFormat), c, true), from)
 }
 
-// DecodeCompletion reads it.
+// DecodeCompletion decodes a stored completion record.
 func DecodeCompletion(b []byte) (*strong.Completion, error) {
 	const what = "completion record"
 	d, err := openRow(what, b)
@@ -243,7 +243,7 @@ func DecodeCompletion(b []byte) (*strong.Completion, error) {
 // Flags of a hard row.
 const (
 	hardDiverged byte = 1 << iota
-	hardLease         // a bound on what is lent follows, in nanoseconds
+	hardLease         // an upper bound on granted leases follows, in nanoseconds
 )
 
 // AppendHard appends the stored form of a partition's hard row.
@@ -260,7 +260,7 @@ func AppendHard(dst []byte, h *strong.Hard) []byte {
 	return sealRow(dst, from)
 }
 
-// DecodeHard reads it.
+// DecodeHard decodes a stored hard row.
 func DecodeHard(b []byte) (strong.Hard, error) {
 	const what = "hard row"
 	d, err := openRow(what, b)

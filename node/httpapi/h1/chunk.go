@@ -5,28 +5,28 @@ import (
 	"errors"
 )
 
-// chunkState is where in a chunked body the input stands.
+// chunkState is the reader's position in a chunked body.
 type chunkState uint8
 
 const (
 	chunkNone chunkState = iota // the body is not chunked
 	chunkSize                   // before a chunk's size
 	chunkData                   // in its data
-	chunkDone                   // behind the last one and its trailer
+	chunkDone                   // after the last chunk and the trailer
 )
 
 const (
-	// chunkDigits is the longest size of a chunk, in hexadecimal digits.
+	// chunkDigits is the maximum number of hexadecimal digits in a chunk size.
 	chunkDigits = 8
-	// chunkExcess bounds what a chunked body may waste on sizes, extensions and
-	// trailers, beyond a fair share of its data.
+	// chunkExcess limits the overhead of sizes, extensions and trailers, beyond an allowance proportional
+	// to the data.
 	chunkExcess = 16 << 10
 )
 
 var errChunk = errors.New("malformed chunked body")
 
-// nextChunk goes to the data of the next chunk, or behind the last one. Lines end
-// with CR LF and nothing else; extensions and trailers are read and dropped.
+// nextChunk advances to the next chunk's data or to the end of the body. Lines must end in CR LF.
+// Extensions and trailers are discarded.
 func (x *Exchange) nextChunk() error {
 	if x.chunk == chunkData {
 		line, err := x.line()
@@ -64,7 +64,7 @@ func (x *Exchange) nextChunk() error {
 	}
 }
 
-// line takes one line of the chunked framing; it is valid until the next read.
+// line reads one line of chunk framing. The result is valid until the next read.
 func (x *Exchange) line() ([]byte, error) {
 	c := x.c
 	for scan := 0; ; {
@@ -95,7 +95,7 @@ func (x *Exchange) line() ([]byte, error) {
 	}
 }
 
-// chunkLength reads the size of a chunk, before its extensions.
+// chunkLength parses a chunk size, ignoring extensions.
 func chunkLength(line []byte) (n int64, ok bool) {
 	digits, _, _ := bytes.Cut(line, []byte{';'})
 	if len(digits) == 0 || len(digits) > chunkDigits {

@@ -16,59 +16,57 @@ import (
 )
 
 const (
-	// bufferSize holds the usual head with a small body, and what may be read
-	// ahead of it.
+	// bufferSize fits a typical head, a small body and some read-ahead.
 	bufferSize = 4 << 10
-	// headSlack is what net/http reads beyond its limit of a head.
+	// headSlack is how far net/http reads beyond its header limit.
 	headSlack = 4 << 10
-	// discardMost is how much of a body nobody wanted is read to keep a connection,
-	// as in net/http.
+	// discardMost is how much of an unwanted body is read to keep the connection open, as in net/http.
 	discardMost = 256 << 10
-	// lingerTime is how long a connection that closes with input unread waits for
-	// the client to take the answer, as in net/http: a reset would destroy it.
+	// lingerTime delays closing a connection that has unread input, as in net/http. An immediate close
+	// would send a reset that could destroy the response.
 	lingerTime = 500 * time.Millisecond
-	// outMost is when answers to pipelined requests are written though more wait.
+	// outMost is the size at which pipelined responses are flushed even if more requests are waiting.
 	outMost = 32 << 10
-	// CopyMost is the largest body that is copied behind its head for one write; a
-	// larger one is written from where it is, by the same system call.
+	// CopyMost is the largest body that is copied into the output buffer. Larger ones are sent with a
+	// vectored write.
 	CopyMost = 8 << 10
-	// partMost is how much of a body goes into one write: what shows that a client reads.
+	// partMost is the maximum body bytes per write. Each completed write shows that the client is reading.
 	partMost = 128 << 10
-	// peeked is how many bytes net/http waits for before it takes them for another
-	// request on a connection; fewer are dropped without a word.
+	// peeked is how many bytes net/http needs to recognise a further request on a connection. It silently
+	// drops fewer.
 	peeked = 4
-	// holdMost is how long an answer waits for the next pipelined request to begin.
+	// holdMost is how long a response may be held back for the next pipelined request.
 	holdMost = 500 * time.Microsecond
-	// lastWrite is how long the answer to a body that came too slowly may take.
+	// lastWrite is the time allowed for the error response after a body timed out.
 	lastWrite = time.Second
 )
 
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
-// conn is one connection; everything but state belongs to its goroutine, or to
-// whom that has lent it.
+// conn is one connection. Except for the atomics, its fields belong to its goroutine, or to net/http while
+// the connection is lent.
 type conn struct {
 	s      *Server
 	nc     net.Conn
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	small *[bufferSize]byte // nil when somebody may still use it
+	small *[bufferSize]byte // nil if net/http may still be using it
 	buf   []byte            // small, or larger for a long head
-	r, w  int               // buf[r:w] has been read from nc and not been used
-	large *intake.Account   // of a buffer that is not small
-	fresh bool              // no request has come yet
-	post  bool              // the last one was a POST
+	r, w  int               // buf[r:w] is unconsumed input
+	large *intake.Account   // memory of an enlarged buffer
+	fresh bool              // no request has arrived yet
+	post  bool              // the previous request was a POST
 
-	out   []byte // answers not written yet
+	out   []byte // unwritten responses
 	held  time.Time
 	x     Exchange
 	state atomic.Int64
-	// givenUp ends the wait for a body, and for a large answer to be taken.
+	// givenUp aborts reading a body and writing a large response.
 	givenUp atomic.Bool
 
 	watched chan struct{} // closed when the watch has ended
-	ahead   int           // bytes it read
+	ahead   int           // bytes that the watch read
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -102,7 +100,7 @@ func (c *conn) finish() {
 	}
 }
 
-// one serves one request; false ends the connection.
+// one serves one request and reports whether to keep the connection.
 func (c *conn) one() bool {
 	size, v := c.awaitHead()
 	if size == 0 {
@@ -128,10 +126,9 @@ func (c *conn) one() bool {
 	return c.serve(x)
 }
 
-// awaitHead reads until a head is complete. Size is 0 when none will come: then v says
-// how that is refused, and plain that there is nothing to refuse. Before it waits it
-// writes what has been answered. As net/http it looks at four bytes before it takes
-// anything behind an answer for a request.
+// awaitHead reads until a head is complete, flushing pending responses before it blocks. If size is 0
+// there is no head, and v is the refusal to send, or plain for none. Like net/http, it needs four bytes to
+// recognise a further request.
 func (c *conn) awaitHead() (size int, v verdict) {
 	started, seen := c.fresh, c.fresh
 	for scan := 0; ; {
@@ -164,7 +161,7 @@ func (c *conn) awaitHead() (size int, v verdict) {
 	}
 }
 
-// skipLines: some clients end a POST with a line (RFC 9112, 2.2).
+// skipLines skips the empty line that some clients send after a POST (RFC 9112, 2.2).
 func (c *conn) skipLines() {
 	for range peeked {
 		if c.buf[c.r] != '\r' && c.buf[c.r] != '\n' {
@@ -174,7 +171,7 @@ func (c *conn) skipLines() {
 	}
 }
 
-// waiting begins the wait for a head, or for the rest of one that has started.
+// waiting starts the timeout for the next head, or for the rest of a partial one.
 func (c *conn) waiting(started *bool, seen bool) bool {
 	switch {
 	case c.r == c.w:
@@ -182,14 +179,14 @@ func (c *conn) waiting(started *bool, seen bool) bool {
 		return (c.fresh || c.enter(phaseIdle, c.s.cfg.IdleTimeout)) && !c.s.closing.Load()
 	case *started:
 		return true
-	case !seen && c.post: // line ends, as like as not
+	case !seen && c.post: // probably just a trailing line break
 		return c.enter(phaseIdle, c.s.cfg.IdleTimeout) && !c.s.closing.Load()
 	}
 	*started = true
 	return c.enter(phaseRead, c.s.cfg.HeaderTimeout)
 }
 
-// rest gives a large buffer back when nothing is in it.
+// rest resets the empty buffer and releases it if it was enlarged.
 func (c *conn) rest() {
 	if c.r, c.w = 0, 0; len(c.buf) > bufferSize {
 		c.buf = c.small[:]
@@ -197,8 +194,8 @@ func (c *conn) rest() {
 	}
 }
 
-// grow charges for a buffer of twice the size, for a long head. It is shared memory: while it
-// is short, connections whose heads come more slowly than others end.
+// grow returns a buffer of twice the size for a long head, charged to Config.Heads. When that budget runs
+// short, the connections with the slowest heads are closed.
 func (c *conn) grow() ([]byte, error) {
 	size := 2 * len(c.buf)
 	if b := c.s.cfg.Heads; b != nil {
@@ -223,11 +220,11 @@ func (c *conn) giveBack() {
 	}
 }
 
-// fill reads once, making room first.
+// fill makes space in the buffer and reads once.
 func (c *conn) fill() error {
 	if c.w == len(c.buf) {
 		to := c.buf
-		if c.r == 0 { // the callers bound it
+		if c.r == 0 { // callers limit the growth
 			var err error
 			if to, err = c.grow(); err != nil {
 				return err
@@ -250,17 +247,17 @@ func (c *conn) fill() error {
 	return err
 }
 
-// serve answers a request on the fast road.
+// serve answers a request on the fast path.
 func (c *conn) serve(x *Exchange) bool {
 	if len(c.out) > 0 && (x.head.method > methodHead || time.Since(c.held) > holdMost) && !c.flush() {
-		return false // an answer waits behind a quick read at most, never behind a write
+		return false // a response may be delayed by a quick read, but never by a write
 	}
 	if !c.enter(phaseServe, watchAfter) {
 		return false
 	}
 	c.s.cfg.Serve(x)
 	if !x.replied {
-		c.s.cfg.Log.Error("a request was left without an answer")
+		c.s.cfg.Log.Error("handler returned without a response")
 		return false
 	}
 	c.enter(phaseWrite, c.s.cfg.WriteTimeout)
@@ -276,14 +273,14 @@ func (c *conn) serve(x *Exchange) bool {
 	return len(c.out) < outMost || c.flush()
 }
 
-// flush writes what has been answered.
+// flush writes the pending responses.
 func (c *conn) flush() bool { return len(c.out) == 0 || c.write(nil, nil) }
 
-// write writes what has been answered, with body behind it. All of it has one time; taken
-// hears of each part of the body.
+// write writes the pending responses followed by body, under a single timeout. It calls taken after each
+// part of the body.
 func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 	if !c.enter(phaseWrite, min(c.s.cfg.WriteTimeout, TimeFor(int64(len(c.out)+len(body))))) {
-		// It was ended while it read: what went wrong can still be said.
+		// The read was aborted, but the error response can still be sent.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(lastWrite))
 	}
 	if len(body) > 0 && c.givenUp.Load() {
@@ -307,7 +304,7 @@ func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 	return err == nil
 }
 
-// linger reads what the client still sends, for a short time.
+// linger discards the client's remaining input for a short time.
 func (c *conn) linger() {
 	if !c.enter(phaseLent, 0) {
 		return

@@ -3,17 +3,16 @@ package h1
 import "time"
 
 const (
-	// crowdedLook is how often a connection that may end is looked for when there was none.
+	// crowdedLook is the interval between attempts to evict a connection.
 	crowdedLook = 50 * time.Millisecond
-	// crowdedSample is how many silent connections are compared.
+	// crowdedSample is how many idle connections are compared.
 	crowdedSample = 16
-	// crowdedScan bounds the connections that are looked at for that.
+	// crowdedScan limits the connections scanned to find them.
 	crowdedScan = 1024
 )
 
-// place waits until a new connection may be served. When as many are there as may be, one
-// that keeps the server waiting ends for it: whoever connects and sends nothing, or half of
-// a request, or does not take an answer, keeps out nobody else.
+// place waits for a free connection slot. At the limit it evicts a connection that is keeping the server
+// waiting, so that idle or slow clients cannot lock others out.
 func (s *Server) place() bool {
 	for {
 		select {
@@ -23,7 +22,7 @@ func (s *Server) place() bool {
 		}
 		s.endOne()
 		select {
-		case s.places <- struct{}{}: // at once, if one has ended
+		case s.places <- struct{}{}: // succeeds promptly after an eviction
 			return true
 		case <-s.stop:
 			return false
@@ -32,18 +31,17 @@ func (s *Server) place() bool {
 	}
 }
 
-// endOne ends a connection that keeps the server waiting. Of some that wait for a request the
-// one that has waited longest ends, and where there is none, the one that has been longest in
-// the midst of a request or of taking an answer. One that has come, or moved on, within the
-// last second is left alone, unless most are new: then they are the crowd, and go before
-// any connection that has sent a request.
+// endOne closes a connection that is keeping the server waiting. From a sample it picks the one that has
+// waited longest for a request or, failing that, the one that has been reading or writing longest.
+// Connections that arrived or changed phase within the last second are spared. If most are new, however,
+// they are a flood and are closed before any connection that has sent a request.
 func (s *Server) endOne() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tick := s.now.Load().tick
 	var silent, idle, slow, fresh candidate
 	scanned := 0
-	for c := range s.conns { // it begins anywhere
+	for c := range s.conns { // map order gives a random sample
 		was := c.state.Load()
 		switch p, from := phaseOf(was), fromOf(was); {
 		case p == phaseNew && from == tick:
@@ -72,7 +70,7 @@ func (s *Server) endOne() {
 	}
 }
 
-// candidate is the connection that has waited longest, of those of a kind.
+// candidate tracks the oldest connection in one category.
 type candidate struct {
 	c    *conn
 	from int64
@@ -85,13 +83,13 @@ func (o *candidate) older(c *conn, from int64) {
 	}
 }
 
-// endSlow ends a connection whose client sends or takes too slowly.
+// endSlow closes a connection whose client sends or reads too slowly.
 func (c *conn) endSlow() {
 	was := c.state.Load()
 	switch phaseOf(was) {
 	case phaseRead, phaseWrite:
 		c.end(was)
-	case phaseLentRead: // the other server can still say why
+	case phaseLentRead: // net/http can still send an error response
 		c.givenUp.Store(true)
 		_ = c.nc.SetReadDeadline(longAgo)
 	case phaseLentWrite:

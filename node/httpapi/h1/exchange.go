@@ -9,26 +9,25 @@ import (
 	"time"
 )
 
-// Exchange is one request that the loop parsed, and its answer. It is used by one
-// goroutine.
+// Exchange is one parsed request and its response. It is not safe for concurrent use.
 type Exchange struct {
 	c    *conn
 	head head
 	text string // the head
 
-	names  []string // of the fields that were given and are asked for
+	names  []string // the headers of Config.Names that are present
 	values []string
 
 	left      int64 // bytes of the body, or of its current chunk, not read yet
 	chunk     chunkState
-	excess    int64 // see chunked
+	excess    int64 // see chunkExcess
 	continued bool
 	broken    error // why the body cannot be read
 	keep      bool
 	replied   bool
 }
 
-// begin takes over a parsed head. Its strings are cut from one copy.
+// begin resets x for a parsed head. All its strings are slices of one copy of b.
 func (x *Exchange) begin(b []byte) {
 	x.text = string(b)
 	x.names, x.values = x.names[:0], x.values[:0]
@@ -46,19 +45,19 @@ func (x *Exchange) begin(b []byte) {
 
 func (x *Exchange) cut(s span) string { return x.text[s.from:s.to] }
 
-// Method is GET, HEAD, PUT or DELETE.
+// Method returns GET, HEAD, PUT or DELETE.
 func (x *Exchange) Method() string { return methodNames[x.head.method] }
 
-// Path is the path as it came, with its escapes, each of which is well formed.
+// Path returns the raw path. Its escapes are well formed.
 func (x *Exchange) Path() string { return x.cut(x.head.path) }
 
-// Host is the Host header, empty where HTTP/1.0 has none.
+// Host returns the Host header, which may be empty in HTTP/1.0.
 func (x *Exchange) Host() string { return x.cut(x.head.host) }
 
-// Query is what stands behind the question mark, as it came.
+// Query returns the raw query, without the question mark.
 func (x *Exchange) Query() string { return x.cut(x.head.query) }
 
-// Values are the values of a header, at most one; name is one of Config.Names.
+// Values returns at most one value of a header. name must be in Config.Names.
 func (x *Exchange) Values(name string) []string {
 	for i, n := range x.names {
 		if n == name {
@@ -68,7 +67,7 @@ func (x *Exchange) Values(name string) []string {
 	return nil
 }
 
-// Length is the length of the body, -1 when it is chunked.
+// Length returns the length of the body, or -1 if it is chunked.
 func (x *Exchange) Length() int64 {
 	if x.head.chunked {
 		return -1
@@ -76,13 +75,11 @@ func (x *Exchange) Length() int64 {
 	return x.head.length
 }
 
-// Context ends when the client has left during a long request, or the server is
-// closed.
+// Context is cancelled when the client disconnects during a long request or the server is closed.
 func (x *Exchange) Context() context.Context { return x.c.ctx }
 
-// Begin starts the answer: the status line and what every answer has. The caller
-// appends its header lines, each with its line end, and hands all to End. A body
-// needs its Content-Length among them.
+// Begin starts the response with the status line and the common headers. The caller appends its own CR
+// LF-terminated headers, including Content-Length if there is a body, and passes the result to End.
 func (x *Exchange) Begin(status int) []byte {
 	x.replied = true
 	c := x.c
@@ -104,14 +101,13 @@ func (x *Exchange) Begin(status int) []byte {
 	return b
 }
 
-// GiveUp stops waiting for the client, because what the exchange holds is needed by
-// others: a Read fails, or the End of an answer above CopyMost, whether it is under way
-// or comes later. The connection closes. It may be called from any goroutine while the
-// exchange is being served.
+// GiveUp aborts the exchange to free its memory. Any current or future Read fails, as does End with a body
+// above MaxCopy, and the connection closes. It may be called from any goroutine while the exchange is
+// being served.
 func (x *Exchange) GiveUp() { x.c.giveUp() }
 
-// End completes the answer. The body of one to HEAD is left out. Where taken is not nil
-// it is told how much of a body above CopyMost the client has taken, step by step.
+// End completes the response, omitting the body for HEAD. For a body above MaxCopy it calls taken, if not
+// nil, with the size of each part written.
 func (x *Exchange) End(b, body []byte, taken func(n int)) {
 	c := x.c
 	if len(c.out) == 0 && c.w > c.r {
@@ -130,17 +126,16 @@ func (x *Exchange) End(b, body []byte, taken func(n int)) {
 	}
 }
 
-// unread tells that the body has not been read to its end.
+// unread reports whether part of the body has not been read.
 func (x *Exchange) unread() bool { return x.left > 0 || x.chunk != chunkNone && x.chunk != chunkDone }
 
-// discard reads the rest of a body that nobody wanted.
+// discard skips the rest of the body.
 func (x *Exchange) discard() bool {
 	_, err := io.Copy(io.Discard, x)
 	return err == nil
 }
 
-// errSlow: a body did not come within its time.
-var errSlow = errors.New("the body came too slowly")
+var errSlow = errors.New("timed out reading the body")
 
 // Read reads from the body.
 func (x *Exchange) Read(p []byte) (int, error) {
@@ -169,13 +164,13 @@ func (x *Exchange) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// breaks makes a failure final: the connection's input is of no more use.
+// breaks records err so that all later reads fail.
 func (x *Exchange) breaks(err error) error {
 	x.broken = err
 	return err
 }
 
-// readSome reads at least one byte, or brings a chunked body to its end.
+// readSome reads at least one byte, or reaches the end of a chunked body.
 func (x *Exchange) readSome(p []byte) (n int, err error) {
 	for x.chunk != chunkNone && x.left == 0 {
 		if err := x.nextChunk(); err != nil || x.chunk == chunkDone {
@@ -185,7 +180,7 @@ func (x *Exchange) readSome(p []byte) (n int, err error) {
 	c := x.c
 	p = p[:min(int64(len(p)), x.left)]
 	if c.r == c.w {
-		if err := x.reading(); err != nil { // may bring what a watch has read
+		if err := x.reading(); err != nil { // may add the watch's read-ahead to the buffer
 			return 0, err
 		}
 	}
@@ -201,7 +196,7 @@ func (x *Exchange) readSome(p []byte) (n int, err error) {
 	return 0, unexpected(err)
 }
 
-// unexpected is how the end of input looks inside a body.
+// unexpected converts EOF inside a body to io.ErrUnexpectedEOF.
 func unexpected(err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -209,19 +204,19 @@ func unexpected(err error) error {
 	return err
 }
 
-// Bodies must come, and answers be taken, at this rate after some time to begin.
+// The grace period and minimum transfer rate for request and response bodies.
 const (
 	bodyBegin = 10 * time.Second
-	bodyRate  = 100 << 10 // bytes in a second
+	bodyRate  = 100 << 10 // bytes per second
 )
 
-// TimeFor is how long n bytes may be on their way from or to a client.
+// TimeFor returns the time allowed for transferring n bytes to or from a client.
 func TimeFor(n int64) time.Duration {
 	return bodyBegin + time.Duration(n/bodyRate)*time.Second
 }
 
-// reading begins to wait for the body; its time does not start anew with each part.
-// The other server keeps the time of its requests itself.
+// reading starts the body timeout, which covers the whole body rather than each part. net/http times lent
+// requests itself.
 func (x *Exchange) reading() error {
 	c := x.c
 	if p := phaseOf(c.state.Load()); p == phaseRead || p == phaseLentRead {

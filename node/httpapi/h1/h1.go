@@ -1,16 +1,12 @@
-// Package h1 is a lean HTTP/1.1 server loop in front of net/http's server. It owns
-// the connections of a listener: it parses the heads of usual requests without a
-// map and nearly without allocations, gives those that its user takes to Serve, and
-// writes each answer with one system call. Every other request is lent to an
-// http.Server, whose answer is the answer: the loop is a fast road, not a second
-// opinion on HTTP.
+// Package h1 is a minimal HTTP/1.1 server loop in front of net/http. It owns a listener's connections,
+// parses common request heads without a map and almost without allocating, passes the requests that Takes
+// selects to Serve, and writes each response with one system call. For any other request it lends the
+// connection to an http.Server. It is only a fast path and does not change HTTP semantics.
 //
-// The one thing it judges by itself is framing, and it does so for every request.
-// Where the end of one is in doubt it is refused, and nothing behind it on the
-// connection is answered.
+// Framing is the exception: this package decides where every request ends. If that is ambiguous, it
+// refuses the request and answers nothing more on the connection.
 //
-// Time is kept by one ticker for all connections: no request sets a timer or a
-// socket's deadline.
+// One ticker enforces the timeouts of all connections, so requests set no timers or socket deadlines.
 package h1
 
 import (
@@ -26,41 +22,39 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 )
 
-// Config of a Server. Names, Takes and Serve go together.
+// Config configures a Server. Names, Takes and Serve define the fast path.
 type Config struct {
-	// Names are the request headers, in canonical form, that Takes and Serve want
-	// to see, at most 32 names of at most 32 bytes.
+	// Names lists the request headers that Takes and Serve need, in canonical form: at most 32 names of at
+	// most 32 bytes.
 	Names []string
-	// Takes tells whether Serve answers a request; only its head may be looked at.
+	// Takes reports whether Serve handles a request. It must not read the body.
 	Takes func(*Exchange) bool
-	// Serve answers a request with one call of Reply. The exchange and its strings
-	// are valid until it returns.
+	// Serve answers a request by calling Begin and End once. The exchange and its strings are valid until
+	// it returns.
 	Serve func(*Exchange)
 	// Other serves all other requests, with its own limits and timeouts.
 	Other *http.Server
-	// Refusal is the answer to a request that is refused without Serve or Other's
-	// handler, connection header and all; reason is the rest of a status line. Nil: plain
-	// text, as net/http has it.
+	// Refusal returns the complete response, including the Connection header, for a request that is
+	// refused before it reaches a handler. reason is the status line's text. If nil, refusals are plain
+	// text, as in net/http.
 	Refusal func(status int, reason string) []byte
-	// MaxHeaderBytes bounds a head; a longer one is Other's to refuse.
+	// MaxHeaderBytes limits the size of a head, as in net/http.
 	MaxHeaderBytes int
-	// Heads bounds the memory of heads that do not fit the buffer of every connection, all
-	// together. Nil: nothing does.
+	// Heads limits the total memory of heads that exceed the per-connection buffer. Nil means no limit.
 	Heads *intake.Budget
-	// MaxConns bounds the connections. When there are as many as may be, a silent one ends
-	// for each new one: better a client that connects again than one that cannot.
+	// MaxConns limits the connections. At the limit each new connection evicts an idle one, since having
+	// to reconnect is better than being locked out.
 	MaxConns int
 
 	HeaderTimeout time.Duration // for a head to arrive, from its first byte
 	BodyTimeout   time.Duration // for a whole body
-	WriteTimeout  time.Duration // for an answer to be taken
+	WriteTimeout  time.Duration // for writing a response
 	IdleTimeout   time.Duration // between requests
 
 	Log *slog.Logger
 }
 
-// DefaultMaxConns: each costs two goroutine stacks at most and 4 KiB when idle, so
-// all of them about 200 MiB.
+// DefaultMaxConns allows about 200 MiB: an idle connection costs 4 KiB and at most two goroutine stacks.
 const DefaultMaxConns = 16 << 10
 
 // Server serves a listener.
@@ -69,9 +63,9 @@ type Server struct {
 	names  *names
 	inner  *http.Server
 	lender lender
-	ctx    context.Context // of all requests
+	ctx    context.Context // parent of all request contexts
 	cancel context.CancelFunc
-	places chan struct{} // one for each connection there may be
+	places chan struct{} // semaphore for MaxConns
 	now    atomic.Pointer[moment]
 
 	mu       sync.Mutex
@@ -83,7 +77,7 @@ type Server struct {
 	stop     chan struct{} // closed when closing
 }
 
-// New makes a server; it starts nothing.
+// New returns a server. It starts no goroutines.
 func New(cfg Config) *Server {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = DefaultMaxConns
@@ -100,8 +94,7 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// acceptAgain is how long Serve waits after an error that may pass, such as too
-// few file descriptors.
+// acceptAgain is the delay after a temporary accept error, such as running out of file descriptors.
 const acceptAgain = 50 * time.Millisecond
 
 // Serve accepts connections until Shutdown or Close, which make it return
@@ -139,7 +132,7 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// passes tells that accepting may work again later.
+// passes reports whether a later accept may succeed.
 func passes(err error) bool {
 	var t interface{ Temporary() bool }
 	return errors.As(err, &t) && t.Temporary()
@@ -182,7 +175,7 @@ func (s *Server) accept(nc net.Conn) {
 	}()
 }
 
-// startClosing: nothing new is taken, and idle connections end.
+// startClosing stops accepting connections and closes the idle ones.
 func (s *Server) startClosing() (first bool) {
 	s.mu.Lock()
 	if first = !s.closing.Swap(true); !first {
@@ -203,9 +196,8 @@ func (s *Server) startClosing() (first bool) {
 	return true
 }
 
-// Shutdown ends the server without breaking off requests: those under way are
-// answered, then their connections close. When ctx ends first its error is
-// returned and Close remains to be called.
+// Shutdown stops the server gracefully: requests in flight are answered, then their connections close. If
+// ctx ends first, it returns ctx's error and the caller must call Close.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.startClosing()
 	err := s.inner.Shutdown(ctx)
@@ -218,8 +210,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// Close breaks off everything. It does not wait for Serve's handlers, which see
-// their contexts end.
+// Close closes all connections. It cancels the handlers' contexts but does not wait for them.
 func (s *Server) Close() error {
 	s.startClosing()
 	s.cancel()
@@ -231,7 +222,7 @@ func (s *Server) Close() error {
 	return s.inner.Close()
 }
 
-// Conns is how many connections there are.
+// Conns returns the number of open connections.
 func (s *Server) Conns() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

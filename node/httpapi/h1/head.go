@@ -5,18 +5,16 @@ import (
 	"net/http"
 )
 
-// verdict says what becomes of a head. The order counts: of two verdicts on one head
-// the greater one holds.
+// verdict classifies a request head. If several verdicts apply, the greatest wins.
 type verdict uint8
 
 const (
-	// plain: a well-formed head in the usual form, for Takes and Serve.
+	// plain is a well-formed, ordinary head that may use the fast path.
 	plain verdict = iota
-	// odd: the framing is certain, and all else is the other server's to judge.
+	// odd is a head with unambiguous framing that is otherwise left to net/http.
 	odd
 
-	// The others are refused: it is in doubt where the request ends, and so is all that
-	// stands behind it on the connection.
+	// The rest are refused: it is unclear where the request ends and the next one begins.
 	noLength
 	unknownCoding
 	oldCoding
@@ -27,8 +25,7 @@ const (
 	overlong
 )
 
-// refusals are the answers to what no server gets to see. Reason is what a status line
-// says behind the status' own text.
+// refusals maps verdicts to responses. reason is appended to the standard status text.
 var refusals = map[verdict]struct {
 	status int
 	reason string
@@ -36,9 +33,9 @@ var refusals = map[verdict]struct {
 	noLength:        {http.StatusBadRequest, ": a PUT in HTTP/1.0 needs a Content-Length"},
 	unknownCoding:   {http.StatusNotImplemented, ""},
 	oldCoding:       {http.StatusBadRequest, ": Transfer-Encoding in HTTP/1.0"},
-	badLength:       {http.StatusBadRequest, ": Content-Length is not one number"},
-	lengthAndCoding: {http.StatusBadRequest, ": Content-Length and Transfer-Encoding together"},
-	unevenLines:     {http.StatusBadRequest, ": a body behind header lines that are folded or end in different ways"},
+	badLength:       {http.StatusBadRequest, ": Content-Length is not a single number"},
+	lengthAndCoding: {http.StatusBadRequest, ": both Content-Length and Transfer-Encoding are present"},
+	unevenLines:     {http.StatusBadRequest, ": a request with a body must not have folded headers or mixed line endings"},
 	malformed:       {http.StatusBadRequest, ": malformed request line or header field"},
 	overlong:        {http.StatusRequestHeaderFieldsTooLarge, ""},
 }
@@ -56,7 +53,7 @@ type head struct {
 	length  int64
 	chunked bool
 	old     bool // HTTP/1.0
-	close   bool // the connection ends behind this request
+	close   bool // close the connection after this request
 	expects bool // Expect: 100-continue
 	known   [maxKnown]span
 	seen    uint32 // bit i: known[i] was given
@@ -66,10 +63,10 @@ type head struct {
 
 type span struct{ from, to int }
 
-// maxKnown is the most header names a server can ask for.
+// maxKnown is the maximum length of Config.Names.
 const maxKnown = 32
 
-// method is one of those that have a place on the fast road.
+// method enumerates the methods that the fast path supports.
 type method uint8
 
 const (
@@ -95,8 +92,8 @@ func init() {
 	}
 }
 
-// endOfHead looks for the empty line that ends a head, from scan on, where scan is
-// 0 or what the last look gave. Size is 0 while there is none.
+// endOfHead searches from scan for the empty line that ends a head. scan is 0 or the previous call's next.
+// size is 0 if the head is incomplete.
 func endOfHead(b []byte, scan int) (size, next int) {
 	for {
 		i := bytes.IndexByte(b[scan:], '\n')
@@ -110,10 +107,9 @@ func endOfHead(b []byte, scan int) (size, next int) {
 	}
 }
 
-// parse reads a complete head whose lines end in CR LF. What is plain net/http takes
-// too, with the same meaning. Where the request ends is judged here alone, whoever
-// answers it: net/http lets a coding beat a length, and in HTTP/1.0 takes a coded body
-// for none.
+// parse parses a complete head with CR LF line endings. net/http accepts every plain head and reads it the
+// same way. Framing is decided here even for lent requests, because net/http is too lenient: it lets
+// Transfer-Encoding override Content-Length, and ignores it in HTTP/1.0.
 func (h *head) parse(b []byte, names *names) verdict {
 	*h = head{}
 	at := bytes.IndexByte(b, '\n') + 1
@@ -132,7 +128,7 @@ func (h *head) parse(b []byte, names *names) verdict {
 		case id < frames:
 			v = max(v, h.frame(id, b, span{f.value, f.valueEnd}))
 		case h.seen&(1<<(id-frames)) != 0:
-			v = max(v, odd) // twice
+			v = max(v, odd) // duplicate header
 		default:
 			h.seen |= 1 << (id - frames)
 			h.known[id-frames] = span{f.value, f.valueEnd}
@@ -141,7 +137,7 @@ func (h *head) parse(b []byte, names *names) verdict {
 	return max(v, h.whole())
 }
 
-// whole judges what several fields say together.
+// whole checks the rules that involve several fields.
 func (h *head) whole() verdict {
 	switch {
 	case h.hasCoding && h.hasLength:
@@ -163,12 +159,11 @@ func (h *head) whole() verdict {
 	return plain
 }
 
-// parseLoose reads a head that parse calls malformed in the way net/http would: a line
-// may end in LF alone, and one that begins with white space belongs to the line before
-// it. It gives the head in the form that parse takes.
+// parseLoose parses a head that parse found malformed the way net/http would: lines may end in a bare LF,
+// and a line that starts with white space continues the previous one. It returns the normalised head.
 //
-// Where all lines end in LF nobody can see other lines than these. Else somebody may:
-// such a head frames no body, and nothing behind it is taken for a request.
+// A head whose lines all end in LF is unambiguous. With folding or mixed endings a proxy may see different
+// lines, so such a request may not have a body and ends the connection.
 func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
 	even := !bytes.Contains(b, []byte("\r\n"))
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
@@ -236,8 +231,8 @@ func isHex(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
 }
 
-// fieldAt parses the header line at b[at:]; the head ends with an empty line, so
-// there is an end to find.
+// fieldAt parses the header line at b[at:]. The line is always terminated, since a head ends with an empty
+// line.
 func fieldAt(b []byte, at int) (f field, next int, ok bool) {
 	end := at + bytes.IndexByte(b[at:], '\r')
 	colon := at
@@ -262,8 +257,7 @@ func fieldAt(b []byte, at int) (f field, next int, ok bool) {
 	return field{at, colon, from, to}, end + 2, true
 }
 
-// frame takes a field that decides where a message ends or what becomes of the
-// connection.
+// frame handles a header that affects framing or the connection.
 func (h *head) frame(id int, b []byte, at span) verdict {
 	value := b[at.from:at.to]
 	switch id {
@@ -303,8 +297,8 @@ func (h *head) frame(id int, b []byte, at span) verdict {
 	return odd // Trailer, and the unusual forms of the others
 }
 
-// connection reads a list of options; those unknown, Upgrade's among them, are
-// ignored, as a server may. Like net/http it looks for keep-alive in the first list alone.
+// connection parses a Connection header, ignoring unknown options such as upgrade. Like net/http, it
+// honours keep-alive only in the first such header.
 func (h *head) connection(list []byte) {
 	first := !h.hasConnection
 	h.hasConnection = true
@@ -331,7 +325,7 @@ func number(b []byte) (n int64, ok bool) {
 	return n, true
 }
 
-// fold compares with a lower-case text, without regard to the case of letters.
+// fold reports whether b equals the lower-case string, ignoring ASCII case.
 func fold(b []byte, lower string) bool {
 	if len(b) != len(lower) {
 		return false
@@ -347,7 +341,7 @@ func fold(b []byte, lower string) bool {
 	return true
 }
 
-// Fields that this package reads itself; they stand first in names.
+// Headers that this package interprets. They have the lowest ids in names.
 const (
 	frameHost = iota
 	frameLength
@@ -360,7 +354,7 @@ const (
 
 var frameNames = [frames]string{"host", "content-length", "transfer-encoding", "connection", "expect", "trailer"}
 
-// names finds header names: those of one length are few.
+// names is a table of header names, indexed by length.
 type names struct {
 	byLength [maxName + 1][]nameID
 	wanted   []string // canonical, in the order of their bits
@@ -371,7 +365,7 @@ type nameID struct {
 	id    int
 }
 
-// maxName is longer than every name that is looked for.
+// maxName is the maximum length of a name in the table.
 const maxName = 32
 
 func newNames(wanted []string) *names {
@@ -389,7 +383,7 @@ func (n *names) add(lower string, id int) {
 	n.byLength[len(lower)] = append(n.byLength[len(lower)], nameID{lower, id})
 }
 
-// find gives the id of a name, -1 if nobody asks for it.
+// find returns the id of a header name, or -1 if it is not in the table.
 func (n *names) find(name []byte) int {
 	if len(name) > maxName {
 		return -1

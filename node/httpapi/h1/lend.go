@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// lender is the listener of the other server: its connections are lent ones.
+// lender is the listener that hands lent connections to net/http.
 type lender struct {
 	conns chan *lent
 	stop  chan struct{}
@@ -31,15 +31,14 @@ func (l *lender) Accept() (net.Conn, error) {
 func (l *lender) Close() error   { return nil }
 func (l *lender) Addr() net.Addr { return l.addr }
 
-// lent is a connection while the other server has it: for one request, whose end the
-// loop knows.
+// lent is a connection that net/http has borrowed for exactly one request.
 type lent struct {
 	net.Conn
 	c     *conn
-	ready string // of the request, to be read next
+	ready string // request bytes to be read next
 
-	handled bool // the other server's handler was called
-	refused bool // the other server refused the request, in other words than it thinks
+	handled bool // net/http has called the handler
+	refused bool // net/http refused the request, and its response was replaced
 
 	idle atomic.Bool // the request is answered, and the connection may be used again
 	once sync.Once
@@ -50,8 +49,8 @@ type lent struct {
 	isPast bool // the read deadline has passed
 }
 
-// lend gives the connection to the other server for the request in c.x, and waits until
-// it comes back; false when it is not to be used again.
+// lend hands the connection to net/http for the request in c.x and waits for its return. It reports
+// whether the connection can be reused.
 func (c *conn) lend() bool {
 	if !c.flush() || !c.enter(phaseLent, 0) {
 		return false
@@ -75,14 +74,13 @@ func (l *lent) reusable() bool {
 	return l.idle.Load() && !l.c.givenUp.Load() && !l.c.x.head.close && !l.c.x.unread() && len(l.ready) == 0
 }
 
-// Read gives what belongs to the request. Behind it, it only waits: for the end of
-// the connection, which the other server wants to see, for its being told to stop
-// waiting, or for further requests, which stay in the buffer.
+// Read returns only the current request's bytes. After those it blocks until the client disconnects or the
+// read deadline is set to the past. Further requests stay in the buffer.
 func (l *lent) Read(p []byte) (n int, err error) {
 	x := &l.c.x
 	switch {
 	case l.idle.Load():
-		return 0, io.EOF // the next request is not for the other server
+		return 0, io.EOF // the next request is not for net/http
 	case len(l.ready) > 0:
 	case !x.unread():
 		return 0, l.wait()
@@ -96,7 +94,7 @@ func (l *lent) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// body reads from the request's body; nothing when that is in ready.
+// body reads from the request body. Chunked data goes to l.ready instead of p.
 func (l *lent) body(p []byte) (n int, err error) {
 	x := &l.c.x
 	if phaseOf(l.c.state.Load()) != phaseLentRead {
@@ -113,15 +111,15 @@ func (l *lent) body(p []byte) (n int, err error) {
 	return n, err
 }
 
-// write writes a part of the answer.
+// write writes part of the response.
 func (l *lent) write(p []byte) (int, error) {
 	l.c.enter(phaseLentWrite, 0)
 	defer l.c.enter(phaseLent, 0)
 	return l.Conn.Write(p)
 }
 
-// recode reads a part of a chunked body and makes one chunk of it: the end of the body
-// is where this package sees it, and trailers are dropped.
+// recode reads part of a chunked body and re-encodes it as one chunk, so that net/http sees the body end
+// exactly where this package does. Trailers are dropped.
 func (l *lent) recode() error {
 	var part [2 << 10]byte
 	n, err := l.c.x.readSome(part[:])
@@ -148,7 +146,7 @@ func (l *lent) wait() error {
 	return os.ErrDeadlineExceeded
 }
 
-// SetReadDeadline also ends a wait that no socket knows of.
+// SetReadDeadline also wakes a Read that is blocked in wait rather than on the socket.
 func (l *lent) SetReadDeadline(t time.Time) error {
 	l.mu.Lock()
 	l.isPast = !t.IsZero() && !t.After(time.Now())
@@ -161,8 +159,7 @@ func (l *lent) SetDeadline(t time.Time) error {
 	return firstError(l.SetReadDeadline(t), l.SetWriteDeadline(t))
 }
 
-// CloseWrite is asked for by net/http before it lingers; who has kept others out has no time
-// for that.
+// CloseWrite is called by net/http before it lingers. An evicted connection is closed at once instead.
 func (l *lent) CloseWrite() error {
 	if l.c.givenUp.Load() {
 		return l.Close()
@@ -197,8 +194,8 @@ func firstError(a, b error) error {
 
 type lentKey struct{}
 
-// innerServer is the other server with hooks: it says when a request is answered, and
-// does not offer a connection for more that ends with the request.
+// innerServer adds hooks to o that report when a request is answered and that send "Connection: close" if
+// the connection will not be reused.
 func innerServer(o *http.Server) *http.Server {
 	h, state, ctx := o.Handler, o.ConnState, o.ConnContext
 	o.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

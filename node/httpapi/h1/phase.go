@@ -2,23 +2,22 @@ package h1
 
 import "time"
 
-// phase is what a connection is doing. A phase, the tick at which it began and the one at
-// which it has lasted too long share one word, which the connection's goroutine and the ticker change
-// by compare-and-swap: a connection that has just moved on is never ended for what
-// it did before.
+// phase is what a connection is doing. The phase, its start tick and its deadline tick share one word,
+// which the connection's goroutine and the ticker update by compare-and-swap. A connection that has just
+// changed phase is therefore never closed for the previous phase's timeout.
 type phase int64
 
 const (
-	phaseNew       phase = iota // waits for its first request
-	phaseIdle                   // waits for the next one
-	phaseRead                   // reads a head or a body
-	phaseWrite                  // writes an answer
-	phaseServe                  // Serve is at work, which has deadlines of its own
-	phaseWatched                // as before, and a goroutine reads ahead to see the client leave
-	phaseLent                   // the other server has the connection
-	phaseLentRead               // and waits for the rest of the request
-	phaseLentWrite              // and for its answer to be taken
-	phaseEnded                  // took too long, or the server closes
+	phaseNew       phase = iota // waiting for the first request
+	phaseIdle                   // waiting for the next request
+	phaseRead                   // reading a head or a body
+	phaseWrite                  // writing a response
+	phaseServe                  // in Serve, which has its own deadlines
+	phaseWatched                // in Serve, while a goroutine reads ahead to detect a disconnect
+	phaseLent                   // lent to net/http
+	phaseLentRead               // lent, and reading the request body
+	phaseLentWrite              // lent, and writing the response
+	phaseEnded                  // timed out, or the server is closing
 
 	phaseBits = 4
 	phaseMask = 1<<phaseBits - 1
@@ -26,8 +25,8 @@ const (
 	tickMask  = 1<<tickBits - 1
 )
 
-// watchAfter is how long a request may take before its client is watched: for
-// short ones it is not worth a goroutine.
+// watchAfter is how long a request runs before the server watches for a disconnect. Shorter requests are
+// not worth a goroutine.
 const watchAfter = time.Second
 
 func word(p phase, from, due int64) int64 {
@@ -41,7 +40,7 @@ func fromOf(word int64) int64  { return word >> (phaseBits + tickBits) }
 // longAgo is a deadline that has passed.
 var longAgo = time.Unix(1, 0)
 
-// enter goes over to p, which may last d. False: the connection has been ended.
+// enter switches to phase p with timeout d. It returns false if the connection has been ended.
 func (c *conn) enter(p phase, d time.Duration) bool {
 	tick := c.s.now.Load().tick
 	next := word(p, tick, tick+ticks(d))
@@ -59,7 +58,7 @@ func (c *conn) enter(p phase, d time.Duration) bool {
 	}
 }
 
-// check is the ticker's: it ends what has lasted too long.
+// check ends the current phase if it has timed out. The ticker calls it.
 func (c *conn) check(tick int64) {
 	was := c.state.Load()
 	if tick >= dueOf(was) {
@@ -69,7 +68,7 @@ func (c *conn) check(tick int64) {
 
 // giveUp stops waiting for the client: see Exchange.GiveUp.
 func (c *conn) giveUp() {
-	c.givenUp.Store(true) // before the look at the phase: who enters one looks here next
+	c.givenUp.Store(true) // before loading the phase: a goroutine that enters a phase checks this next
 	for {
 		was := c.state.Load()
 		if p := phaseOf(was); p != phaseRead && p != phaseWrite {
@@ -87,7 +86,7 @@ func (c *conn) endIdle() {
 	}
 }
 
-// end ends what a connection is doing, unless it does something else by now.
+// end times out the phase in was, unless the connection has moved on.
 func (c *conn) end(was int64) {
 	switch phaseOf(was) {
 	case phaseNew, phaseIdle, phaseRead:
@@ -107,13 +106,12 @@ func (c *conn) end(was int64) {
 	}
 }
 
-// watch reads ahead beside a request that takes long: when its client leaves, the
-// request's context ends and what it holds comes free. What is read stays in the
-// buffer for later.
+// watch reads ahead during a long request and cancels its context if the client disconnects. Any bytes
+// read stay in the buffer.
 func (c *conn) watch(done chan struct{}) {
 	defer close(done)
 	if c.w == len(c.buf) {
-		return // the client has sent more: it is there
+		return // the buffer is full; assume that the client is still there
 	}
 	n, err := c.nc.Read(c.buf[c.w:])
 	c.ahead = n
@@ -122,7 +120,7 @@ func (c *conn) watch(done chan struct{}) {
 	}
 }
 
-// unwatch ends a watch and takes over what it read.
+// unwatch stops a watch and keeps the bytes it read.
 func (c *conn) unwatch() {
 	_ = c.nc.SetReadDeadline(longAgo)
 	<-c.watched

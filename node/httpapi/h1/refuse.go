@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Write passes on what the other server answers, unless it refuses a request that its
-// handler never saw: Config.Refusal says that in the words of the handler's answers.
+// Write forwards net/http's response. If net/http refuses a request without calling the handler, Write
+// sends Config.Refusal instead, so that all errors have the same format.
 func (l *lent) Write(p []byte) (int, error) {
 	if l.handled || l.c.s.cfg.Refusal == nil {
 		return l.write(p)
 	}
 	if l.refused {
-		return len(p), nil // the rest of what was said in other words
+		return len(p), nil // drop the rest of the replaced response
 	}
 	status, reason, ok := refusalIn(p)
 	if !ok {
@@ -39,7 +39,7 @@ func refusalIn(p []byte) (status int, reason string, ok bool) {
 	return status, reason, err == nil && status >= http.StatusBadRequest
 }
 
-// refuse answers a head that nobody is to serve, and ends the connection.
+// refuse sends the error response for v and ends the connection.
 func (c *conn) refuse(v verdict) bool {
 	r := refusals[v]
 	reason := http.StatusText(r.status) + r.reason

@@ -2,7 +2,7 @@ package h1
 
 import "net/http"
 
-// statusText is http.StatusText without its switch for the usual ones.
+// statusText is http.StatusText with a shortcut for the common statuses.
 func statusText(status int) string {
 	switch status {
 	case http.StatusOK:

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// tickEvery is the grain of all timeouts: each ends up to two ticks late.
+// tickEvery is the resolution of all timeouts. Each fires up to two ticks late.
 const tickEvery = time.Second
 
-// moment is what requests need to know of the time.
+// moment is the cached current time.
 type moment struct {
 	tick int64
 	date []byte // the Date header, with its line end
@@ -19,11 +19,10 @@ func newMoment(tick int64, t time.Time) *moment {
 	return &moment{tick, append(date, "\r\n"...)}
 }
 
-// ticks is a duration in ticks, rounded up, with one more because the current tick
-// has begun already.
+// ticks converts d to ticks, rounding up and adding one for the current partial tick.
 func ticks(d time.Duration) int64 { return int64((d+tickEvery-1)/tickEvery) + 1 }
 
-// tick moves the time on and looks after the connections until the last has gone.
+// tick advances the time and enforces timeouts until the last connection has closed.
 func (s *Server) tick() {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -38,7 +37,7 @@ func (s *Server) tick() {
 	}
 }
 
-// sweep ends what takes too long.
+// sweep checks every connection's timeout.
 func (s *Server) sweep(tick int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
