@@ -123,10 +123,10 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 		voters[v.String()] = true
 	}
 	out.Voters = len(voters)
-	stores := n.seeAll(ctx, ring.State)
+	stores := n.probeAll(ctx, ring.State)
 	out.Nodes = httpapi.NodesFromRing(ring, func(sid hashring.SID) httpapi.Sight {
 		if s := stores[sid]; s != nil {
-			return s.sight
+			return s.liveness
 		}
 		return httpapi.Sight{}
 	})

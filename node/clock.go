@@ -36,7 +36,7 @@ const (
 
 // monotonicOrigin rounds now down to a whole second. Periodic work then lines up across nodes, as far as
 // their clocks agree, and a node wakes once for messages from many peers.
-func beginning(now time.Time) time.Time { return now.Add(-time.Duration(now.Nanosecond())) }
+func monotonicOrigin(now time.Time) time.Time { return now.Add(-time.Duration(now.Nanosecond())) }
 
 // now returns the monotonic, local and cluster times for the core.
 func (n *Node) now() core.Now {
@@ -73,7 +73,7 @@ func (n *Node) compareClocks() bool {
 	if n.clock.settled.Load() || !ring.HasRing() {
 		return false
 	}
-	if missing, waited := n.unmet(ring); ahead == 0 && len(missing) > 0 && waited < clockWait {
+	if missing, waited := n.unreached(ring); ahead == 0 && len(missing) > 0 && waited < clockWait {
 		return false
 	}
 	return n.clock.settled.CompareAndSwap(false, true)

@@ -11,13 +11,13 @@ const (
 	// ownFiles covers journals, the Raft log, gossip sockets and peer connections.
 	ownFiles = 256
 	// handshakeFiles covers peer and frames connections that have not sent their hello yet.
-	strangerFiles = 320
+	handshakeFiles = 320
 	// fewestClients is the minimum left for clients. With fewer, a node does not start.
 	fewestClients = 128
 )
 
 // otherFiles is what a node needs in addition to its store's tables.
-const otherFiles = ownFiles + strangerFiles + fewestClients
+const otherFiles = ownFiles + handshakeFiles + fewestClients
 
 // clientConns is how many connections clients may have.
 type clientConns struct{ http, frames int }
@@ -25,7 +25,7 @@ type clientConns struct{ http, frames int }
 // shareFiles divides the descriptors that the store's tables leave over. If there are plenty, it reserves
 // an eighth for peers.
 func shareFiles(files int, withFrames bool) (c clientConns) {
-	left := files - strangerFiles - max(ownFiles, files/8)
+	left := files - handshakeFiles - max(ownFiles, files/8)
 	if withFrames {
 		c.frames = min(frames.DefaultMaxConns, left/4)
 	}

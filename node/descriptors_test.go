@@ -12,7 +12,7 @@ func TestClientsLeaveFilesToTheNode(t *testing.T) {
 	for _, withFrames := range []bool{false, true} {
 		for files := otherFiles; files < 1<<20; files += 1 + files/7 {
 			c := shareFiles(files, withFrames)
-			if left := files - c.http - c.frames; left < ownFiles+strangerFiles || left < files/8 {
+			if left := files - c.http - c.frames; left < ownFiles+handshakeFiles || left < files/8 {
 				t.Fatalf("of %d files %d are left beside %+v", files, left, c)
 			}
 			if c.http < fewestClients*3/4 || (c.frames > 0) != withFrames {

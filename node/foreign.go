@@ -17,7 +17,7 @@ import (
 // foreignClusters records the other clusters recently encountered through gossip or on the peer port.
 // Their nodes are refused, but the operator must be told: two clusters that contact each other were
 // usually meant to be one.
-type foreigners struct {
+type foreignClusters struct {
 	mu  sync.Mutex
 	met map[hashring.ClusterID]meeting
 }
@@ -28,28 +28,28 @@ type meeting struct {
 }
 
 const (
-	foreignersMax  = 64              // keeps forged ids from exhausting memory
-	foreignersKept = 2 * time.Minute // refused members try again every few seconds
+	foreignMax  = 64              // keeps forged ids from exhausting memory
+	foreignKept = 2 * time.Minute // refused members try again every few seconds
 )
 
-func (f *foreigners) meet(c hashring.ClusterID, node, at string) {
+func (f *foreignClusters) meet(c hashring.ClusterID, node, at string) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.met == nil {
 		f.met = map[hashring.ClusterID]meeting{}
 	}
-	if _, known := f.met[c]; known || len(f.met) < foreignersMax {
+	if _, known := f.met[c]; known || len(f.met) < foreignMax {
 		f.met[c] = meeting{node, at, now}
 	}
 }
 
 // list returns the clusters sorted by id.
-func (f *foreigners) list() (out []httpapi.ForeignCluster) {
+func (f *foreignClusters) list() (out []httpapi.ForeignCluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for c, m := range f.met {
-		if time.Since(m.last) > foreignersKept {
+		if time.Since(m.last) > foreignKept {
 			delete(f.met, c)
 			continue
 		}
@@ -61,7 +61,7 @@ func (f *foreigners) list() (out []httpapi.ForeignCluster) {
 
 // check returns a line for /readyz?verbose if another cluster was encountered. It never makes the node
 // unready, because the node's own cluster is unaffected.
-func (f *foreigners) check() []httpapi.Check {
+func (f *foreignClusters) check() []httpapi.Check {
 	list := f.list()
 	if len(list) == 0 {
 		return nil
@@ -88,7 +88,7 @@ func addForeign(all []httpapi.ForeignCluster, by string, met []httpapi.ForeignCl
 	return all
 }
 
-var foreignFigures = []figure{
+var foreignMetrics = []metric{
 	gauge("foreign_clusters", "Other clusters whose nodes this node has refused in the last two minutes; should be 0.",
 		func(s *snapshot) float64 { return float64(len(s.n.foreign.list())) }),
 }

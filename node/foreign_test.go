@@ -36,7 +36,7 @@ func TestBubbleForeignCluster(t *testing.T) {
 		two.stop()
 		two.join = nil
 		two.start()
-		time.Sleep(foreignersKept + time.Minute)
+		time.Sleep(foreignKept + time.Minute)
 		if _, got := one.ask("GET", "/v1/cluster", ""); strings.Contains(got, "foreign_clusters") {
 			b.t.Fatal("said for ever: " + got)
 		}
@@ -44,11 +44,11 @@ func TestBubbleForeignCluster(t *testing.T) {
 }
 
 func TestForeignersAreBounded(t *testing.T) {
-	var f foreigners
+	var f foreignClusters
 	for i := range 1000 {
 		f.meet([16]byte{byte(i >> 8), byte(i)}, "x", "y")
 	}
-	if len(f.list()) != foreignersMax {
+	if len(f.list()) != foreignMax {
 		t.Fatal(len(f.list()))
 	}
 }

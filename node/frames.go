@@ -75,27 +75,27 @@ func (n *Node) stopFrames(ctx context.Context) error {
 
 // Submit implements frames.Backend.
 func (b backend) Submit(ring *hashring.Ring, reqs []*core.Request) {
-	for len(reqs) > submitRoom {
-		b.n.router.submit(ring, reqs[:submitRoom])
-		reqs = reqs[submitRoom:]
+	for len(reqs) > submitMax {
+		b.n.router.submit(ring, reqs[:submitMax])
+		reqs = reqs[submitMax:]
 	}
 	b.n.router.submit(ring, reqs)
 }
 
 // submitMax is how many requests are submitted at a time: about as many as one read from a connection
 // yields.
-const submitRoom = 64
+const submitMax = 64
 
 // submit queues at most submitMax requests without waiting for replies. Requests for the same shard are
 // queued together, so they share a wake-up and a batch.
 func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
-	var at [submitRoom]int
+	var at [submitMax]int
 	for i, req := range reqs {
 		at[i] = r.shardOf(ring, req)
 	}
-	var room [submitRoom]core.Event
+	var buf [submitMax]core.Event
 	for i, s := range r.shards {
-		events := room[:0]
+		events := buf[:0]
 		for k, req := range reqs {
 			if at[k] == i {
 				events = append(events, core.Event{Request: req})

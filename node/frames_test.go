@@ -59,8 +59,8 @@ func TestSubmitTogether(t *testing.T) {
 	}
 	var got answered
 	b := backend{&Node{router: r}}
-	b.Submit(nil, requests(3*submitRoom+1, &got)) // without a ring all belong to the first shard
-	if n := len(r.shards[0].mailbox.take(nil)); n != 3*submitRoom+1 || len(got) != 0 {
+	b.Submit(nil, requests(3*submitMax+1, &got)) // without a ring all belong to the first shard
+	if n := len(r.shards[0].mailbox.take(nil)); n != 3*submitMax+1 || len(got) != 0 {
 		t.Errorf("%d requests and %v", n, got)
 	}
 	for range maxMailbox - 2 {

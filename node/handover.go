@@ -10,9 +10,9 @@ import (
 const (
 	// handOverTimeout allows for one Raft commit, one round among the partitions' stores, and a Raft
 	// election. Partitions not handed over by then fail over as after a crash.
-	handOverMost = 4 * time.Second
+	handOverTimeout = 4 * time.Second
 	// handOverPoll is the interval between checks of the ring.
-	handOverLook = 10 * time.Millisecond
+	handOverPoll = 10 * time.Millisecond
 )
 
 // handOver waits until this node's strong partitions have active primaries elsewhere, so that a planned
@@ -23,11 +23,11 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, handOverMost)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	voters := n.life.voters(ctx)
-	look := time.NewTicker(handOverLook)
-	defer look.Stop()
+	poll := time.NewTicker(handOverPoll)
+	defer poll.Stop()
 	left := waiting
 	for len(left) > 0 {
 		if !canElect(voters, n.self, n.alive) {
@@ -38,7 +38,7 @@ func (n *Node) handOver(ctx context.Context) {
 		case <-ctx.Done():
 			n.log.Warn("stopping while still primary of strong partitions; they will fail over after a timeout", "partitions", len(left), "of", len(waiting))
 			return
-		case <-look.C:
+		case <-poll.C:
 		}
 		left = notTakenOver(n.ring.Load(), left, n.self)
 	}

@@ -63,15 +63,15 @@ func (n *Node) aliveCount() int {
 // onView passes gossip's liveness view to the shards.
 func (n *Node) onView(v *gossip.View) {
 	n.view.Store(v)
-	n.away.look(v)
+	n.away.observe(v)
 	alive := make(map[hashring.SID]bool, len(v.Members)+1)
 	for _, m := range v.Members {
 		alive[m.SID] = v.Alive(m.SID)
 	}
 	alive[n.self] = true
-	n.clock.meet()                   // a member may have been found down
-	if !maps.Equal(alive, n.lives) { // otherwise only metadata has changed
-		n.lives = alive
+	n.clock.meet()                       // a member may have been found down
+	if !maps.Equal(alive, n.lastAlive) { // otherwise only metadata has changed
+		n.lastAlive = alive
 		n.router.tell(core.Event{View: &core.View{Alive: alive}})
 	}
 	n.life.onView(v)
@@ -104,7 +104,7 @@ func (n *Node) tellRing() {
 
 // unreached returns the members that were neither reached nor found down, and how long the ring has been
 // known.
-func (n *Node) unmet(ring *hashring.Ring) (names []string, waited time.Duration) {
+func (n *Node) unreached(ring *hashring.Ring) (names []string, waited time.Duration) {
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()
 	for i := range ring.Stores {
@@ -148,7 +148,7 @@ func (b backend) Ready() []httpapi.Check {
 	if ring == nil || !ring.HasRing() {
 		return []httpapi.Check{{Name: "ring", Detail: n.life.progress()}}
 	}
-	missing, waited := n.unmet(ring)
+	missing, waited := n.unreached(ring)
 	late := waited > readyWait
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()

@@ -53,7 +53,7 @@ type lifecycle struct {
 	bench   atomic.Pointer[bench] // nil unless this node is the Raft leader
 	pusher  *pusher
 	changes ringChanges
-	counts  judgedCounts
+	counts  strongChangeCounts
 
 	sole      atomic.Bool // no other process runs the store (D6b)
 	confirmed atomic.Bool

@@ -68,7 +68,7 @@ func (l *lifecycle) duties(ctx context.Context) {
 	judging.Go(func() { l.judgeLoop(ctx) })
 	defer judging.Wait()
 	for raft.IsLeader() && ctx.Err() == nil {
-		t.look(l.parts.Load().gossip.View())
+		t.observe(l.parts.Load().gossip.View())
 		if err := l.duty(ctx, t, raft.State()); err != nil && ctx.Err() == nil {
 			l.say(slog.LevelWarn, "a task of the Raft leader failed; retrying", "error", err)
 		}
@@ -79,7 +79,7 @@ func (l *lifecycle) duties(ctx context.Context) {
 }
 
 // observe records which nodes are alive.
-func (t *term) look(v *gossip.View) {
+func (t *term) observe(v *gossip.View) {
 	now := time.Now()
 	for _, m := range v.Members {
 		if m.State != gossip.Alive {

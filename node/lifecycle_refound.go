@@ -287,7 +287,7 @@ func (l *lifecycle) takenBack(st *hashring.Store) bool {
 }
 
 // holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.
-func holdingsOf(w *store.Wreck) func(context.Context) (store.Holdings, error) {
+func holdingsOf(w *store.Suspect) func(context.Context) (store.Holdings, error) {
 	read := sync.OnceValues(w.Holdings)
 	return func(context.Context) (store.Holdings, error) { return read() }
 }

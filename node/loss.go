@@ -65,7 +65,7 @@ func (b backend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, err
 	return b.n.life.refound(ctx, apply)
 }
 
-func (b sick) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+func (b suspectBackend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
 	return b.s.life.refound(ctx, apply)
 }
 
@@ -80,10 +80,10 @@ func (b backend) StrongLogs(ctx context.Context) (out []httpapi.NodeLogs) {
 }
 
 // StrongLogs returns nothing: only a serving node queries its peers.
-func (b sick) StrongLogs(context.Context) []httpapi.NodeLogs { return nil }
+func (b suspectBackend) StrongLogs(context.Context) []httpapi.NodeLogs { return nil }
 
 // lossMetrics count the possible data loss that operators have accepted, according to the ring state.
-var lossFigures = []figure{
+var lossMetrics = []metric{
 	gauge("partitions_possible_loss", "Partitions whose last full owner an operator has given up (repair force-full).", func(s *snapshot) float64 { return float64(len(lossOf(s.ring).Eventual)) }),
 	gauge("strong_partitions_possible_loss", "Partitions whose strong buckets an operator has recovered without a majority (ring recover).", func(s *snapshot) float64 { return float64(len(lossOf(s.ring).Strong)) }),
 }

@@ -67,7 +67,7 @@ func addStats(t, s *core.Stats) {
 }
 
 // metric is one line of /metrics, computed at scrape time.
-type figure struct {
+type metric struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
 	read func(*snapshot) float64
@@ -102,16 +102,16 @@ func (s *snapshot) ready() float64 {
 	return 1
 }
 
-func counter(name, help string, read func(*snapshot) float64) figure {
-	return figure{prometheus.NewDesc("quorate_"+name, help, nil, nil), prometheus.CounterValue, read}
+func counter(name, help string, read func(*snapshot) float64) metric {
+	return metric{prometheus.NewDesc("quorate_"+name, help, nil, nil), prometheus.CounterValue, read}
 }
 
-func gauge(name, help string, read func(*snapshot) float64) figure {
-	return figure{prometheus.NewDesc("quorate_"+name, help, nil, nil), prometheus.GaugeValue, read}
+func gauge(name, help string, read func(*snapshot) float64) metric {
+	return metric{prometheus.NewDesc("quorate_"+name, help, nil, nil), prometheus.GaugeValue, read}
 }
 
 // nodeMetrics are the general metrics. The front ends export their own.
-var figures = []figure{
+var nodeMetrics = []metric{
 	counter("coordinator_reads_total", "Reads coordinated by this node.", func(s *snapshot) float64 { return float64(s.core.Reads) }),
 	counter("coordinator_writes_total", "Writes acknowledged by this node.", func(s *snapshot) float64 { return float64(s.core.Writes) }),
 	counter("coordinator_refused_total", "Requests refused before they changed anything.", func(s *snapshot) float64 { return float64(s.core.Refused) }),
@@ -174,13 +174,13 @@ var figures = []figure{
 	counter("peer_writes_total", "Write system calls on peer connections.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),
 }
 
-func allFigures() [][]figure {
-	return [][]figure{figures, repairFigures, purgeFigures, strongFigures, lossFigures, moveFigures, foreignFigures}
+func allMetrics() [][]metric {
+	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics}
 }
 
 // Describe implements prometheus.Collector.
 func (n *Node) Describe(ch chan<- *prometheus.Desc) {
-	for _, list := range allFigures() {
+	for _, list := range allMetrics() {
 		for _, f := range list {
 			ch <- f.desc
 		}
@@ -194,7 +194,7 @@ func (n *Node) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (n *Node) Collect(ch chan<- prometheus.Metric) {
 	s := &snapshot{n: n, core: n.totals(), store: n.store.Stats(), ring: n.ring.Load()}
-	for _, list := range allFigures() {
+	for _, list := range allMetrics() {
 		for _, f := range list {
 			ch <- prometheus.MustNewConstMetric(f.desc, f.kind, f.read(s))
 		}

@@ -3,7 +3,7 @@ package node
 import "github.com/quoratedb/quorate/hashring"
 
 // moveMetrics describe replica moves, according to the ring state.
-var moveFigures = []figure{
+var moveMetrics = []metric{
 	gauge("replicas_moving", "Replicas that are moving from one store to another.", func(s *snapshot) float64 {
 		return partitionsWith(s.ring, func(p *hashring.Partition) bool { return p.Moving != nil })
 	}),

@@ -8,7 +8,7 @@ import (
 )
 
 // purgeMetrics describe purge rounds. Their backlog is quorate_tombstones.
-var purgeFigures = append([]figure{
+var purgeMetrics = append([]metric{
 	purged("purge_rounds_begun_total", "Purge rounds begun by this node.", func(s *core.PurgeStats) uint64 { return s.Begun }),
 	purged("purge_rounds_committed_total", "Purge rounds of this node that were committed to the ring state.", func(s *core.PurgeStats) uint64 { return s.Committed }),
 	purged("purge_dropped_keys_total", "Deleted keys dropped in this store after a round.", func(s *core.PurgeStats) uint64 { return s.Dropped }),
@@ -16,19 +16,19 @@ var purgeFigures = append([]figure{
 	gauge("purge_rounds_running", "Purge rounds that this node is leading.", func(s *snapshot) float64 { return float64(s.core.Purge.Running) }),
 }, purgeReasons()...)
 
-func purged(name, help string, read func(*core.PurgeStats) uint64) figure {
+func purged(name, help string, read func(*core.PurgeStats) uint64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return float64(read(&s.core.Purge)) })
 }
 
 // purgeReasons returns two metrics for each reason that aborts or blocks a round.
-func purgeReasons() (out []figure) {
+func purgeReasons() (out []metric) {
 	for why := antientropy.NotBlocked + 1; why < antientropy.WhyCount; why++ {
 		reason := prometheus.Labels{"reason": why.String()}
 		ended := prometheus.NewDesc("quorate_purge_rounds_aborted_total", "Purge rounds of this node that ended without a commit, by reason.", nil, reason)
 		stands := prometheus.NewDesc("quorate_purge_blocked_partitions", "Partitions led by this node that have tombstones to purge but cannot start a round, by reason.", nil, reason)
 		out = append(out,
-			figure{ended, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.core.Purge.Aborted[why]) }},
-			figure{stands, prometheus.GaugeValue, func(s *snapshot) float64 { return float64(s.core.Purge.Blocked[why]) }})
+			metric{ended, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.core.Purge.Aborted[why]) }},
+			metric{stands, prometheus.GaugeValue, func(s *snapshot) float64 { return float64(s.core.Purge.Blocked[why]) }})
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // repairMetrics describe anti-entropy, the scrub and the repair of damaged records.
-var repairFigures = append(exchangeResults(), []figure{
+var repairMetrics = append(exchangeResults(), []metric{
 	repaired("exchange_requests_total", "Requests answered for exchanges led by other nodes.", func(r *core.RepairStats) uint64 { return r.Served }),
 	repaired("exchange_keys_differed_total", "Keys found to differ in exchanges led by this node.", func(r *core.RepairStats) uint64 { return r.Differed }),
 	repaired("exchange_keys_merged_total", "Keys merged into this store by exchanges.", func(r *core.RepairStats) uint64 { return r.Merged }),
@@ -34,15 +34,15 @@ var repairFigures = append(exchangeResults(), []figure{
 	gauge("foreground_p99_seconds", "p99 latency of client requests in the last second on the slowest shard, as measured by the pacer.", func(s *snapshot) float64 { return s.core.Repair.P99.Seconds() }),
 }...)
 
-func repaired(name, help string, read func(*core.RepairStats) uint64) figure {
+func repaired(name, help string, read func(*core.RepairStats) uint64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return float64(read(&s.core.Repair)) })
 }
 
 // exchangeResults returns a metric for each possible result of an exchange.
-func exchangeResults() (out []figure) {
+func exchangeResults() (out []metric) {
 	result := func(label string, read func(*core.RepairStats) uint64) {
 		desc := prometheus.NewDesc("quorate_exchanges_total", "Exchanges led by this node, by result.", nil, prometheus.Labels{"result": label})
-		out = append(out, figure{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(read(&s.core.Repair)) }})
+		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(read(&s.core.Repair)) }})
 	}
 	result("equal", func(r *core.RepairStats) uint64 { return r.Equal })
 	result("complete", func(r *core.RepairStats) uint64 { return r.Complete - r.Equal })

@@ -10,7 +10,7 @@ import (
 )
 
 // strongMetrics describe this node's strong replicas, primaries and failover controller.
-var strongFigures = append([]figure{
+var strongMetrics = append([]metric{
 	strongCounter("strong_epoch_changes_total", "Epoch changes in the strong partitions of this store.", func(s *core.StrongStats) float64 { return float64(s.EpochChanges) }),
 	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds completed by this node's primaries for leader reads.", func(s *core.StrongStats) float64 { return float64(s.Rounds) }),
 	strongCounter("strong_commits_total", "Writes that primaries of this node have committed and answered.", func(s *core.StrongStats) float64 { return float64(s.Commits) }),
@@ -30,13 +30,13 @@ var strongFigures = append([]figure{
 	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
 	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *core.StrongStats) float64 { return float64(s.LogBytes) }),
 	gauge("strong_partitions_inactive", "Partitions without an active primary, according to this node's ring state.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring)) }),
-}, judgedFigures()...)
+}, strongChangeMetrics()...)
 
-func strongCounter(name, help string, read func(*core.StrongStats) float64) figure {
+func strongCounter(name, help string, read func(*core.StrongStats) float64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return read(&s.core.Strong) })
 }
 
-func strongGauge(name, help string, read func(*core.StrongStats) float64) figure {
+func strongGauge(name, help string, read func(*core.StrongStats) float64) metric {
 	return gauge(name, help, func(s *snapshot) float64 { return read(&s.core.Strong) })
 }
 
@@ -55,10 +55,10 @@ func inactiveCount(r *hashring.Ring) (n int) {
 // strongKinds are the configuration changes that the failover controller makes.
 var strongKinds = [...]hashring.StrongKind{hashring.StrongPrimary, hashring.StrongJoint, hashring.StrongSettle, hashring.StrongAbort, hashring.StrongLearners, hashring.StrongActivate}
 
-// judgedCounts counts, by strongKinds, what this node's judge has had committed.
-type judgedCounts [len(strongKinds)]atomic.Uint64
+// strongChangeCounts counts, by strongKinds, what this node's judge has had committed.
+type strongChangeCounts [len(strongKinds)]atomic.Uint64
 
-func (j *judgedCounts) add(changes []hashring.StrongChange) {
+func (j *strongChangeCounts) add(changes []hashring.StrongChange) {
 	for i := range changes {
 		for k := range strongKinds {
 			if changes[i].Kind == strongKinds[k] {
@@ -68,10 +68,10 @@ func (j *judgedCounts) add(changes []hashring.StrongChange) {
 	}
 }
 
-func judgedFigures() (out []figure) {
+func strongChangeMetrics() (out []metric) {
 	for k, kind := range strongKinds {
 		desc := prometheus.NewDesc("quorate_strong_changes_total", "Strong configuration changes that this node has committed as Raft leader, by kind.", nil, prometheus.Labels{"kind": string(kind)})
-		out = append(out, figure{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.n.life.counts[k].Load()) }})
+		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.n.life.counts[k].Load()) }})
 	}
 	return out
 }

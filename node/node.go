@@ -54,15 +54,15 @@ type Node struct {
 	framesAddr string
 	clients    clientConns
 
-	ring  atomic.Pointer[hashring.Ring]
-	view  atomic.Pointer[gossip.View]
-	lives map[hashring.SID]bool // the view last sent to the shards; used only by onView
-	ready readiness
-	away  absences
-	clock *clusterClock
-	space space
+	ring      atomic.Pointer[hashring.Ring]
+	view      atomic.Pointer[gossip.View]
+	lastAlive map[hashring.SID]bool // the view last sent to the shards; used only by onView
+	ready     readiness
+	away      absences
+	clock     *clusterClock
+	space     space
 
-	foreign foreigners
+	foreign foreignClusters
 
 	cancel   context.CancelFunc
 	stopData chan struct{}  // stops shards and loaders
@@ -84,7 +84,7 @@ func Start(ctx context.Context, cfg Config, log *slog.Logger) (*Node, error) {
 // startOn is Start on a given network.
 func startOn(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node, error) {
 	n, err := startOnce(ctx, s, cfg, log)
-	if err == nil || !Mendable(err) {
+	if err == nil || !Recoverable(err) {
 		return n, err
 	}
 	if err := setAside(ctx, newNode(s, cfg, log), err); err != nil {
@@ -94,7 +94,7 @@ func startOn(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node,
 }
 
 func newNode(s seams, cfg Config, log *slog.Logger) *Node {
-	return &Node{cfg: cfg, log: log, seams: s, began: beginning(time.Now()), clock: newClusterClock(), stopData: make(chan struct{}), stopDisk: make(chan struct{}), done: make(chan error, 1)}
+	return &Node{cfg: cfg, log: log, seams: s, began: monotonicOrigin(time.Now()), clock: newClusterClock(), stopData: make(chan struct{}), stopDisk: make(chan struct{}), done: make(chan error, 1)}
 }
 
 func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node, error) {
@@ -178,7 +178,7 @@ func (n *Node) buildShards() {
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
 			// A quarter of the request slots and memory of one front end.
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
-		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.say))
+		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.sendReports))
 	}
 }
 
@@ -197,7 +197,7 @@ func (n *Node) runShards() {
 func (n *Node) wantRing(version uint64, from hashring.SID) { n.life.Want(version, from) }
 
 // sendReports passes a shard's reports on to the Raft leader.
-func (n *Node) say(said []strong.Word) { n.life.words.say(said) }
+func (n *Node) sendReports(reports []strong.Word) { n.life.words.say(reports) }
 
 // propose commits a ring command for the shards.
 func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
@@ -237,9 +237,9 @@ func (n *Node) watch(ctx context.Context) {
 	for {
 		select {
 		case err := <-n.store.Fatal():
-			n.fail(n.condemned(err))
+			n.fail(n.markIfDamaged(err))
 		case d := <-n.store.Damaged():
-			n.rest.Go(func() { n.resign(ctx, d) })
+			n.rest.Go(func() { n.stopForDamage(ctx, d) })
 		case <-n.clock.met:
 			if n.compareClocks() {
 				n.tellRing()
@@ -256,7 +256,7 @@ func (n *Node) watch(ctx context.Context) {
 
 // markIfDamaged records a fatal error caused by a damaged table, so that the next start does not open the
 // store. The scan before opening does not read tables and would miss it.
-func (n *Node) condemned(err error) error {
+func (n *Node) markIfDamaged(err error) error {
 	err = fmt.Errorf("the store cannot continue: %w", err)
 	var d *store.DamagedError
 	if errors.As(err, &d) {
@@ -267,7 +267,7 @@ func (n *Node) condemned(err error) error {
 
 // stopForDamage stops the node after a read has found damage, but only once its peers hold all its data.
 // The next start sets the store aside (D4).
-func (n *Node) resign(ctx context.Context, d *store.DamagedError) {
+func (n *Node) stopForDamage(ctx context.Context, d *store.DamagedError) {
 	n.log.Error("the store is damaged; it serves what it can read until its peers no longer need it", "file", d.File, "offset", d.Offset, "reason", d.Reason)
 	if !n.life.cfg.Rebuild {
 		return

@@ -23,7 +23,7 @@ const (
 	proposalBytes = hashring.MaxCommandBytes / 2
 	// proposalPause follows a refusal. It lets the newer ring that caused the refusal reach the shards,
 	// which would otherwise repeat the proposal at once.
-	proposalRest = 100 * time.Millisecond
+	proposalPause = 100 * time.Millisecond
 )
 
 // proposer submits the shards' proposals to the Raft group. Proposals that arrive while a command is in
@@ -65,7 +65,7 @@ func (p *proposer) run(ctx context.Context) {
 		clear(todo)
 		if refused {
 			select {
-			case <-time.After(proposalRest):
+			case <-time.After(proposalPause):
 			case <-ctx.Done():
 			}
 		}

@@ -34,19 +34,19 @@ const (
 //
 // While a batch syncs, the core goes on; its next batches join the next write.
 type shard struct {
-	id      int
-	core    *core.Core
-	mailbox *queue[core.Event]
-	out     outlet
-	commit  *committer
-	loads   *queue[core.Load]
-	clock   func() core.Now
-	want    func(version uint64, from hashring.SID)
-	propose func(core.Proposal)
-	say     func([]strong.Word) // to the Raft leader; does not retain the slice
-	doubt   func(error)         // tells the store about damage found in a step
-	stats   atomic.Pointer[core.Stats]
-	asks    chan func(*core.Core) // operator queries, run between steps
+	id           int
+	core         *core.Core
+	mailbox      *queue[core.Event]
+	out          outlet
+	commit       *committer
+	loads        *queue[core.Load]
+	clock        func() core.Now
+	want         func(version uint64, from hashring.SID)
+	propose      func(core.Proposal)
+	report       func([]strong.Word) // to the Raft leader; does not retain the slice
+	reportDamage func(error)         // tells the store about damage found in a step
+	stats        atomic.Pointer[core.Stats]
+	asks         chan func(*core.Core) // operator queries, run between steps
 
 	prefetch *prefetcher // between the mailbox and the core
 }
@@ -64,13 +64,13 @@ type backing interface {
 	StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool
 	CommitAll(turn []store.Staged) error
 	Load(l core.Load) core.Loaded
-	Doubt(why error)
+	ReportDamage(why error)
 	BlocksRead() (n int64, ok bool)
 }
 
 func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,
-	want func(uint64, hashring.SID), propose func(core.Proposal), say func([]strong.Word)) *shard {
-	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, say: say, doubt: s.Doubt}
+	want func(uint64, hashring.SID), propose func(core.Proposal), report func([]strong.Word)) *shard {
+	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
 	sh.core = core.New(cfg, &sh.prefetch.engine)
 	commit.serve(cfg.Shard, sh.mailbox)
@@ -147,10 +147,10 @@ func (s *shard) handle(r *core.Ready) time.Duration {
 		s.propose(r.Proposals[i])
 	}
 	if len(r.Words) > 0 {
-		s.say(r.Words)
+		s.report(r.Words)
 	}
 	if r.Damage != nil {
-		s.doubt(r.Damage)
+		s.reportDamage(r.Damage)
 	}
 	if r.WantRing != 0 {
 		s.want(r.WantRing, r.WantRingFrom)

@@ -15,9 +15,9 @@ const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but
 
 // space is the result of the last free space check.
 type space struct {
-	low    atomic.Bool           // below the reserve
-	room   atomic.Pointer[int64] // bytes above the reserve; nil if unknown
-	unkept bool                  // the spare file could not be allocated; used only by watchSpace
+	low     atomic.Bool           // below the reserve
+	room    atomic.Pointer[int64] // bytes above the reserve; nil if unknown
+	noSpare bool                  // the spare file could not be allocated; used only by watchSpace
 }
 
 // watchSpace tells the shards when free space crosses the reserve (D3). It keeps half of the reserve
@@ -38,10 +38,10 @@ func (n *Node) watchSpace() {
 	}
 	n.space.room.Store(&room)
 	err = spare.Keep(reserve/2, free)
-	if err != nil && !low && !n.space.unkept {
+	if err != nil && !low && !n.space.noSpare {
 		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", reserve/2, "err", err)
 	}
-	n.space.unkept = err != nil
+	n.space.noSpare = err != nil
 	if n.space.low.Swap(low) == low {
 		return
 	}

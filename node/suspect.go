@@ -39,7 +39,7 @@ func raftError(err error) error {
 
 // Recoverable reports whether calling Start again can recover from err: a damaged or rolled-back store
 // (D4, D6), or votes from a former Raft group.
-func Mendable(err error) bool {
+func Recoverable(err error) bool {
 	var damaged *store.DamagedError
 	var quarantined *store.QuarantinedError
 	var raft *raftDamage
@@ -49,17 +49,17 @@ func Mendable(err error) bool {
 // suspect runs a node whose store must not serve. It has only the control plane, and an HTTP API that
 // reports the problem.
 type suspect struct {
-	n     *Node // never started; supplies configuration, log, seams and testing
-	why   error
-	wreck *store.Wreck
-	life  *lifecycle
-	peers *peer.Transport
-	seen  *gossip.Gossip
-	api   *h1.Server
-	reg   *prometheus.Registry
-	spare chan struct{}
-	fatal chan error
-	rest  sync.WaitGroup
+	n           *Node // never started; supplies configuration, log, seams and testing
+	why         error
+	store       *store.Suspect
+	life        *lifecycle
+	peers       *peer.Transport
+	gossip      *gossip.Gossip
+	api         *h1.Server
+	reg         *prometheus.Registry
+	replaceable chan struct{}
+	fatal       chan error
+	rest        sync.WaitGroup
 }
 
 // setAside waits until a store that cannot be opened is replaceable, then moves its files aside and
@@ -69,15 +69,15 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	if err := n.testing.init(&cfg); err != nil {
 		return err
 	}
-	s := &suspect{n: n, why: why, reg: prometheus.NewRegistry(), spare: make(chan struct{}), fatal: make(chan error, 1)}
-	if s.wreck, err = store.OpenWreck(n.cfg.Data); err != nil {
+	s := &suspect{n: n, why: why, reg: prometheus.NewRegistry(), replaceable: make(chan struct{}), fatal: make(chan error, 1)}
+	if s.store, err = store.OpenSuspect(n.cfg.Data); err != nil {
 		return errors.Join(why, err)
 	}
 	n.log.Error("this node's store must not serve; it keeps its data until its peers no longer need it", "reason", why)
 	err = s.start()
 	if err == nil {
 		select {
-		case <-s.spare:
+		case <-s.replaceable:
 		case err = <-s.fatal:
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -85,16 +85,16 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	}
 	err = errors.Join(err, s.stop())
 	if err == nil {
-		err = s.wreck.TakeBack(s.life.Ring().State)
+		err = s.store.TakeBack(s.life.Ring().State)
 	}
 	if errors.Is(err, store.ErrNotTakenBack) {
 		var where string
-		if where, err = s.wreck.SetAside(why); err == nil {
+		if where, err = s.store.SetAside(why); err == nil {
 			n.log.Warn("the store is set aside and a new one takes its place; the folder can be deleted once the cluster shows no building partitions",
 				"store", s.life.self.Short(), "folder", where)
 		}
 	}
-	return errors.Join(err, s.wreck.Close())
+	return errors.Join(err, s.store.Close())
 }
 
 func (s *suspect) fail(err error) {
@@ -115,10 +115,10 @@ func (s *suspect) start() (err error) {
 	if !cfg.Rebuild {
 		return errors.Join(s.why, ports.close())
 	}
-	cfg.Store, cfg.OnRing, cfg.OnConfirmed, cfg.OnFatal = s.wreck, nil, nil, s.fail
-	cfg.Spare = s.wreck.Spare()
-	cfg.Unfit, cfg.OnSpare, cfg.NoRaft = s.why, func() { close(s.spare) }, !errors.As(s.why, &damaged)
-	cfg.Holdings = holdingsOf(s.wreck)
+	cfg.Store, cfg.OnRing, cfg.OnConfirmed, cfg.OnFatal = s.store, nil, nil, s.fail
+	cfg.Spare = s.store.Spare()
+	cfg.Unfit, cfg.OnSpare, cfg.NoRaft = s.why, func() { close(s.replaceable) }, !errors.As(s.why, &damaged)
+	cfg.Holdings = holdingsOf(s.store)
 	s.life = newLifecycle(cfg)
 	n.life = s.life
 	pc := n.peerConfig()
@@ -134,7 +134,7 @@ func (s *suspect) start() (err error) {
 	if err = s.join(); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
-	s.api = httpapi.NewServer(httpapi.New(sick{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
+	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
 		AllowedHosts: ports.allowedHosts(n.cfg)}))
 	s.rest.Go(func() {
 		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -156,10 +156,10 @@ func (s *suspect) join() (err error) {
 	}
 	gc := s.n.gossipConfig()
 	gc.OnChange = s.life.onView
-	if s.seen, err = gossip.Start(gc); err != nil {
+	if s.gossip, err = gossip.Start(gc); err != nil {
 		return fmt.Errorf("--gossip %s: %w", s.n.cfg.Gossip, err)
 	}
-	return s.life.start(s.seen)
+	return s.life.start(s.gossip)
 }
 
 // stop stops all components that were started.
@@ -173,16 +173,16 @@ func (s *suspect) stop() error {
 		}
 		cancel()
 	}
-	if s.seen != nil {
-		if err := s.seen.Leave(leaveTimeout); err != nil {
+	if s.gossip != nil {
+		if err := s.gossip.Leave(leaveTimeout); err != nil {
 			s.n.log.Info("stopped without notifying the other nodes", "err", err)
 		}
 	}
 	if s.life != nil {
 		errs = append(errs, s.life.stop())
 	}
-	if s.seen != nil {
-		errs = append(errs, s.seen.Close())
+	if s.gossip != nil {
+		errs = append(errs, s.gossip.Close())
 	}
 	if s.peers != nil {
 		errs = append(errs, s.peers.Close())
@@ -192,34 +192,34 @@ func (s *suspect) stop() error {
 }
 
 // suspectBackend is the httpapi.Backend of a suspect node.
-type sick struct{ s *suspect }
+type suspectBackend struct{ s *suspect }
 
-var _ httpapi.Backend = sick{}
+var _ httpapi.Backend = suspectBackend{}
 
-func (b sick) detail() string { return b.s.life.progress() + ": " + b.s.why.Error() }
+func (b suspectBackend) detail() string { return b.s.life.progress() + ": " + b.s.why.Error() }
 
-func (b sick) Do(_ context.Context, req *core.Request) *core.Reply {
+func (b suspectBackend) Do(_ context.Context, req *core.Request) *core.Reply {
 	return &core.Reply{Code: core.Starting, Outcome: fate(req, core.NotApplied), Detail: b.detail()}
 }
 
-func (b sick) Admit(*core.Request) bool        { return true }
-func (b sick) Ring() *hashring.Ring            { return b.s.life.Ring() }
-func (b sick) RefreshRing(ctx context.Context) { b.s.life.refresh(ctx) }
-func (b sick) Gatherer() prometheus.Gatherer   { return b.s.reg }
+func (b suspectBackend) Admit(*core.Request) bool        { return true }
+func (b suspectBackend) Ring() *hashring.Ring            { return b.s.life.Ring() }
+func (b suspectBackend) RefreshRing(ctx context.Context) { b.s.life.refresh(ctx) }
+func (b suspectBackend) Gatherer() prometheus.Gatherer   { return b.s.reg }
 
-func (b sick) Alive(sid hashring.SID) bool { return b.s.seen.View().Alive(sid) }
+func (b suspectBackend) Alive(sid hashring.SID) bool { return b.s.gossip.View().Alive(sid) }
 
-func (b sick) Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error) {
+func (b suspectBackend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error) {
 	return b.s.life.propose(ctx, cmd)
 }
 
-func (b sick) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
+func (b suspectBackend) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
 	return b.s.life.movePrimary(ctx, partition, to)
 }
 
-func (b sick) Cluster(context.Context) httpapi.ClusterStatus {
+func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
 	ring := b.s.life.Ring()
-	out := httpapi.ClusterStatus{Cluster: b.s.life.cluster().String(), Nodes: httpapi.NodesFromRing(ring, b.see)}
+	out := httpapi.ClusterStatus{Cluster: b.s.life.cluster().String(), Nodes: httpapi.NodesFromRing(ring, b.liveness)}
 	if ring == nil {
 		return out
 	}
@@ -233,38 +233,38 @@ func (b sick) Cluster(context.Context) httpapi.ClusterStatus {
 }
 
 // liveness returns gossip's view of another store, or why this node's own store must not serve.
-func (b sick) see(sid hashring.SID) httpapi.Sight {
+func (b suspectBackend) liveness(sid hashring.SID) httpapi.Sight {
 	if sid == b.s.life.self {
 		return httpapi.Sight{Unfit: b.detail()}
 	}
-	m, known := b.s.seen.View().Member(sid)
+	m, known := b.s.gossip.View().Member(sid)
 	return httpapi.Sight{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
 }
 
 // control answers status calls and passes all others to membership.
 func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
 	if method == methodStatus {
-		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: sick{s}.detail()})
+		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: suspectBackend{s}.detail()})
 	}
 	return s.life.control(ctx, from, method, payload)
 }
 
 // Hints lists all nodes as not answering, because a suspect node does not query its peers.
-func (b sick) Hints(context.Context, int) (out []httpapi.NodeHints) {
+func (b suspectBackend) Hints(context.Context, int) (out []httpapi.NodeHints) {
 	for _, name := range storeNodes(b.Ring()) {
 		out = append(out, httpapi.NodeHints{Node: name})
 	}
 	return out
 }
 
-func (b sick) Repair(context.Context) (out []httpapi.NodeRepair) {
+func (b suspectBackend) Repair(context.Context) (out []httpapi.NodeRepair) {
 	for _, name := range storeNodes(b.Ring()) {
 		out = append(out, httpapi.NodeRepair{Node: name})
 	}
 	return out
 }
 
-func (b sick) StartRepair(context.Context, int) []httpapi.NodeAsked {
+func (b suspectBackend) StartRepair(context.Context, int) []httpapi.NodeAsked {
 	out := []httpapi.NodeAsked{}
 	for _, name := range storeNodes(b.Ring()) {
 		out = append(out, httpapi.NodeAsked{Node: name})
@@ -272,10 +272,10 @@ func (b sick) StartRepair(context.Context, int) []httpapi.NodeAsked {
 	return out
 }
 
-func (b sick) Ready() []httpapi.Check {
+func (b suspectBackend) Ready() []httpapi.Check {
 	return []httpapi.Check{{Name: "store", Detail: b.detail()}}
 }
 
-func (b sick) Self() httpapi.Self {
+func (b suspectBackend) Self() httpapi.Self {
 	return httpapi.Self{SID: b.s.life.self, Node: b.s.n.cfg.Name, Version: buildinfo.Version, Cluster: b.s.life.cluster()}
 }

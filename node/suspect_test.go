@@ -143,7 +143,7 @@ func (w *whole) again(want any) {
 	w.t.Helper()
 	select {
 	case err := <-w.node.Done():
-		if !Mendable(err) || !errors.As(err, want) {
+		if !Recoverable(err) || !errors.As(err, want) {
 			w.t.Fatalf("%s ended with %v", w.cfg.Name, err)
 		}
 	case <-time.After(30 * time.Second):

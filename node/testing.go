@@ -54,10 +54,10 @@ const (
 )
 
 func (t *testSection) init(cfg *Config) (err error) {
-	if t.peerVia, err = detours("testing.peer-via", cfg.TestingPeerVia); err != nil {
+	if t.peerVia, err = redirects("testing.peer-via", cfg.TestingPeerVia); err != nil {
 		return err
 	}
-	if t.gossipVias, err = detours("testing.gossip-via", cfg.TestingGossipVia); err != nil {
+	if t.gossipVias, err = redirects("testing.gossip-via", cfg.TestingGossipVia); err != nil {
 		return err
 	}
 	t.file, t.repairOff = cfg.TestingSwitches, cfg.TestingRepairOff
@@ -66,7 +66,7 @@ func (t *testSection) init(cfg *Config) (err error) {
 	return nil
 }
 
-func detours(key string, list []string) (map[string]string, error) {
+func redirects(key string, list []string) (map[string]string, error) {
 	var out map[string]string
 	for _, e := range list {
 		addr, via, ok := strings.Cut(e, "=")

@@ -79,7 +79,7 @@ func (u unstarted) Unwrap() error { return u.error }
 
 func mendable(err error) bool {
 	var not unstarted
-	return !errors.As(err, &not) && node.Mendable(err)
+	return !errors.As(err, &not) && node.Recoverable(err)
 }
 
 // maxMends bounds how often one process sees to its own store: a disk that damages

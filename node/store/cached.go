@@ -7,14 +7,14 @@ import (
 
 // RecordCached reports whether Record (or Summary, if summary is set) would hit the row cache.
 func (s *Store) RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool {
-	var room [keyRoom]byte
-	return s.rows.holds(appendRecordKey(room[:0], p, b, key), summary)
+	var buf [keyBufSize]byte
+	return s.rows.holds(appendRecordKey(buf[:0], p, b, key), summary)
 }
 
 // StrongValueCached reports whether StrongValue would answer from the row cache.
 func (s *Store) StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool {
-	var room [keyRoom]byte
-	return s.rows.holds(appendValueKey(room[:0], p, generation, b, key), true)
+	var buf [keyBufSize]byte
+	return s.rows.holds(appendValueKey(buf[:0], p, generation, b, key), true)
 }
 
 func (c *rowCache) holds(key []byte, orSummary bool) bool {

@@ -22,7 +22,7 @@ const (
 type commit struct {
 	batch      leveldb.Batch
 	key, value []byte
-	rubbish    []rubbish // to sweep once the batch is durable
+	garbage    []garbage // to sweep once the batch is durable
 	logs       bool      // this commit holds logs.turn
 }
 
@@ -87,8 +87,8 @@ func (s *Store) write(c *commit) error {
 	}
 	if c.batch.Len() == 0 {
 		s.writtenLogs(c)
-		s.sweepUp(c.rubbish) // there is no write to wait for
-		c.rubbish = c.rubbish[:0]
+		s.sweepUp(c.garbage) // there is no write to wait for
+		c.garbage = c.garbage[:0]
 		return nil
 	}
 	if err := s.db.Write(&c.batch); err != nil {
@@ -97,25 +97,25 @@ func (s *Store) write(c *commit) error {
 		return err
 	}
 	s.writtenLogs(c)
-	if err := c.batch.Replay(remember{s.rows}); err != nil {
+	if err := c.batch.Replay(cacheUpdater{s.rows}); err != nil {
 		return err
 	}
 	c.batch.Reset()
-	s.sweepUp(c.rubbish)
-	c.rubbish = c.rubbish[:0]
+	s.sweepUp(c.garbage)
+	c.garbage = c.garbage[:0]
 	return nil
 }
 
 // cacheUpdater applies a durable batch to the row cache.
-type remember struct{ rows *rowCache }
+type cacheUpdater struct{ rows *rowCache }
 
-func (r remember) Put(key, value []byte) {
+func (r cacheUpdater) Put(key, value []byte) {
 	if k := Kind(key[headSize-1]); k == KindRecord || k == KindValue {
 		r.rows.set(key, value)
 	}
 }
 
-func (r remember) Delete(key []byte) {
+func (r cacheUpdater) Delete(key []byte) {
 	if k := Kind(key[headSize-1]); k == KindRecord || k == KindValue {
 		r.rows.drop(key)
 	}
@@ -126,7 +126,7 @@ func (s *Store) release(c *commit) {
 		return
 	}
 	c.batch.Reset()
-	c.rubbish = c.rubbish[:0]
+	c.garbage = c.garbage[:0]
 	s.writers.Put(c)
 }
 

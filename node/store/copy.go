@@ -23,7 +23,7 @@ type Holdings struct {
 
 // Holdings reads the database of a rolled-back store. It returns a *DamagedError or any error from opening
 // the database.
-func (w *Wreck) Holdings() (h Holdings, err error) {
+func (w *Suspect) Holdings() (h Holdings, err error) {
 	err = w.database(func(s *Store) error {
 		if h.Ring, err = s.RingState(); err != nil || h.Ring == nil {
 			return err
@@ -71,14 +71,14 @@ func (s *Store) LogEnd(p uint32) (end core.StrongLog) {
 	if hard != nil {
 		end.Last, end.Commit = hard.Base, hard.Commit
 	}
-	if n := len(lg.places); n > 0 {
-		end.Last = strong.Position{Epoch: lg.places[n-1].head.Epoch, Index: lg.first + uint64(n) - 1}
+	if n := len(lg.locations); n > 0 {
+		end.Last = strong.Position{Epoch: lg.locations[n-1].head.Epoch, Index: lg.first + uint64(n) - 1}
 	}
 	return end
 }
 
 // database opens the database of a rolled-back store for f, without counting a start.
-func (w *Wreck) database(f func(*Store) error) error {
+func (w *Suspect) database(f func(*Store) error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.id.damaged(w.disk.Path()); err != nil {
@@ -111,7 +111,7 @@ var ErrNotTakenBack = errors.New("no ring has taken this store back")
 
 // TakeBack ends the quarantine of a store that ring has taken back. It saves the ring first, so that the
 // next start cannot use an older one.
-func (w *Wreck) TakeBack(ring *hashring.State) error {
+func (w *Suspect) TakeBack(ring *hashring.State) error {
 	next := w.Identity()
 	st, ok := ring.Store(next.SID)
 	if !ok || !next.TakenBack(st) {

@@ -9,10 +9,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// onWreck opens the directory of a store that must not serve, for f.
-func onWreck(t *testing.T, dir string, f func(*Wreck)) {
+// onSuspect opens the directory of a store that must not serve, for f.
+func onSuspect(t *testing.T, dir string, f func(*Suspect)) {
 	t.Helper()
-	w, err := OpenWreck(dir)
+	w, err := OpenSuspect(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestTakeBack(t *testing.T) {
 	shut(t, s)
 
 	back := Start{Boot: 41, Nonce: hashring.TakenBack(known.Nonce)}
-	onWreck(t, dir, func(w *Wreck) {
+	onSuspect(t, dir, func(w *Suspect) {
 		h, err := w.Holdings()
 		if err != nil || h.Ring == nil || h.Ring.Version != 5 {
 			t.Fatalf("%+v, %v", h, err)
@@ -52,7 +52,7 @@ func TestTakeBack(t *testing.T) {
 	if _, err := Open(dir, Options{}); !errors.As(err, &q) {
 		t.Fatalf("a look at the store ended its quarantine: %v", err)
 	}
-	onWreck(t, dir, func(w *Wreck) {
+	onSuspect(t, dir, func(w *Suspect) {
 		if err := w.TakeBack(ringWith(id.SID, 7, back)); err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func TestADamagedStoreIsNotTakenBack(t *testing.T) {
 	nonce := now.Nonce()
 	_ = s.SetQuarantine(40) // never nil
 	shut(t, s)
-	onWreck(t, dir, func(w *Wreck) {
+	onSuspect(t, dir, func(w *Suspect) {
 		var d *DamagedError
 		if _, err := w.Holdings(); !errors.As(err, &d) {
 			t.Error(err)

@@ -142,7 +142,7 @@ func strongRows(rows map[string]string, w *core.StrongWrite) {
 	case strong.PutHard:
 		rows[string(appendHardKey(nil, p))] = string(wire.AppendHard(nil, &w.Hard))
 	case strong.PutEntry:
-		if w.Entry.Size() > packedMost {
+		if w.Entry.Size() > packedMax {
 			rows[string(appendEntryKey(nil, p, w.Entry.Index))] = string(wire.AppendStrongEntry(nil, w.Entry))
 		}
 	case strong.CutTail:
@@ -197,9 +197,9 @@ func (m *shardModel) checkStrong(s *Store, k int) error {
 	return nil
 }
 
-// dropRubbish leaves out what may be there or be gone: generations that do not count,
+// dropGarbage leaves out what may be there or be gone: generations that do not count,
 // and what has expired.
-func (m *shardModel) dropRubbish(rows map[string]string) {
+func (m *shardModel) dropGarbage(rows map[string]string) {
 	for key := range rows {
 		k, err := DecodeKey([]byte(key))
 		if err != nil || k.Kind != KindValue && k.Kind != KindDone {

@@ -312,8 +312,8 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 		return err
 	}
 	want := m.rows(k)
-	m.dropRubbish(got)
-	m.dropRubbish(want)
+	m.dropGarbage(got)
+	m.dropGarbage(want)
 	if !maps.Equal(got, want) {
 		return wrong("shard %d after batch %d: %d rows, want %d", m.id, k, len(got), len(want))
 	}

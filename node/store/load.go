@@ -25,7 +25,7 @@ func (s *Store) Load(l core.Load) core.Loaded {
 	}
 	defer s.inUse.leave()
 	out := s.load(l)
-	s.met(out.Err)
+	s.checkDamage(out.Err)
 	return out
 }
 

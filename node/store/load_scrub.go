@@ -44,7 +44,7 @@ type scrubber struct {
 	snap  *logdb.Snapshot
 	l     *core.Load
 	names map[hashring.BucketID]string
-	room  []byte
+	buf   []byte
 }
 
 func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
@@ -63,17 +63,17 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: key}
 		out.Walked++
-		right, read := false, 0
+		intact, read := false, 0
 		row, err := it.Value()
 		if err == nil {
-			right, read, err = s.right(&k, row, &out.Counted)
+			intact, read, err = s.verify(&k, row, &out.Counted)
 		}
 		if err != nil && !isDamage(err) {
 			out.Err = err
 			return
 		}
 		out.Bytes += uint64(len(it.Key()) + len(row) + read)
-		if !right {
+		if !intact {
 			out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Damaged: true})
 		}
 	}
@@ -88,7 +88,7 @@ func isDamage(err error) bool {
 
 // verify reports whether a record and its leaf row match, given either one, and how many extra bytes it
 // read. It adds a matching record to counted.
-func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bool, read int, err error) {
+func (s *scrubber) verify(k *Key, value []byte, counted *core.Counters) (intact bool, read int, err error) {
 	record, leaf := value, value
 	if k.Kind == KindRecord {
 		name, ok := s.names[k.Bucket]
@@ -99,20 +99,20 @@ func (s *scrubber) right(k *Key, value []byte, counted *core.Counters) (right bo
 			}
 			return err == nil, 0, nil
 		}
-		s.room = appendLeafKey(s.room[:0], k.Partition, core.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
-		leaf, err = s.snap.Get(s.room)
+		s.buf = appendLeafKey(s.buf[:0], k.Partition, core.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
+		leaf, err = s.snap.Get(s.buf)
 		read = len(leaf)
 	} else {
-		s.room = appendRecordKey(s.room[:0], k.Partition, k.Bucket, k.Key)
-		record, err = s.snap.Get(s.room)
+		s.buf = appendRecordKey(s.buf[:0], k.Partition, k.Bucket, k.Key)
+		record, err = s.snap.Get(s.buf)
 		read = len(record)
 	}
 	if err != nil || len(leaf) != 8 {
 		return false, read, err
 	}
 	o, err := wire.DecodeRecord(record)
-	if right = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf); right && k.Kind == KindRecord {
+	if intact = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf); intact && k.Kind == KindRecord {
 		counted.Count(o)
 	}
-	return right, read, nil
+	return intact, read, nil
 }

@@ -41,29 +41,29 @@ type logs struct {
 
 // partLog is the log of one partition.
 type partLog struct {
-	first  uint64  // index of locations[0]
-	places []place // by index
-	begin  uint64  // entries in earlier packs are dead
-	packed bool    // packs from begin on hold or once held its entries
-	err    error   // the log is inconsistent; all its packed entries are kept
+	first     uint64     // index of locations[0]
+	locations []location // by index
+	begin     uint64     // entries in earlier packs are dead
+	packed    bool       // packs from begin on hold or once held its entries
+	err       error      // the log is inconsistent; all its packed entries are kept
 }
 
 // location says where an entry is stored.
-type place struct {
+type location struct {
 	pack     *pack // nil if the entry has its own row
 	at, size uint32
 	head     strong.Header
 }
 
-func (l *partLog) index(i uint64) (place, bool) {
-	if i < l.first || i-l.first >= uint64(len(l.places)) {
-		return place{}, false
+func (l *partLog) index(i uint64) (location, bool) {
+	if i < l.first || i-l.first >= uint64(len(l.locations)) {
+		return location{}, false
 	}
-	return l.places[i-l.first], true
+	return l.locations[i-l.first], true
 }
 
 // isLive reports whether the entry at this offset of pack k is still part of the log.
-func (l *partLog) counts(index uint64, k *pack, at int) bool {
+func (l *partLog) isLive(index uint64, k *pack, at int) bool {
 	if l.err != nil {
 		return k.number >= l.begin
 	}
@@ -92,40 +92,40 @@ func (s *Store) changeLog(c *commit, p uint32, w *strong.Write) error {
 }
 
 func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
-	if len(lg.places) == 0 {
+	if len(lg.locations) == 0 {
 		lg.first = e.Index
 	}
 	switch at := e.Index - lg.first; {
-	case at > uint64(len(lg.places)):
-		return fmt.Errorf("strong partition %d: entry %d is not contiguous with a log of %d entries starting at %d", p, e.Index, len(lg.places), lg.first)
-	case at == uint64(len(lg.places)):
-		lg.places = append(lg.places, l.store(c, p, lg, e))
+	case at > uint64(len(lg.locations)):
+		return fmt.Errorf("strong partition %d: entry %d is not contiguous with a log of %d entries starting at %d", p, e.Index, len(lg.locations), lg.first)
+	case at == uint64(len(lg.locations)):
+		lg.locations = append(lg.locations, l.store(c, p, lg, e))
 	default:
-		l.drop(c, p, e.Index, &lg.places[at], true)
-		lg.places[at] = l.store(c, p, lg, e)
+		l.drop(c, p, e.Index, &lg.locations[at], true)
+		lg.locations[at] = l.store(c, p, lg, e)
 	}
 	return nil
 }
 
 // store puts an entry into the open pack or into its own row.
-func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) place {
+func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) location {
 	c.value = wire.AppendStrongEntry(c.value[:0], e)
-	if e.Size() <= packedMost {
+	if e.Size() <= packedMax {
 		return l.add(p, lg, c.value, strong.HeaderOf(e))
 	}
 	c.key = appendEntryKey(c.key[:0], p, e.Index)
 	c.batch.Put(c.key, c.value)
-	return place{head: strong.HeaderOf(e)}
+	return location{head: strong.HeaderOf(e)}
 }
 
 // add puts an encoded entry into the open pack.
-func (l *logs) add(p uint32, lg *partLog, b []byte, head strong.Header) place {
+func (l *logs) add(p uint32, lg *partLog, b []byte, head strong.Header) location {
 	if l.open == nil {
 		l.openNext()
 	}
 	k := l.open
 	k.body = append(appendFrame(k.body, p, len(b)), b...)
-	at := place{k, uint32(len(k.body) - len(b)), uint32(len(b)), head}
+	at := location{k, uint32(len(k.body) - len(b)), uint32(len(b)), head}
 	k.size += frameSize + len(b)
 	l.bytes += frameSize + len(b)
 	l.count(at, 1)
@@ -137,7 +137,7 @@ func (l *logs) add(p uint32, lg *partLog, b []byte, head strong.Header) place {
 }
 
 // count adds an entry to its pack's live totals (n = 1) or subtracts it (n = -1).
-func (l *logs) count(at place, n int) {
+func (l *logs) count(at location, n int) {
 	bytes := n * (frameSize + int(at.size))
 	at.pack.live += n
 	at.pack.liveBytes += bytes
@@ -145,11 +145,11 @@ func (l *logs) count(at place, n int) {
 }
 
 func (l *logs) openNext() {
-	var room []byte
+	var buf []byte
 	if n := len(l.spare); n > 0 {
-		room, l.spare = l.spare[n-1], l.spare[:n-1]
+		buf, l.spare = l.spare[n-1], l.spare[:n-1]
 	}
-	l.open = &pack{number: l.next, body: beginPack(room, l.next)}
+	l.open = &pack{number: l.next, body: beginPack(buf, l.next)}
 	l.next++
 	l.link(l.open)
 	l.fresh = append(l.fresh, l.open)
@@ -181,7 +181,7 @@ func (l *logs) unlink(k *pack) {
 
 // drop removes an entry from its log. With tail, it schedules the entry's pack to be rewritten, so that
 // Open cannot find the entry again.
-func (l *logs) drop(c *commit, p uint32, index uint64, at *place, tail bool) {
+func (l *logs) drop(c *commit, p uint32, index uint64, at *location, tail bool) {
 	k := at.pack
 	if k == nil {
 		c.key = appendEntryKey(c.key[:0], p, index)
@@ -216,13 +216,13 @@ func (l *logs) remove(c *commit, k *pack) {
 func (l *logs) cutTail(c *commit, p uint32, lg *partLog, from uint64) {
 	keep := uint64(0)
 	if from > lg.first {
-		keep = min(from-lg.first, uint64(len(lg.places)))
+		keep = min(from-lg.first, uint64(len(lg.locations)))
 	}
-	for i := keep; i < uint64(len(lg.places)); i++ {
-		l.drop(c, p, lg.first+i, &lg.places[i], keep > 0)
+	for i := keep; i < uint64(len(lg.locations)); i++ {
+		l.drop(c, p, lg.first+i, &lg.locations[i], keep > 0)
 	}
-	clear(lg.places[keep:])
-	lg.places = lg.places[:keep]
+	clear(lg.locations[keep:])
+	lg.locations = lg.locations[:keep]
 	if keep == 0 && lg.packed {
 		l.open = nil // its number is below the new begin
 		lg.begin, lg.packed = l.next, false
@@ -237,11 +237,11 @@ func (l *logs) cutHead(c *commit, p uint32, lg *partLog, to uint64) {
 	if to < lg.first {
 		return
 	}
-	n := min(to-lg.first+1, uint64(len(lg.places)))
+	n := min(to-lg.first+1, uint64(len(lg.locations)))
 	for i := range n {
-		l.drop(c, p, lg.first+i, &lg.places[i], false)
+		l.drop(c, p, lg.first+i, &lg.locations[i], false)
 	}
-	lg.places = slices.Delete(lg.places, 0, int(n))
+	lg.locations = slices.Delete(lg.locations, 0, int(n))
 	lg.first += n
 }
 
@@ -249,18 +249,18 @@ func (l *logs) cutHead(c *commit, p uint32, lg *partLog, to uint64) {
 func (l *logs) headers(lg *partLog) (first uint64, out []strong.Header) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(lg.places) == 0 {
+	if len(lg.locations) == 0 {
 		return 0, nil
 	}
-	out = make([]strong.Header, len(lg.places))
-	for i := range lg.places {
-		out[i] = lg.places[i].head
+	out = make([]strong.Header, len(lg.locations))
+	for i := range lg.locations {
+		out[i] = lg.locations[i].head
 	}
 	return lg.first, out
 }
 
 // find returns an entry's location. If its pack is not durable yet, b is a copy of the entry.
-func (l *logs) find(lg *partLog, index uint64) (at place, b []byte, ok bool) {
+func (l *logs) find(lg *partLog, index uint64) (at location, b []byte, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at, ok = lg.index(index)
@@ -304,7 +304,7 @@ func (s *Store) entry(p uint32, index uint64) ([]byte, error) {
 }
 
 // entryFrom reads an entry from its last known location, and looks it up again if it has moved.
-func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at place) ([]byte, error) {
+func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]byte, error) {
 	for {
 		b, err := s.entryAt(p, index, at)
 		if b != nil || err != nil {
@@ -322,12 +322,12 @@ func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at place) ([]byte
 }
 
 // entryAt reads the encoded entry at a location. It returns nil if the row does not exist.
-func (s *Store) entryAt(p uint32, index uint64, at place) ([]byte, error) {
-	var room [keyRoom]byte
+func (s *Store) entryAt(p uint32, index uint64, at location) ([]byte, error) {
+	var buf [keyBufSize]byte
 	if at.pack == nil {
-		return s.row(appendEntryKey(room[:0], p, index))
+		return s.row(appendEntryKey(buf[:0], p, index))
 	}
-	row, err := s.row(appendPackKey(room[:0], at.pack.number))
+	row, err := s.row(appendPackKey(buf[:0], at.pack.number))
 	if row == nil || err != nil {
 		return nil, err
 	}

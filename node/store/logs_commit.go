@@ -52,9 +52,9 @@ func (s *Store) closePacks(c *commit) error {
 			return s.damagedRow("a pack of log entries", err)
 		}
 	}
-	for n := 0; n < movesMost && l.crowded(); n++ {
+	for n := 0; n < movesMax && l.needsCompaction(); n++ {
 		if err := s.move(c, l.oldest); err != nil {
-			s.Doubt(err) // continue without compacting packs until the store is replaced
+			s.ReportDamage(err) // continue without compacting packs until the store is replaced
 			l.stuck = true
 		}
 	}
@@ -75,7 +75,7 @@ func (s *Store) closePacks(c *commit) error {
 
 // needsCompaction reports whether dead bytes exceed live bytes by more than the slack. Moving all packs
 // then frees more than it copies, which bounds the amortized write amplification at two.
-func (l *logs) crowded() bool {
+func (l *logs) needsCompaction() bool {
 	return !l.stuck && l.bytes-l.live > l.live+l.slack && l.oldest.body == nil
 }
 
@@ -118,11 +118,11 @@ func (s *Store) move(c *commit, k *pack) error {
 		if err != nil {
 			return err
 		}
-		if lg := l.parts[p]; lg != nil && lg.counts(e.Index, k, at) {
-			l.count(place{pack: k, size: uint32(size)}, -1)
+		if lg := l.parts[p]; lg != nil && lg.isLive(e.Index, k, at) {
+			l.count(location{pack: k, size: uint32(size)}, -1)
 			to := l.add(p, lg, b, strong.HeaderOf(e))
 			if lg.err == nil {
-				lg.places[e.Index-lg.first] = to
+				lg.locations[e.Index-lg.first] = to
 			}
 		}
 		return nil

@@ -17,7 +17,7 @@ import (
 // found is an entry that was found on disk.
 type found struct {
 	index uint64
-	place
+	location
 }
 
 // loadLogs indexes the packs during Open. A damaged pack does not fail Open, but breaks every log.
@@ -30,7 +30,7 @@ func (s *Store) loadLogs() error {
 		all, err = s.loadPacks()
 	}
 	if errors.Is(err, core.ErrCorrupt) {
-		s.met(err)
+		s.checkDamage(err)
 		l.broken = fmt.Errorf("the packs of log entries: %w", err)
 		return nil
 	}
@@ -46,7 +46,7 @@ func (s *Store) loadLogs() error {
 		l.parts[p] = lg
 	}
 	for _, lg := range l.parts {
-		for _, at := range lg.places {
+		for _, at := range lg.locations {
 			if at.pack != nil {
 				l.count(at, 1)
 			}
@@ -93,7 +93,7 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 		err = eachFrame(row, func(p uint32, at, size int) error {
 			e, err := wire.DecodeStrongEntry(row[at : at+size])
 			if err == nil && k.number >= l.begins[p] {
-				all[p] = append(all[p], found{e.Index, place{k, uint32(at), uint32(size), strong.HeaderOf(e)}})
+				all[p] = append(all[p], found{e.Index, location{k, uint32(at), uint32(size), strong.HeaderOf(e)}})
 			}
 			return err
 		})
@@ -111,7 +111,7 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 	lg := &partLog{begin: s.logs.begins[p]}
 	for i := range packed {
-		lg.places = append(lg.places, packed[i].place)
+		lg.locations = append(lg.locations, packed[i].location)
 	}
 	hard, err := s.hard(p)
 	if err != nil {
@@ -136,9 +136,9 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 			return lg, fmt.Errorf("%w: entry %d where %d should be", core.ErrCorrupt, all[i].index, want)
 		}
 	}
-	lg.first, lg.places = base+1, make([]place, len(all))
+	lg.first, lg.locations = base+1, make([]location, len(all))
 	for i := range all {
-		lg.places[i] = all[i].place
+		lg.locations[i] = all[i].location
 	}
 	return lg, nil
 }
@@ -161,7 +161,7 @@ func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 		if k.Index != e.Index {
 			return nil, fmt.Errorf("%w: entry %d in row %d", core.ErrCorrupt, e.Index, k.Index)
 		}
-		all = append(all, found{e.Index, place{head: strong.HeaderOf(e)}})
+		all = append(all, found{e.Index, location{head: strong.HeaderOf(e)}})
 	}
 	return all, readError(it.Error())
 }
@@ -179,7 +179,7 @@ func (s *Store) logOf(p uint32) (*partLog, error) {
 		return lg, lg.err
 	}
 	if lg, err = s.readLog(p, nil); err != nil {
-		s.met(err)
+		s.checkDamage(err)
 		return nil, err
 	}
 	l.mu.Lock()

@@ -17,13 +17,13 @@ const (
 	packBytes = 64 << 10
 	// packedMax is the largest entry (strong.Entry.Size) that is packed. A larger one would save less than
 	// 1%, and in its own row it never has to be copied.
-	packedMost = 8 << 10
+	packedMax = 8 << 10
 	// packSlack is how far dead bytes may exceed live bytes before packs are compacted. It is small enough
 	// for Open to read quickly, and large enough that packs of busy partitions empty by themselves.
 	packSlack = 8 << 20
 	// movesMax bounds the packs that one write compacts. Each move copies and frees at most packBytes plus
 	// one entry.
-	movesMost = 4
+	movesMax = 4
 )
 
 // A pack's row is sealed. It holds the pack number (8 bytes) and then, for each entry, a frame of

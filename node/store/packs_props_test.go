@@ -49,7 +49,7 @@ func (w *packWorld) open(t *rapid.T) {
 
 func (w *packWorld) entry(t *rapid.T, index uint64) strong.Write {
 	w.epoch++
-	size := rapid.SampledFrom([]int{0, 10, 100, 3000, packedMost}).Draw(t, "size")
+	size := rapid.SampledFrom([]int{0, 10, 100, 3000, packedMax}).Draw(t, "size")
 	return putEntry(strongEntry(w.epoch, index, "k", strings.Repeat("v", size)))
 }
 
@@ -215,7 +215,7 @@ func TestPacksProperty(t *testing.T) {
 			}
 		}
 		// As many writes as there are packs to move at most.
-		for n := 0; w.s.logs.crowded(); n++ {
+		for n := 0; w.s.logs.needsCompaction(); n++ {
 			if n > 1000 {
 				t.Fatalf("%d of %d bytes in packs count", w.s.logs.live, w.s.logs.bytes)
 			}

@@ -320,7 +320,7 @@ func TestReadWhilePacksMove(t *testing.T) {
 	if b, err := s.entryFrom(lg, 1, 1, was); b == nil || err != nil {
 		t.Fatalf("an entry that has moved: %x, %v", b, err)
 	}
-	if err := deleteRow(s, appendPackKey(nil, lg.places[0].pack.number)); err != nil {
+	if err := deleteRow(s, appendPackKey(nil, lg.locations[0].pack.number)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := s.entryFrom(lg, 1, 1, was); !errors.Is(err, core.ErrCorrupt) {

@@ -14,7 +14,7 @@ import (
 )
 
 // keyBufSize is large enough to build most keys on the stack.
-const keyRoom = 128
+const keyBufSize = 128
 
 // Record returns a key's record, or nil if there is none. Errors: core.ErrCorrupt.
 func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
@@ -44,8 +44,8 @@ const (
 )
 
 func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, keep caching) (*version.Object, error) {
-	var room [keyRoom]byte
-	at := appendRecordKey(room[:0], p, b, key)
+	var buf [keyBufSize]byte
+	at := appendRecordKey(buf[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
 	if ok = ok && (summary || !wire.IsSummary(v)); !ok {
 		var err error
@@ -69,8 +69,8 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 // Hint returns a key's hint for target and its generation, or nil if there is none. Errors:
 // core.ErrCorrupt.
 func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
-	var room [keyRoom]byte
-	v, err := s.get(appendHintKey(room[:0], p, target, b, key))
+	var buf [keyBufSize]byte
+	v, err := s.get(appendHintKey(buf[:0], p, target, b, key))
 	if v == nil || err != nil {
 		return nil, 0, err
 	}
@@ -79,8 +79,8 @@ func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.
 
 // Counters returns a partition's counters. Errors: core.ErrCorrupt.
 func (s *Store) Counters(p uint32) (core.Counters, error) {
-	var room [keyRoom]byte
-	v, err := s.get(appendCountersKey(room[:0], p))
+	var buf [keyBufSize]byte
+	v, err := s.get(appendCountersKey(buf[:0], p))
 	if v == nil || err != nil {
 		return core.Counters{}, err
 	}
@@ -105,7 +105,7 @@ func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 		v, err = s.db.Get(key)
 	}
 	if err != nil {
-		s.met(err)
+		s.checkDamage(err)
 	}
 	return v, readError(err)
 }

@@ -80,7 +80,7 @@ func (s *Store) ringChanges() (changes [][]byte, bytes int, err error) {
 		changes, bytes = append(changes, body), bytes+len(body)+sealOverhead
 	}
 	if err := it.Error(); err != nil {
-		s.met(err)
+		s.checkDamage(err)
 		return nil, 0, readError(err)
 	}
 	return changes, bytes, nil

@@ -51,7 +51,7 @@ const (
 	entryHash = 0  // 8 bytes
 	entryKey  = 8  // 2 bytes: length
 	entryRow  = 10 // 2 bytes: length
-	entryRoom = 12 // 2 bytes: length of the row with its padding
+	entryCap  = 12 // 2 bytes: length of the row with its padding
 	entryUsed = 14 // 1 byte: read or rewritten since the page's last eviction
 	entryHead = 16
 )
@@ -136,21 +136,21 @@ func (s *stripe) put(h uint64, key, row []byte) {
 		delete(s.index, h)
 		return
 	}
-	if e := s.entry(h, key); e != nil && len(row) <= int(binary.LittleEndian.Uint16(e[entryRoom:])) {
+	if e := s.entry(h, key); e != nil && len(row) <= int(binary.LittleEndian.Uint16(e[entryCap:])) {
 		e[entryUsed] = 1
 		binary.LittleEndian.PutUint16(e[entryRow:], uint16(len(row)))
 		copy(e[entryHead+len(key):], row)
 		return
 	}
-	room := (len(row) + 15) &^ 15
-	size := entryHead + len(key) + room
+	padded := (len(row) + 15) &^ 15
+	size := entryHead + len(key) + padded
 	delete(s.index, h) // keep the old entry from surviving the eviction below
-	p := s.room(size)
+	p := s.pageFor(size)
 	var head [entryHead]byte
 	binary.LittleEndian.PutUint64(head[entryHash:], h)
 	binary.LittleEndian.PutUint16(head[entryKey:], uint16(len(key)))
 	binary.LittleEndian.PutUint16(head[entryRow:], uint16(len(row)))
-	binary.LittleEndian.PutUint16(head[entryRoom:], uint16(room))
+	binary.LittleEndian.PutUint16(head[entryCap:], uint16(padded))
 	at := len(p.buf)
 	p.buf = append(append(append(p.buf, head[:]...), key...), row...)
 	p.buf = p.buf[:at+size]
@@ -158,7 +158,7 @@ func (s *stripe) put(h uint64, key, row []byte) {
 }
 
 // pageFor returns a page with size free bytes and makes it the current page.
-func (s *stripe) room(size int) *page {
+func (s *stripe) pageFor(size int) *page {
 	if len(s.pages) > 0 && cachePage-len(s.pages[s.at].buf) >= size {
 		return &s.pages[s.at]
 	}
@@ -170,7 +170,7 @@ func (s *stripe) room(size int) *page {
 	for try := 1; ; try++ {
 		s.at = (s.at + 1) % len(s.pages)
 		p := &s.pages[s.at]
-		s.squeeze(p, try < cacheTries)
+		s.evict(p, try < cacheTries)
 		if cachePage-len(p.buf) >= size {
 			return p
 		}
@@ -178,11 +178,11 @@ func (s *stripe) room(size int) *page {
 }
 
 // evict drops a page's rows. With keep, it retains those used since the last eviction.
-func (s *stripe) squeeze(p *page, keep bool) {
+func (s *stripe) evict(p *page, keep bool) {
 	kept := 0
 	for from := 0; from < len(p.buf); {
 		e := p.buf[from:]
-		size := entryHead + int(binary.LittleEndian.Uint16(e[entryKey:])) + int(binary.LittleEndian.Uint16(e[entryRoom:]))
+		size := entryHead + int(binary.LittleEndian.Uint16(e[entryKey:])) + int(binary.LittleEndian.Uint16(e[entryCap:]))
 		h := binary.LittleEndian.Uint64(e[entryHash:])
 		if at, ok := s.index[h]; ok && at == uint32(s.at*cachePage+from) {
 			if keep && e[entryUsed] != 0 {

@@ -32,16 +32,16 @@ type Store struct {
 	writing  chan struct{} // a lock, held while replacing the identity file
 	hlcBound version.HLC   // greatest durable bound at open
 
-	inUse   gate
-	fatal   chan error
-	fatally sync.Once
-	ill     chan *DamagedError
-	illOnce sync.Once
-	writers sync.Pool // *commit
-	rows    *rowCache
-	logs    logs
-	sweeper sweeper
-	ring    ringRows
+	inUse       gate
+	fatal       chan error
+	fatalOnce   sync.Once
+	damaged     chan *DamagedError
+	damagedOnce sync.Once
+	writers     sync.Pool // *commit
+	rows        *rowCache
+	logs        logs
+	sweeper     sweeper
+	ring        ringRows
 }
 
 var (
@@ -87,7 +87,7 @@ func newStore(d Disk, o Options) *Store {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = cacheBytes
 	}
-	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), ill: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
+	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), damaged: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
 	s.inUse.idle = make(chan struct{}, 1)
 	s.writers.New = func() any { return &commit{} }
 	return s
@@ -158,16 +158,16 @@ func (s *Store) boot(id Identity) error {
 func (s *Store) Fatal() <-chan error { return s.fatal }
 
 func (s *Store) fail(err error) {
-	s.fatally.Do(func() { s.fatal <- err })
+	s.fatalOnce.Do(func() { s.fatal <- err })
 }
 
 // Damaged delivers the first damage that a read finds in a table or that is passed to ReportDamage. Reads
 // of the affected rows return core.ErrCorrupt, and scans cannot get past them. The store may keep serving,
 // but must be replaced as soon as that is safe (D4).
-func (s *Store) Damaged() <-chan *DamagedError { return s.ill }
+func (s *Store) Damaged() <-chan *DamagedError { return s.damaged }
 
 // checkDamage sends a read error to Damaged if it indicates a damaged file.
-func (s *Store) met(err error) {
+func (s *Store) checkDamage(err error) {
 	var table *lverrors.ErrCorrupted
 	var file *storage.ErrCorrupted
 	switch {
@@ -181,15 +181,15 @@ func (s *Store) met(err error) {
 	}
 	var d *DamagedError
 	if errors.As(s.explain("read", err), &d) {
-		s.illOnce.Do(func() { s.ill <- d })
+		s.damagedOnce.Do(func() { s.damaged <- d })
 	}
 }
 
 // ReportDamage declares rows untrustworthy even though their tables are intact. The store then counts as
 // damaged, as with a bad table (D4).
-func (s *Store) Doubt(why error) {
-	s.met(why)
-	s.illOnce.Do(func() { s.ill <- &DamagedError{Dir: s.disk.Path(), File: databaseName, Reason: why.Error()} })
+func (s *Store) ReportDamage(why error) {
+	s.checkDamage(why)
+	s.damagedOnce.Do(func() { s.damaged <- &DamagedError{Dir: s.disk.Path(), File: databaseName, Reason: why.Error()} })
 }
 
 // Spare returns the space reserved for a full disk, or nil. The Raft log shares it.

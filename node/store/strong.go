@@ -41,9 +41,9 @@ func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
 			c.value = wire.AppendCompletion(c.value[:0], w.Row.Done)
 			c.batch.Put(c.key, c.value)
 		case strong.Expire:
-			c.rubbish = append(c.rubbish, expired(p, w.Generation, w.StampMS))
+			c.garbage = append(c.garbage, expired(p, w.Generation, w.StampMS))
 		case strong.DropGeneration:
-			c.rubbish = append(c.rubbish, generation(p, KindValue, w.Generation), generation(p, KindDone, w.Generation))
+			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation), generation(p, KindDone, w.Generation))
 		default:
 			return fmt.Errorf("unknown kind of strong write %d", w.Kind)
 		}
@@ -60,7 +60,7 @@ func (s *Store) StrongSaved(p uint32) (strong.Saved, error) {
 	defer s.inUse.leave()
 	saved, err := s.strongSaved(p)
 	if err != nil {
-		s.met(err)
+		s.checkDamage(err)
 		return strong.Saved{}, fmt.Errorf("strong partition %d: %w", p, err)
 	}
 	return saved, nil
@@ -82,7 +82,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 	if first, out.Log = s.logs.headers(lg); out.Log != nil && first != out.Hard.Base.Index+1 {
 		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", core.ErrCorrupt, first, out.Hard.Base.Index)
 	}
-	var left []rubbish
+	var left []garbage
 	for _, k := range []Kind{KindValue, KindDone} {
 		all, err := s.generations(p, k)
 		if err != nil {
@@ -137,8 +137,8 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 		return nil, ErrClosed
 	}
 	defer s.inUse.leave()
-	var room [keyRoom]byte
-	at := appendValueKey(room[:0], p, generation, b, key)
+	var buf [keyBufSize]byte
+	at := appendValueKey(buf[:0], p, generation, b, key)
 	row, epoch, cached := s.rows.get(at)
 	if !cached {
 		var err error
@@ -158,8 +158,8 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 
 // StrongCompletion returns a request's completion record, or nil. Errors: core.ErrCorrupt.
 func (s *Store) StrongCompletion(p uint32, generation uint64, id strong.RequestID) (*strong.Completion, error) {
-	var room [keyRoom]byte
-	v, err := s.get(appendDoneKey(room[:0], p, generation, id))
+	var buf [keyBufSize]byte
+	v, err := s.get(appendDoneKey(buf[:0], p, generation, id))
 	if v == nil || err != nil {
 		return nil, err
 	}

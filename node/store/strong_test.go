@@ -180,7 +180,7 @@ func TestStrongLogCuts(t *testing.T) {
 }
 
 // largeValue makes an entry too large for a pack.
-var largeValue = strings.Repeat("v", packedMost)
+var largeValue = strings.Repeat("v", packedMax)
 
 // TestStrongDamage: a row that cannot be trusted, or is missing where there must be
 // one, is an error and never absent (D4). Nothing is swept up by what such a store says.
@@ -342,16 +342,16 @@ func TestSweep(t *testing.T) {
 	const rows = 3 * sweepRows
 	fs := crashfs.New(1)
 	s := openMem(t, fs, crashOptions)
-	count := func(s *Store) map[rubbishKey]int {
+	count := func(s *Store) map[garbageKey]int {
 		s.sweeper.done.Wait()
-		out := map[rubbishKey]int{}
+		out := map[garbageKey]int{}
 		all, err := allRows(s)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for key := range all {
 			if k, err := DecodeKey([]byte(key)); err == nil && (k.Kind == KindValue || k.Kind == KindDone) {
-				out[rubbishKey{k.Partition, k.Kind, k.Generation}]++
+				out[garbageKey{k.Partition, k.Kind, k.Generation}]++
 			}
 		}
 		return out
@@ -370,8 +370,8 @@ func TestSweep(t *testing.T) {
 	fill(s, 2, 5)
 	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 2, Generation: 5}), strong.Write{Kind: strong.DropGeneration, Generation: 4}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: 100}))
 	commitAll(t, s, 0, strongBatch(1, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: 1000}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: -5}))
-	value5, done5 := rubbishKey{1, KindValue, 5}, rubbishKey{1, KindDone, 5}
-	want := map[rubbishKey]int{value5: rows, done5: rows - 1000, {1, KindValue, 6}: rows, {1, KindDone, 6}: rows, {2, KindValue, 5}: rows, {2, KindDone, 5}: rows}
+	value5, done5 := garbageKey{1, KindValue, 5}, garbageKey{1, KindDone, 5}
+	want := map[garbageKey]int{value5: rows, done5: rows - 1000, {1, KindValue, 6}: rows, {1, KindDone, 6}: rows, {2, KindValue, 5}: rows, {2, KindDone, 5}: rows}
 	if got := count(s); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -384,8 +384,8 @@ func TestSweep(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	delete(want, rubbishKey{1, KindValue, 6})
-	delete(want, rubbishKey{1, KindDone, 6})
+	delete(want, garbageKey{1, KindValue, 6})
+	delete(want, garbageKey{1, KindDone, 6})
 	if got := count(s); !reflect.DeepEqual(got, want) {
 		t.Errorf("after a start: %v, want %v", got, want)
 	}

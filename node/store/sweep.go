@@ -21,26 +21,26 @@ const (
 // garbage is a range of rows that is never read or written again: a dropped generation, or expired
 // completion records. It can be deleted at any time, in slices. After a crash, the next start finds
 // leftover generations, and expired records expire again.
-type rubbish struct {
-	rubbishKey
+type garbage struct {
+	garbageKey
 	start, limit []byte // the key range [start, limit)
 }
 
 // garbageKey identifies a range of garbage. Each generation has two.
-type rubbishKey struct {
+type garbageKey struct {
 	partition  uint32
 	kind       Kind
 	generation uint64
 }
 
 // generation returns the range of all rows of kind k in generation g.
-func generation(p uint32, k Kind, g uint64) rubbish {
+func generation(p uint32, k Kind, g uint64) garbage {
 	prefix := appendGeneration(nil, p, k, g)
-	return rubbish{rubbishKey{p, k, g}, prefix, upper(prefix)}
+	return garbage{garbageKey{p, k, g}, prefix, upper(prefix)}
 }
 
 // expired returns the range of completion records stamped before stampMS.
-func expired(p uint32, g uint64, stampMS int64) rubbish {
+func expired(p uint32, g uint64, stampMS int64) garbage {
 	r := generation(p, KindDone, g)
 	r.limit = appendDoneKey(nil, p, g, strong.RequestID{StampMS: max(stampMS, 0)})
 	return r
@@ -50,16 +50,16 @@ func expired(p uint32, g uint64, stampMS int64) rubbish {
 // unsynced records a power cut may keep only the second, which the next start would treat as damage.
 type sweeper struct {
 	mu      sync.Mutex
-	waiting map[rubbishKey]*rubbish
+	waiting map[garbageKey]*garbage
 	// swept records how far each generation's expired records are deleted, so that the next sweep starts
 	// after their deletion markers.
-	swept   map[rubbishKey][]byte
+	swept   map[garbageKey][]byte
 	running bool
 	done    sync.WaitGroup
 }
 
 // sweepUp queues garbage for the sweeper. The caller must have entered s.inUse.
-func (s *Store) sweepUp(more []rubbish) {
+func (s *Store) sweepUp(more []garbage) {
 	if len(more) == 0 {
 		return
 	}
@@ -67,19 +67,19 @@ func (s *Store) sweepUp(more []rubbish) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == nil {
-		w.waiting, w.swept = map[rubbishKey]*rubbish{}, map[rubbishKey][]byte{}
+		w.waiting, w.swept = map[garbageKey]*garbage{}, map[garbageKey][]byte{}
 	}
 	for _, r := range more {
-		if at := w.swept[r.rubbishKey]; bytes.Compare(at, r.start) > 0 {
+		if at := w.swept[r.garbageKey]; bytes.Compare(at, r.start) > 0 {
 			r.start = at
 		}
-		if old := w.waiting[r.rubbishKey]; old != nil {
+		if old := w.waiting[r.garbageKey]; old != nil {
 			if bytes.Compare(r.limit, old.limit) > 0 {
 				old.limit = r.limit
 			}
 			continue
 		}
-		w.waiting[r.rubbishKey] = &r
+		w.waiting[r.garbageKey] = &r
 	}
 	if !w.running {
 		w.running = true
@@ -99,39 +99,39 @@ func (s *Store) sweep() {
 }
 
 // next returns any queued range. If there is none, it marks the sweeper stopped and returns false.
-func (w *sweeper) next() (rubbish, bool) {
+func (w *sweeper) next() (garbage, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range w.waiting {
 		return *r, true
 	}
 	w.running = false
-	return rubbish{}, false
+	return garbage{}, false
 }
 
 // moved records that r is deleted up to at, or entirely if at is nil.
-func (w *sweeper) moved(r *rubbish, at []byte) {
+func (w *sweeper) moved(r *garbage, at []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := w.waiting[r.rubbishKey]
+	now := w.waiting[r.garbageKey]
 	switch {
 	case at != nil:
 		now.start = at
 	case bytes.Equal(now.limit, r.limit):
-		delete(w.waiting, r.rubbishKey)
+		delete(w.waiting, r.garbageKey)
 		at = r.limit
 	default: // the range grew in the meantime
 		now.start, at = r.limit, r.limit
 	}
 	if bytes.Equal(at, upper(appendGeneration(nil, r.partition, r.kind, r.generation))) {
-		delete(w.swept, r.rubbishKey) // the whole generation is gone
+		delete(w.swept, r.garbageKey) // the whole generation is gone
 	} else if r.kind == KindDone {
-		w.swept[r.rubbishKey] = at
+		w.swept[r.garbageKey] = at
 	}
 }
 
 // sweepSlice deletes the first rows of r. It returns false if the store accepts no more writes.
-func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
+func (s *Store) sweepSlice(batch *leveldb.Batch, r garbage) bool {
 	if !s.inUse.enter() {
 		return false
 	}
@@ -149,7 +149,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r rubbish) bool {
 		batch.Delete(it.Key())
 	}
 	if err := it.Error(); err != nil {
-		s.met(err) // leave unreadable rows; a damaged store gets replaced (D4)
+		s.checkDamage(err) // leave unreadable rows; a damaged store gets replaced (D4)
 		s.sweeper.moved(&r, nil)
 		return true
 	}

@@ -41,7 +41,7 @@ var tornTable = &DamagedError{File: "data/000007.ldb", Offset: 700, Reason: "a b
 // setAsideAll sets the store in dir aside and returns the folder.
 func setAsideAll(t *testing.T, dir string, why error) string {
 	t.Helper()
-	w, err := OpenWreck(dir)
+	w, err := OpenSuspect(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 
 // A store that is in no cluster, or whose identity is unreadable, is nobody's to replace.
 func TestWrecksOfClustersOnly(t *testing.T) {
-	if w, err := OpenWreck(filled(t)); err == nil {
+	if w, err := OpenSuspect(filled(t)); err == nil {
 		t.Fatalf("%+v", w.Identity())
 	}
 	dir, _ := inCluster(t)
@@ -141,7 +141,7 @@ func TestWrecksOfClustersOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	var d *DamagedError
-	if _, err := OpenWreck(dir); !errors.As(err, &d) {
+	if _, err := OpenSuspect(dir); !errors.As(err, &d) {
 		t.Fatal(err)
 	}
 	s := openAt(t, filled(t)) // and the lock is free again in both

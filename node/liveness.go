@@ -38,7 +38,7 @@ type absences struct {
 	list []absence // by Since
 }
 
-func (a *absences) look(v *gossip.View) {
+func (a *absences) observe(v *gossip.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range v.Members {
@@ -69,41 +69,41 @@ func (a *absences) all() []absence {
 }
 
 // probeResult is the result of probing one store.
-type seen struct {
-	sight  httpapi.Sight
-	report *nodeReport // nil if the node did not answer
+type probeResult struct {
+	liveness httpapi.Sight
+	report   *nodeReport // nil if the node did not answer
 }
 
 // probeAll concurrently probes all stores that are not retired, within statusTimeout.
-func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SID]*seen {
+func (n *Node) probeAll(ctx context.Context, ring *hashring.State) map[hashring.SID]*probeResult {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	view := n.view.Load()
-	out := map[hashring.SID]*seen{}
+	out := map[hashring.SID]*probeResult{}
 	var all sync.WaitGroup
 	for i := range ring.Stores {
 		st := &ring.Stores[i]
 		if st.State == hashring.StoreRetired {
 			continue
 		}
-		s := &seen{}
+		s := &probeResult{}
 		out[st.SID] = s
 		if st.SID == n.self {
 			r := n.report()
-			s.sight, s.report = httpapi.Sight{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
+			s.liveness, s.report = httpapi.Sight{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
 			continue
 		}
 		m, alive := view.Member(st.SID)
 		if alive = alive && m.State == gossip.Alive; alive {
-			s.sight.Alive = true
-			all.Go(func() { n.see(ctx, s, st.SID, n.life.peerAddr(st.SID)) })
+			s.liveness.Alive = true
+			all.Go(func() { n.probe(ctx, s, st.SID, n.life.peerAddr(st.SID)) })
 		} else if other, ok := underName(view, ring, st.Node); ok {
-			all.Go(func() { n.seeOther(ctx, s, &other) })
+			all.Go(func() { n.probeOther(ctx, s, &other) })
 		} else if connected, _ := n.peers.Reach(st.SID); connected {
 			all.Go(func() { // gossip may merely have a wrong address
-				var r seen
-				n.see(ctx, &r, st.SID, n.life.peerAddr(st.SID))
-				s.sight.OneWay = r.sight.OneWay
+				var r probeResult
+				n.probe(ctx, &r, st.SID, n.life.peerAddr(st.SID))
+				s.liveness.OneWay = r.liveness.OneWay
 			})
 		}
 	}
@@ -113,34 +113,34 @@ func (n *Node) seeAll(ctx context.Context, ring *hashring.State) map[hashring.SI
 }
 
 // addAbsences sets the time at which each dead store went down, using the latest that any node reports.
-func addAbsences(out map[hashring.SID]*seen, now time.Time) {
+func addAbsences(out map[hashring.SID]*probeResult, now time.Time) {
 	for _, by := range out {
 		if by.report == nil {
 			continue
 		}
 		for _, a := range by.report.Away {
 			since := now.Add(-time.Duration(a.AgoMS) * time.Millisecond)
-			if s := out[a.SID]; s != nil && !s.sight.Alive && since.After(s.sight.Since) {
-				s.sight.Since, s.sight.Stopped = since, a.Stopped
+			if s := out[a.SID]; s != nil && !s.liveness.Alive && since.After(s.liveness.Since) {
+				s.liveness.Since, s.liveness.Stopped = since, a.Stopped
 			}
 		}
 	}
 }
 
 // probe requests the status of a store's node.
-func (n *Node) see(ctx context.Context, s *seen, sid hashring.SID, addr string) {
+func (n *Node) probe(ctx context.Context, s *probeResult, sid hashring.SID, addr string) {
 	r, err := n.askStatus(ctx, addr)
 	var no *peer.RefusedError
 	var unreached *peer.UnreachedError
 	switch connected, _ := n.peers.Reach(sid); {
 	case err == nil:
-		s.report, s.sight.Starting, s.sight.Unfit = r, r.Starting, r.Unfit
+		s.report, s.liveness.Starting, s.liveness.Unfit = r, r.Starting, r.Unfit
 	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
-		s.sight.Refused = no.Reason
+		s.liveness.Refused = no.Reason
 	case !connected: // a connected node is merely slow
-		s.sight.Silent = err.Error()
+		s.liveness.Silent = err.Error()
 	case errors.As(err, &unreached):
-		s.sight.OneWay = addr
+		s.liveness.OneWay = addr
 	}
 }
 
@@ -162,16 +162,16 @@ func underName(v *gossip.View, ring *hashring.State, name string) (gossip.Member
 }
 
 // probeOther requests the status of a node that underName found.
-func (n *Node) seeOther(ctx context.Context, s *seen, m *gossip.Member) {
+func (n *Node) probeOther(ctx context.Context, s *probeResult, m *gossip.Member) {
 	r, err := n.askStatus(ctx, m.Peer)
 	var no *peer.RefusedError
 	switch {
 	case err == nil && r.Unfit != "":
-		s.sight.Unfit = r.Unfit
+		s.liveness.Unfit = r.Unfit
 	case err == nil:
-		s.sight.Starting = "its node is running with a new store that will replace this one"
+		s.liveness.Starting = "its node is running with a new store that will replace this one"
 	case errors.As(err, &no) && no.Code != peer.RefusedBusy:
-		s.sight.Refused = no.Reason
+		s.liveness.Refused = no.Reason
 	}
 }
 

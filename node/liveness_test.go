@@ -81,7 +81,7 @@ func TestBubbleRefused(t *testing.T) {
 		for _, nd := range b.nodes[:2] { // they have seen a later start of its store
 			l := nd.node.life
 			l.mu.Lock()
-			l.seen[sid] = sighting{boot: 99, run: randomSID()}
+			l.probeResult[sid] = sighting{boot: 99, run: randomSID()}
 			l.mu.Unlock()
 		}
 		odd.start()
@@ -146,9 +146,9 @@ func TestAbsences(t *testing.T) {
 		return gossip.Member{Meta: gossip.Meta{SID: sid(i)}, State: s, Since: began.Add(at)}
 	}
 	for i := range absencesMax + 5 {
-		a.look(gossip.NewView(hashring.SID{}, []gossip.Member{member(i, gossip.Dead, time.Duration(i)*time.Second)}))
+		a.observe(gossip.NewView(hashring.SID{}, []gossip.Member{member(i, gossip.Dead, time.Duration(i)*time.Second)}))
 	}
-	a.look(gossip.NewView(hashring.SID{}, []gossip.Member{member(9, gossip.Alive, 0), member(10, gossip.Left, time.Hour)}))
+	a.observe(gossip.NewView(hashring.SID{}, []gossip.Member{member(9, gossip.Alive, 0), member(10, gossip.Left, time.Hour)}))
 	all := a.all()
 	if len(all) != absencesMax-1 || all[0].SID != sid(5) || all[len(all)-1].SID != sid(10) || !all[len(all)-1].Stopped || all[0].Stopped || all[0].AgoMS < 3_500_000 {
 		t.Errorf("%d: %+v ... %+v", len(all), all[0], all[len(all)-1])

@@ -12,7 +12,7 @@ import (
 // assuming places of average size. A store that does not answer is not considered full.
 func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.SID]bool {
 	full, disk, places := map[hashring.SID]bool{}, int64(0), 0
-	seen := n.seeAll(ctx, st)
+	seen := n.probeAll(ctx, st)
 	for sid, s := range seen {
 		if s.report != nil {
 			disk, places = disk+s.report.Disk-s.report.Dead, places+st.Holding(sid).Places

@@ -66,7 +66,7 @@ const asidePrefix = "set-aside-"
 // Suspect is the locked directory of a store that is damaged (D4), rolled back or cloned (D6). It serves
 // nothing and keeps its database closed. It has its identity, and holds in memory the ring state that it
 // learns from peers.
-type Wreck struct {
+type Suspect struct {
 	disk *dirDisk
 
 	mu   sync.Mutex
@@ -76,7 +76,7 @@ type Wreck struct {
 
 // OpenSuspect locks the directory of a store that Open has refused. It fails if the identity file is
 // unreadable or the store never joined a cluster.
-func OpenWreck(dir string) (*Wreck, error) {
+func OpenSuspect(dir string) (*Suspect, error) {
 	d, err := openDir(dir)
 	if err != nil {
 		return nil, err
@@ -92,33 +92,33 @@ func OpenWreck(dir string) (*Wreck, error) {
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
-	return &Wreck{disk: d, id: id}, nil
+	return &Suspect{disk: d, id: id}, nil
 }
 
 // Identity returns the store's identity.
-func (w *Wreck) Identity() Identity {
+func (w *Suspect) Identity() Identity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.id
 }
 
-var errWreck = errors.New("this store must not serve: its identity cannot be changed")
+var errSuspect = errors.New("this store must not serve: its identity cannot be changed")
 
 // SetCluster always fails.
-func (w *Wreck) SetCluster(hashring.ClusterID) error { return errWreck }
+func (w *Suspect) SetCluster(hashring.ClusterID) error { return errSuspect }
 
 // SetPromise always fails.
-func (w *Wreck) SetPromise(Promise) error { return errWreck }
+func (w *Suspect) SetPromise(Promise) error { return errSuspect }
 
 // RingState returns the ring state that this process has learned, or nil.
-func (w *Wreck) RingState() (*hashring.State, error) {
+func (w *Suspect) RingState() (*hashring.State, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ring, nil
 }
 
 // SaveRingState keeps st in memory only.
-func (w *Wreck) SaveRingState(st *hashring.State) error {
+func (w *Suspect) SaveRingState(st *hashring.State) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ring = st
@@ -126,26 +126,26 @@ func (w *Wreck) SaveRingState(st *hashring.State) error {
 }
 
 // SaveRingChange is the same as SaveRingState.
-func (w *Wreck) SaveRingChange(st *hashring.State, _ uint64, _ []byte) error {
+func (w *Suspect) SaveRingChange(st *hashring.State, _ uint64, _ []byte) error {
 	return w.SaveRingState(st)
 }
 
 // SetQuarantine returns a *QuarantinedError and writes nothing.
-func (w *Wreck) SetQuarantine(registered uint64) error {
+func (w *Suspect) SetQuarantine(registered uint64) error {
 	id := w.Identity()
 	return &QuarantinedError{Dir: w.disk.Path(), SID: id.SID, Quarantine: Quarantine{Boot: id.Boot, Registered: registered}}
 }
 
 // Spare returns the space reserved for a full disk.
-func (w *Wreck) Spare() *Spare { return w.disk.spare }
+func (w *Suspect) Spare() *Spare { return w.disk.spare }
 
 // Close unlocks the directory.
-func (w *Wreck) Close() error { return w.disk.Close() }
+func (w *Suspect) Close() error { return w.disk.Close() }
 
 // SetAside moves the store's files to a subdirectory, returns its path, and writes the identity of a new
 // store in the same cluster. It deletes nothing. Each step is durable before the next, and the old, marked
 // identity stays until the last step, so a start after a crash resumes the work.
-func (w *Wreck) SetAside(why error) (where string, err error) {
+func (w *Suspect) SetAside(why error) (where string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	name := fmt.Sprintf("%s%s-%d", asidePrefix, w.id.SID.Short(), w.id.Boot)
@@ -176,7 +176,7 @@ func (w *Wreck) SetAside(why error) (where string, err error) {
 }
 
 // mark records damage in the identity, so that no start opens a half-moved store after a crash.
-func (w *Wreck) mark(why error) error {
+func (w *Suspect) mark(why error) error {
 	if w.id.marked("") != nil {
 		return nil
 	}
