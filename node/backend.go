@@ -27,12 +27,12 @@ func (b backend) Do(ctx context.Context, req *core.Request) *core.Reply {
 
 func (b backend) Admit(req *core.Request) bool    { return b.n.router.admit(b.n.ring.Load(), req) }
 func (b backend) Ring() *hashring.Ring            { return b.n.ring.Load() }
-func (b backend) RefreshRing(ctx context.Context) { b.n.life.refresh(ctx) }
+func (b backend) RefreshRing(ctx context.Context) { b.n.membership.Refresh(ctx) }
 func (b backend) Alive(sid hashring.SID) bool     { return sid == b.n.self || b.n.alive(sid) }
 func (b backend) Gatherer() prometheus.Gatherer   { return b.n.registry }
 
 func (b backend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error) {
-	return proposeAgain(ctx, cmd, b.n.life.propose)
+	return proposeAgain(ctx, cmd, b.n.membership.Propose)
 }
 
 // proposeAgainAfter is the pause before retrying a command with an unknown outcome. The usual cause is an
@@ -59,7 +59,7 @@ func proposeAgain(ctx context.Context, cmd hashring.Command, propose func(contex
 }
 
 func (b backend) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
-	return b.n.life.movePrimary(ctx, partition, to)
+	return b.n.membership.MovePrimary(ctx, partition, to)
 }
 
 func (b backend) Self() httpapi.Self {
@@ -107,19 +107,19 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	ring := n.ring.Load()
 	out := httpapi.ClusterStatus{Cluster: n.store.Identity().Cluster.String()}
 	if ring == nil || !ring.HasRing() {
-		out.Waiting = n.life.progress()
+		out.Waiting = n.membership.Progress()
 	}
 	if ring == nil {
 		return out
 	}
 	out.RingVersion = ring.Version
-	if leader, _ := n.life.leader(); !leader.IsZero() {
+	if leader, _ := n.membership.Leader(); !leader.IsZero() {
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node
 		}
 	}
 	voters := map[string]bool{}
-	for _, v := range n.life.voters(ctx) {
+	for _, v := range n.membership.Voters(ctx) {
 		voters[v.String()] = true
 	}
 	out.Voters = len(voters)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/wire"
 )
 
 // These tests run whole nodes, with the real memberlist, Raft and goleveldb, in
@@ -192,12 +193,11 @@ func (b *bubble) startAll() {
 	}
 	b.within(30*time.Second, "a ring of all nodes, all voters, the feature level", func() bool {
 		lead := b.leader()
-		if lead == nil || len(lead.node.life.raft.Voters()) != b.voters() {
+		if lead == nil || len(lead.node.membership.Voters(b.t.Context())) != b.voters() {
 			return false
 		}
-		level := featureLevel(lead.node.life.raft.State())
 		for _, nd := range b.nodes {
-			if !nd.ready() || !nd.ownsWith(len(b.nodes)) || nd.node.ring.Load().Feature != level {
+			if !nd.ready() || !nd.ownsWith(len(b.nodes)) || nd.node.ring.Load().Feature != wire.ProtocolMax {
 				return false
 			}
 		}
@@ -208,7 +208,10 @@ func (b *bubble) startAll() {
 // leader is the running node that leads the Raft group, if there is just one.
 func (b *bubble) leader() (lead *bubbleNode) {
 	for _, nd := range b.nodes {
-		if nd.node != nil && nd.node.life.raft.IsLeader() {
+		if nd.node == nil {
+			continue
+		}
+		if sid, _ := nd.node.membership.Leader(); sid == nd.node.self {
 			if lead != nil {
 				return nil
 			}

@@ -30,7 +30,7 @@ func TestBubbleInterruptedBootstrap(t *testing.T) {
 				b.startAll()
 				b.whole(10 * time.Second)
 				for _, n := range b.nodes {
-					if got, want := n.node.life.cluster(), b.nodes[0].node.life.cluster(); got != want {
+					if got, want := n.node.store.Identity().Cluster, b.nodes[0].node.store.Identity().Cluster; got != want {
 						b.t.Errorf("%s is in cluster %s, not %s", n.name, got, want)
 					}
 				}

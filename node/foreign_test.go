@@ -19,7 +19,7 @@ func TestBubbleForeignCluster(t *testing.T) {
 		two.start()
 		b.within(20*time.Second, "two clusters", func() bool { return one.ready() && two.ready() })
 		says := func(n, other *bubbleNode) bool {
-			id := other.node.life.cluster().String()
+			id := other.node.store.Identity().Cluster.String()
 			status, ready := n.ask("GET", "/readyz?verbose", "")
 			_, cluster := n.ask("GET", "/v1/cluster", "")
 			_, metrics := n.ask("GET", "/metrics", "")

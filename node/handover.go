@@ -25,7 +25,7 @@ func (n *Node) handOver(ctx context.Context) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	voters := n.life.voters(ctx)
+	voters := n.membership.Voters(ctx)
 	poll := time.NewTicker(handOverPoll)
 	defer poll.Stop()
 	left := waiting

@@ -74,7 +74,7 @@ func (n *Node) onView(v *gossip.View) {
 		n.lastAlive = alive
 		n.router.tell(core.Event{View: &core.View{Alive: alive}})
 	}
-	n.life.onView(v)
+	n.membership.OnView(v)
 }
 
 // onRing passes a new, already saved ring to the shards.
@@ -127,7 +127,7 @@ func (n *Node) ignored(ring *hashring.Ring) (out []string) {
 			out = append(out, fmt.Sprintf("%s is %d (from %s), but the cluster was created with %d", k.key, k.own, from, k.ring))
 		}
 	}
-	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.life.confirmed.Load() { // this start was part of a rolling upgrade
+	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.membership.Confirmed() { // this start was part of a rolling upgrade
 		out = append(out, "capacity is "+n.cfg.Capacity+", but takes effect only when this node restarts after all nodes support it")
 	}
 	return out
@@ -146,7 +146,7 @@ func (b backend) Ready() []httpapi.Check {
 	n := b.n
 	ring := n.ring.Load()
 	if ring == nil || !ring.HasRing() {
-		return []httpapi.Check{{Name: "ring", Detail: n.life.progress()}}
+		return []httpapi.Check{{Name: "ring", Detail: n.membership.Progress()}}
 	}
 	missing, waited := n.unreached(ring)
 	late := waited > readyWait

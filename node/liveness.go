@@ -96,13 +96,13 @@ func (n *Node) probeAll(ctx context.Context, ring *hashring.State) map[hashring.
 		m, alive := view.Member(st.SID)
 		if alive = alive && m.State == gossip.Alive; alive {
 			s.liveness.Alive = true
-			all.Go(func() { n.probe(ctx, s, st.SID, n.life.peerAddr(st.SID)) })
+			all.Go(func() { n.probe(ctx, s, st.SID, n.membership.PeerAddr(st.SID)) })
 		} else if other, ok := underName(view, ring, st.Node); ok {
 			all.Go(func() { n.probeOther(ctx, s, &other) })
 		} else if connected, _ := n.peers.Reach(st.SID); connected {
 			all.Go(func() { // gossip may merely have a wrong address
 				var r probeResult
-				n.probe(ctx, &r, st.SID, n.life.peerAddr(st.SID))
+				n.probe(ctx, &r, st.SID, n.membership.PeerAddr(st.SID))
 				s.liveness.OneWay = r.liveness.OneWay
 			})
 		}
@@ -196,7 +196,7 @@ func (n *Node) refused(ring *hashring.State) string {
 		}
 		connected, no := n.peers.Reach(st.SID)
 		if connected {
-			no = n.life.declined(st.SID)
+			no = n.membership.RefusedBy(st.SID)
 		}
 		switch {
 		case no != "":
@@ -228,7 +228,7 @@ func (n *Node) report() nodeReport {
 	for _, l := range n.hintsReport(-1, 0).Targets {
 		r.Dirty = httpapi.Union(r.Dirty, l.Dirty)
 	}
-	if !n.life.confirmed.Load() {
+	if !n.membership.Confirmed() {
 		r.Starting = notConfirmed
 	}
 	return r

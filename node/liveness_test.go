@@ -15,6 +15,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/peer"
 )
 
 // cluster is what a node shows of its cluster.
@@ -76,13 +77,12 @@ func TestBubbleRefused(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
 		odd := b.nodes[2]
-		sid := odd.node.self
+		id := odd.node.store.Identity()
 		odd.stop()
 		for _, nd := range b.nodes[:2] { // they have seen a later start of its store
-			l := nd.node.life
-			l.mu.Lock()
-			l.probeResult[sid] = sighting{boot: 99, run: randomSID()}
-			l.mu.Unlock()
+			later := peer.Hello{Cluster: id.Cluster, SID: id.SID, Boot: 99}
+			_, err := nd.node.control(b.t.Context(), later, "cluster", fmt.Appendf(nil, `{"v":1,"boot":99,"starts":[%d]}`, id.Nonce()))
+			must(b.t, err)
 		}
 		odd.start()
 		time.Sleep(2 * readyWait)

@@ -14,7 +14,7 @@ const methodStrongLogs = "strong_logs"
 
 // strongLogs asks the shards of this node about every strong partition it holds.
 func (n *Node) strongLogs(ctx context.Context) httpapi.NodeLogs {
-	return httpapi.NodeLogs{SID: n.self, Logs: shownLogs(n.logEnds(ctx))}
+	return httpapi.NodeLogs{SID: n.self, Logs: httpapi.StrongLogsOf(n.logEnds(ctx))}
 }
 
 func (n *Node) logEnds(ctx context.Context) map[uint32]core.StrongLog {
@@ -42,14 +42,6 @@ func (n *Node) logEnds(ctx context.Context) map[uint32]core.StrongLog {
 	return out
 }
 
-func shownLogs(ends map[uint32]core.StrongLog) map[uint32]httpapi.StrongLog {
-	out := make(map[uint32]httpapi.StrongLog, len(ends))
-	for p, l := range ends {
-		out[p] = httpapi.StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}
-	}
-	return out
-}
-
 // holdings implements membership.Config.Holdings.
 func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
 	ring := n.ring.Load()
@@ -62,11 +54,11 @@ func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
 }
 
 func (b backend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
-	return b.n.life.refound(ctx, apply)
+	return b.n.membership.Refound(ctx, apply)
 }
 
 func (b suspectBackend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
-	return b.s.life.refound(ctx, apply)
+	return b.s.membership.Refound(ctx, apply)
 }
 
 // StrongLogs asks every live node.

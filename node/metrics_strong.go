@@ -55,7 +55,7 @@ func inactiveCount(r *hashring.Ring) (n int) {
 // strongKinds are the configuration changes that the failover controller makes.
 var strongKinds = [...]hashring.StrongKind{hashring.StrongPrimary, hashring.StrongJoint, hashring.StrongSettle, hashring.StrongAbort, hashring.StrongLearners, hashring.StrongActivate}
 
-// strongChangeCounts counts, by strongKinds, what this node's judge has had committed.
+// strongChangeCounts counts, by strongKinds, the changes that this node has committed.
 type strongChangeCounts [len(strongKinds)]atomic.Uint64
 
 func (j *strongChangeCounts) add(changes []hashring.StrongChange) {
@@ -71,7 +71,7 @@ func (j *strongChangeCounts) add(changes []hashring.StrongChange) {
 func strongChangeMetrics() (out []metric) {
 	for k, kind := range strongKinds {
 		desc := prometheus.NewDesc("quorate_strong_changes_total", "Strong configuration changes that this node has committed as Raft leader, by kind.", nil, prometheus.Labels{"kind": string(kind)})
-		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.n.life.counts[k].Load()) }})
+		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.n.strongChanges[k].Load()) }})
 	}
 	return out
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -39,16 +40,16 @@ type Node struct {
 	self    hashring.SID
 	began   time.Time
 
-	store    *store.Store
-	peers    *peer.Transport
-	gossip   *gossip.Gossip
-	life     *lifecycle
-	router   *router
-	commit   *committer
-	proposer *proposer
-	registry *prometheus.Registry
-	api      *h1.Server
-	apiAddr  string
+	store      *store.Store
+	peers      *peer.Transport
+	gossip     *gossip.Gossip
+	membership *membership.Lifecycle
+	router     *router
+	commit     *committer
+	proposer   *proposer
+	registry   *prometheus.Registry
+	api        *h1.Server
+	apiAddr    string
 
 	frames     *frames.Server // nil if disabled
 	framesAddr string
@@ -62,7 +63,8 @@ type Node struct {
 	clock     *clusterClock
 	space     space
 
-	foreign foreignClusters
+	foreign       foreignClusters
+	strongChanges strongChangeCounts
 
 	cancel   context.CancelFunc
 	stopData chan struct{}  // stops shards and loaders
@@ -127,18 +129,18 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.buildShards()
-	n.life = newLifecycle(n.lifeConfig(ports))
+	n.membership = membership.New(n.membershipConfig(ports))
 	n.peers = peer.New(ports.peer, n.peerConfig())
 	n.router.send = n.peers.Send
 	n.registry = newRegistry(n)
 	n.runShards()
-	if err = n.life.open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
+	if err = n.membership.Open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
 		return errors.Join(raftError(err), ports.closeClients())
 	}
-	if n.gossip, err = gossip.Start(n.gossipConfig()); err != nil {
+	if n.gossip, err = gossip.Start(n.gossipConfig(ports)); err != nil {
 		return errors.Join(fmt.Errorf("--gossip %s: %w", n.cfg.Gossip, err), ports.closeClients())
 	}
-	if err = n.life.start(n.gossip); err != nil {
+	if err = n.membership.Start(n.gossip); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
 	n.watchSpace() // before the first client
@@ -194,14 +196,14 @@ func (n *Node) runShards() {
 }
 
 // wantRing is called by a shard when a peer knows a newer ring.
-func (n *Node) wantRing(version uint64, from hashring.SID) { n.life.Want(version, from) }
+func (n *Node) wantRing(version uint64, from hashring.SID) { n.membership.Want(version, from) }
 
 // sendReports passes a shard's reports on to the Raft leader.
-func (n *Node) sendReports(reports []strong.Word) { n.life.words.say(reports) }
+func (n *Node) sendReports(reports []strong.Word) { n.membership.Report(reports) }
 
 // propose commits a ring command for the shards.
 func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
-	return n.life.propose(ctx, c)
+	return n.membership.Propose(ctx, c)
 }
 
 func (n *Node) serve(p *ports) {
@@ -269,10 +271,7 @@ func (n *Node) markIfDamaged(err error) error {
 // The next start sets the store aside (D4).
 func (n *Node) stopForDamage(ctx context.Context, d *store.DamagedError) {
 	n.log.Error("the store is damaged; it serves what it can read until its peers no longer need it", "file", d.File, "offset", d.Offset, "reason", d.Reason)
-	if !n.life.cfg.Rebuild {
-		return
-	}
-	if err := n.life.awaitSpare(ctx); err != nil {
+	if err := n.membership.AwaitReplaceable(ctx); err != nil {
 		if ctx.Err() == nil {
 			n.fail(err)
 		}
@@ -308,8 +307,8 @@ func (n *Node) undo() error {
 		}
 	}
 	n.cancel()
-	if n.life != nil {
-		errs = append(errs, n.life.stop())
+	if n.membership != nil {
+		errs = append(errs, n.membership.Stop())
 	}
 	if n.gossip != nil {
 		errs = append(errs, n.gossip.Close())

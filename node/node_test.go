@@ -86,7 +86,12 @@ func TestStopAndStartAgain(t *testing.T) {
 			t.Fatalf("%d: %s", status, b)
 		}
 	}
-	lifeEventually(t, "ring plan counts what is in no table yet", func() bool { return n.report().Disk > 100 })
+	until(t, "ring plan counts what is in no table yet", func() error {
+		if disk := n.report().Disk; disk <= 100 {
+			return fmt.Errorf("%d bytes", disk)
+		}
+		return nil
+	})
 	stopNode(t, n)
 	n = startNode(t, dir)
 	defer stopNode(t, n)

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/buildinfo"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -92,24 +93,24 @@ func listen(s seams, flag, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-func (n *Node) lifeConfig(p ports) lifeConfig {
-	times := lifeDefaults()
+func (n *Node) membershipConfig(p ports) membership.Config {
+	times := membership.DefaultTimes()
 	if n.cfg.NameWait > 0 {
 		times.Name = n.cfg.NameWait
 	}
-	cfg := lifeConfig{
+	cfg := membership.Config{
 		Name: n.cfg.Name, Zone: n.cfg.Zone, Version: buildinfo.Version,
 		API: p.apiAddr, Gossip: p.gossipAt, Peer: p.peerAddr, Frames: p.framesAddr,
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
 		Feature: wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
-		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings,
+		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings, OnStrongChanges: n.strongChanges.add,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), Full: n.fullDisks, ClusterMS: func() int64 { return n.now().ClusterMS },
 	}
 	if n.store != nil { // nil for a suspect store
 		cfg.Spare = n.store.Spare()
 	}
-	if n.seams.life != nil {
-		n.seams.life(&cfg)
+	if n.seams.membership != nil {
+		n.seams.membership(&cfg)
 	}
 	return cfg
 }
@@ -119,15 +120,12 @@ func (n *Node) peerConfig() peer.Config {
 	if dial == nil {
 		dial = n.testing.dialPeer()
 	}
-	return peer.Config{
+	return n.membership.PeerHooks(peer.Config{
 		Self: func() peer.Hello {
-			h := n.life.hello(wire.ProtocolMin, wire.ProtocolMax)
+			h := n.membership.Hello(wire.ProtocolMin, wire.ProtocolMax)
 			h.ClockMS = n.now().WallMS
 			return h
 		},
-		Check:   n.life.check,
-		Member:  n.life.isMember,
-		Voter:   n.life.voter,
 		Deliver: n.router.deliver,
 		Control: n.control,
 		Down: func(sid hashring.SID) {
@@ -143,7 +141,7 @@ func (n *Node) peerConfig() peer.Config {
 		Foreign: n.metAsPeer,
 		Dial:    dial,
 		Log:     n.log,
-	}
+	})
 }
 
 // control serves control calls from other nodes.
@@ -151,16 +149,16 @@ func (n *Node) control(ctx context.Context, from peer.Hello, method string, payl
 	if answer, mine, err := n.statusCall(ctx, method, payload); mine {
 		return answer, err
 	}
-	return n.life.control(ctx, from, method, payload)
+	return n.membership.Control(ctx, from, method, payload)
 }
 
-func (n *Node) gossipConfig() gossip.Config {
-	told := "" // empty advertises the bind address
+func (n *Node) gossipConfig(p ports) gossip.Config {
+	advertised := "" // empty advertises the bind address
 	if n.cfg.Advertise != "" || gossip.Unspecified(n.cfg.Gossip) {
-		told = n.life.cfg.Gossip
+		advertised = p.gossipAt
 	}
-	return gossip.Config{
-		Bind: n.cfg.Gossip, Advertise: told, Join: n.cfg.Join, Meta: n.life.meta, OnChange: n.onView, Ring: n.life.ringGossip, Via: n.testing.gossipVia,
+	return n.membership.GossipHooks(gossip.Config{
+		Bind: n.cfg.Gossip, Advertise: advertised, Join: n.cfg.Join, OnChange: n.onView, Via: n.testing.gossipVia,
 		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip,
-	}
+	})
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -51,7 +52,13 @@ func TestAdvertisedHost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		me := n.life.me()
+		until(t, "registered", func() error {
+			if !n.membership.Confirmed() {
+				return errors.New(n.membership.Progress())
+			}
+			return nil
+		})
+		me, _ := n.membership.Ring().Store(n.self)
 		for port, addr := range map[string]string{"api": me.API, "gossip": me.Gossip, "peer": me.Peer, "frames": me.Frames, "in gossip": n.gossip.Addr()} {
 			if host, _, err := net.SplitHostPort(addr); err != nil || host != "127.0.0.9" {
 				t.Errorf("%s, bound to %s: others are told %s", port, bind, addr)

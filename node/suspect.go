@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/node/wire"
@@ -43,7 +44,7 @@ func Recoverable(err error) bool {
 	var damaged *store.DamagedError
 	var quarantined *store.QuarantinedError
 	var raft *raftDamage
-	return errors.As(err, &damaged) || errors.As(err, &quarantined) || errors.As(err, &raft) || Refounded(err)
+	return errors.As(err, &damaged) || errors.As(err, &quarantined) || errors.As(err, &raft) || errors.Is(err, membership.ErrRefounded)
 }
 
 // suspect runs a node whose store must not serve. It has only the control plane, and an HTTP API that
@@ -52,7 +53,7 @@ type suspect struct {
 	n           *Node // never started; supplies configuration, log, seams and testing
 	why         error
 	store       *store.Suspect
-	life        *lifecycle
+	membership  *membership.Lifecycle
 	peers       *peer.Transport
 	gossip      *gossip.Gossip
 	api         *h1.Server
@@ -85,13 +86,13 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	}
 	err = errors.Join(err, s.stop())
 	if err == nil {
-		err = s.store.TakeBack(s.life.Ring().State)
+		err = s.store.TakeBack(s.membership.Ring().State)
 	}
 	if errors.Is(err, store.ErrNotTakenBack) {
 		var where string
 		if where, err = s.store.SetAside(why); err == nil {
 			n.log.Warn("the store is set aside and a new one takes its place; the folder can be deleted once the cluster shows no building partitions",
-				"store", s.life.self.Short(), "folder", where)
+				"store", s.store.Identity().SID.Short(), "folder", where)
 		}
 	}
 	return errors.Join(err, s.store.Close())
@@ -110,28 +111,24 @@ func (s *suspect) start() (err error) {
 	if err != nil {
 		return err
 	}
-	var damaged *store.DamagedError
-	cfg := n.lifeConfig(ports)
-	if !cfg.Rebuild {
-		return errors.Join(s.why, ports.close())
-	}
+	cfg := n.membershipConfig(ports)
 	cfg.Store, cfg.OnRing, cfg.OnConfirmed, cfg.OnFatal = s.store, nil, nil, s.fail
 	cfg.Spare = s.store.Spare()
-	cfg.Unfit, cfg.OnSpare, cfg.NoRaft = s.why, func() { close(s.replaceable) }, !errors.As(s.why, &damaged)
+	cfg.Unfit, cfg.OnReplaceable = s.why, func() { close(s.replaceable) }
 	cfg.Holdings = holdingsOf(s.store)
-	s.life = newLifecycle(cfg)
-	n.life = s.life
+	s.membership = membership.New(cfg)
+	n.membership = s.membership
 	pc := n.peerConfig()
-	pc.Self = func() peer.Hello { return s.life.hello(wire.ProtocolMin, wire.ProtocolMax) }
-	pc.Check, pc.Control, pc.Deliver = s.life.check, s.control, func(*core.Message) {}
-	pc.Up, pc.Down, pc.Voter = func(peer.Hello) {}, func(hashring.SID) {}, s.life.voter
+	pc.Self = func() peer.Hello { return s.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) }
+	pc.Control, pc.Deliver = s.control, func(*core.Message) {}
+	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
 	s.peers = peer.New(ports.peer, pc)
 	if ports.frames != nil {
 		if err = ports.frames.Close(); err != nil {
 			return errors.Join(err, ports.api.Close())
 		}
 	}
-	if err = s.join(); err != nil {
+	if err = s.join(ports); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
 	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
@@ -145,21 +142,24 @@ func (s *suspect) start() (err error) {
 }
 
 // join starts gossip and, if its log is intact, Raft.
-func (s *suspect) join() (err error) {
+func (s *suspect) join(p ports) (err error) {
 	dir := filepath.Join(s.n.cfg.Data, "raft")
-	if err = s.life.open(s.peers, s.peers.Raft(), dir); err != nil {
+	var layer ringraft.Layer
+	if errors.As(s.why, new(*store.DamagedError)) {
+		layer = s.peers.Raft()
+	}
+	if err = s.membership.Open(s.peers, layer, dir); err != nil {
 		s.n.log.Error("the Raft directory cannot be used either", "error", err)
-		s.life.cfg.NoRaft = true
-		if err = s.life.open(s.peers, nil, dir); err != nil {
+		if err = s.membership.Open(s.peers, nil, dir); err != nil {
 			return err
 		}
 	}
-	gc := s.n.gossipConfig()
-	gc.OnChange = s.life.onView
+	gc := s.n.gossipConfig(p)
+	gc.OnChange = s.membership.OnView
 	if s.gossip, err = gossip.Start(gc); err != nil {
 		return fmt.Errorf("--gossip %s: %w", s.n.cfg.Gossip, err)
 	}
-	return s.life.start(s.gossip)
+	return s.membership.Start(s.gossip)
 }
 
 // stop stops all components that were started.
@@ -178,8 +178,8 @@ func (s *suspect) stop() error {
 			s.n.log.Info("stopped without notifying the other nodes", "err", err)
 		}
 	}
-	if s.life != nil {
-		errs = append(errs, s.life.stop())
+	if s.membership != nil {
+		errs = append(errs, s.membership.Stop())
 	}
 	if s.gossip != nil {
 		errs = append(errs, s.gossip.Close())
@@ -196,35 +196,35 @@ type suspectBackend struct{ s *suspect }
 
 var _ httpapi.Backend = suspectBackend{}
 
-func (b suspectBackend) detail() string { return b.s.life.progress() + ": " + b.s.why.Error() }
+func (b suspectBackend) detail() string { return b.s.membership.Progress() + ": " + b.s.why.Error() }
 
 func (b suspectBackend) Do(_ context.Context, req *core.Request) *core.Reply {
 	return &core.Reply{Code: core.Starting, Outcome: fate(req, core.NotApplied), Detail: b.detail()}
 }
 
 func (b suspectBackend) Admit(*core.Request) bool        { return true }
-func (b suspectBackend) Ring() *hashring.Ring            { return b.s.life.Ring() }
-func (b suspectBackend) RefreshRing(ctx context.Context) { b.s.life.refresh(ctx) }
+func (b suspectBackend) Ring() *hashring.Ring            { return b.s.membership.Ring() }
+func (b suspectBackend) RefreshRing(ctx context.Context) { b.s.membership.Refresh(ctx) }
 func (b suspectBackend) Gatherer() prometheus.Gatherer   { return b.s.reg }
 
 func (b suspectBackend) Alive(sid hashring.SID) bool { return b.s.gossip.View().Alive(sid) }
 
 func (b suspectBackend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error) {
-	return b.s.life.propose(ctx, cmd)
+	return b.s.membership.Propose(ctx, cmd)
 }
 
 func (b suspectBackend) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
-	return b.s.life.movePrimary(ctx, partition, to)
+	return b.s.membership.MovePrimary(ctx, partition, to)
 }
 
 func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
-	ring := b.s.life.Ring()
-	out := httpapi.ClusterStatus{Cluster: b.s.life.cluster().String(), Nodes: httpapi.NodesFromRing(ring, b.liveness)}
+	ring := b.s.membership.Ring()
+	out := httpapi.ClusterStatus{Cluster: b.s.store.Identity().Cluster.String(), Nodes: httpapi.NodesFromRing(ring, b.liveness)}
 	if ring == nil {
 		return out
 	}
 	out.RingVersion = ring.Version
-	if leader, _ := b.s.life.leader(); !leader.IsZero() {
+	if leader, _ := b.s.membership.Leader(); !leader.IsZero() {
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node
 		}
@@ -234,7 +234,7 @@ func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
 
 // liveness returns gossip's view of another store, or why this node's own store must not serve.
 func (b suspectBackend) liveness(sid hashring.SID) httpapi.Sight {
-	if sid == b.s.life.self {
+	if sid == b.s.store.Identity().SID {
 		return httpapi.Sight{Unfit: b.detail()}
 	}
 	m, known := b.s.gossip.View().Member(sid)
@@ -246,7 +246,7 @@ func (s *suspect) control(ctx context.Context, from peer.Hello, method string, p
 	if method == methodStatus {
 		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: suspectBackend{s}.detail()})
 	}
-	return s.life.control(ctx, from, method, payload)
+	return s.membership.Control(ctx, from, method, payload)
 }
 
 // Hints lists all nodes as not answering, because a suspect node does not query its peers.
@@ -277,5 +277,11 @@ func (b suspectBackend) Ready() []httpapi.Check {
 }
 
 func (b suspectBackend) Self() httpapi.Self {
-	return httpapi.Self{SID: b.s.life.self, Node: b.s.n.cfg.Name, Version: buildinfo.Version, Cluster: b.s.life.cluster()}
+	return httpapi.Self{SID: b.s.store.Identity().SID, Node: b.s.n.cfg.Name, Version: buildinfo.Version, Cluster: b.s.store.Identity().Cluster}
+}
+
+// holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.
+func holdingsOf(w *store.Suspect) func(context.Context) (store.Holdings, error) {
+	read := sync.OnceValues(w.Holdings)
+	return func(context.Context) (store.Holdings, error) { return read() }
 }

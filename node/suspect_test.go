@@ -17,6 +17,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -74,7 +75,7 @@ func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 // begin is one Start, as a process would make it.
 func (w *whole) begin(ctx context.Context) error {
 	log := slog.New(slog.NewTextHandler(&w.logs, nil))
-	s := seams{life: func(c *lifeConfig) {
+	s := seams{membership: func(c *membership.Config) {
 		if !w.high {
 			c.Feature = hashring.FeatureBuilding
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/conf"
 	"github.com/quoratedb/quorate/node"
+	"github.com/quoratedb/quorate/node/membership"
 )
 
 func newServe(a *app) *cobra.Command {
@@ -58,14 +59,14 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	defer stop.close()
 	for mends := 0; ; {
 		err := a.runNode(stop, &cfg, log)
-		if errors.Is(err, node.ErrRemoved) { // as was asked for: nothing is to start it again
+		if errors.Is(err, membership.ErrRemoved) { // as was asked for: nothing is to start it again
 			log.Info("the node has ended", "reason", err)
 			return nil
 		}
 		if err == nil || mends == maxMends || !mendable(err) || stop.ctx.Err() != nil {
 			return err
 		}
-		if !node.Refounded(err) { // that sets nothing aside
+		if !errors.Is(err, membership.ErrRefounded) { // that sets nothing aside
 			mends++
 		}
 		log.Error("the node ended for its store; starting again, which sees to that", "error", err)

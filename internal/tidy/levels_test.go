@@ -60,19 +60,20 @@ var table = []unit{
 	{dir: "node/frames", level: 5, class: adapter},
 	{dir: "gossip", level: 5, class: adapter},
 	{dir: "hashring/ringraft", level: 5, class: adapter},
-	{dir: "node", level: 6, class: adapter},
-	{dir: "client", level: 6, class: adapter},
-	{dir: "sim/check", level: 6, class: pure},
-	{dir: "sim/report", level: 7, class: pure},
-	{dir: "sim", level: 7, class: adapter, tree: true},
-	{dir: "cmd/quorate", level: 8, class: adapter, tree: true},
+	{dir: "node/membership", level: 6, class: adapter, only: []string{"node", "cmd/quorate"}},
+	{dir: "node", level: 7, class: adapter},
+	{dir: "client", level: 7, class: adapter},
+	{dir: "sim/check", level: 7, class: pure},
+	{dir: "sim/report", level: 8, class: pure},
+	{dir: "sim", level: 8, class: adapter, tree: true},
+	{dir: "cmd/quorate", level: 9, class: adapter, tree: true},
 }
 
 // documented is the highest level whose exported names all need a sentence, and
 // calm the highest that must not panic outside internal/assert.
 const (
 	documented = 3
-	calm       = 5
+	calm       = 6
 )
 
 // unitOf finds the row of a folder.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 // This file implements forced recovery of strong partitions (T5). An operator requests it when a majority
@@ -261,4 +262,13 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 	row.From, row.Primary = x.a.names(x.r, stores), x.a.nodeName(x.r, stores[0])
 	row.change = hashring.StrongChange{Partition: uint32(p), Epoch: c.Epoch, Kind: hashring.StrongRecover, Primary: stores[0], Stores: stores}
 	return row, ""
+}
+
+// StrongLogsOf converts the ends of strong logs, by partition, to their JSON form.
+func StrongLogsOf(ends map[uint32]core.StrongLog) map[uint32]StrongLog {
+	out := make(map[uint32]StrongLog, len(ends))
+	for p, l := range ends {
+		out[p] = StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}
+	}
+	return out
 }

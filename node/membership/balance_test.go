@@ -1,0 +1,262 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/ringraft"
+	"github.com/quoratedb/quorate/node/httpapi"
+)
+
+// moving lets a cluster without a data path move places; pass stands for that path.
+func moving(c *Config) {
+	rebuilding(c)
+	c.Feature = hashring.FeatureMoves
+}
+
+// pass takes every place that moves or is built one step further, as the nodes that hold
+// the data would.
+func pass(t *testing.T, nodes []*lifeNode) {
+	t.Helper()
+	for _, n := range nodes {
+		if n.store == nil {
+			continue
+		}
+		r := n.life.Ring()
+		var c hashring.Places
+		var filled hashring.Filled
+		for p := range r.Partitions {
+			part := &r.Partitions[p]
+			if m := part.Moving; m != nil && m.From == n.sid {
+				kind := hashring.PlaceJoint
+				if m.Joint {
+					kind = hashring.PlaceGone
+				}
+				c.Changes = append(c.Changes, hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: kind, From: m.From, To: m.To, Session: part.Session})
+			} else if slices.Contains(part.Left, n.sid) {
+				c.Changes = append(c.Changes, hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: hashring.PlaceDropped, From: n.sid})
+			}
+			if full := r.Full(uint32(p), len(part.Replicas)); len(part.Building) > 0 && full[0] == n.sid {
+				filled.Places = append(filled.Places, hashring.Place{Partition: uint32(p), Epoch: part.PlanEpoch(), SID: part.Building[0], Session: part.Session})
+			}
+		}
+		if len(c.Changes) > 0 {
+			passed(t, n, hashring.Command{Kind: hashring.KindPlaces, Places: &c})
+		}
+		if len(filled.Places) > 0 {
+			passed(t, n, hashring.Command{Kind: hashring.KindFilled, Filled: &filled})
+		}
+	}
+}
+
+func passed(t *testing.T, n *lifeNode, c hashring.Command) {
+	t.Helper()
+	_, err := n.life.Propose(t.Context(), c)
+	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, httpapi.ErrNotProposed)   // the leader has gone: the next pass says it again
+	if refusal := new(hashring.Refusal); err != nil && !open && !errors.As(err, &refusal) { // refused: the ring has changed
+		t.Fatalf("%s: %v", n.name, err)
+	}
+}
+
+// setState has the ring take over a store's state. A leader that has just gone leaves its fate
+// open: then it is said again, and that it is so already is right too.
+func setState(t *testing.T, by *lifeNode, sid hashring.SID, state hashring.StoreState) (err error) {
+	t.Helper()
+	unknown := false
+	lifeEventually(t, "an answer of the Raft group", func() bool {
+		_, err = by.life.Propose(t.Context(), hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sid, State: state}})
+		if unknown && errors.Is(err, hashring.ErrSame) {
+			err = nil
+		}
+		open := errors.Is(err, ringraft.ErrUnknown)
+		unknown = unknown || open
+		return !open && !errors.Is(err, httpapi.ErrNotProposed)
+	})
+	return err
+}
+
+// places are those that each node has, while the others are settled.
+func settledPlaces(r *hashring.Ring, nodes []*lifeNode) (out []int, settled bool) {
+	for _, n := range nodes {
+		_, owned := r.Owned(n.sid)
+		out = append(out, owned)
+	}
+	for p := range r.Partitions {
+		if r.Partitions[p].Session != 0 {
+			return out, false
+		}
+	}
+	return out, true
+}
+
+// fourNodes is a ring of three nodes that a fourth one has joined and taken its share of.
+func fourNodes(t *testing.T, change func(*Config)) []*lifeNode {
+	t.Helper()
+	nodes := lifeCluster(t, 4, 3)
+	for _, n := range nodes {
+		n.change = change
+	}
+	startAll(nodes[:3])
+	awaitRing(t, nodes[:3], 3, 3)
+	nodes[3].start()
+	lifeEventually(t, "the newcomer has a quarter of all places", func() bool {
+		pass(t, nodes[:3])
+		got, settled := settledPlaces(nodes[0].life.Ring(), nodes)
+		return settled && got[3] == 16*3/4
+	})
+	return nodes
+}
+
+// A node joins and takes its share; another one is drained, gives it up with its vote, and
+// ends once it is removed. Nobody runs a command at the right moment.
+func TestLifeGrowAndShrink(t *testing.T) {
+	nodes := fourNodes(t, moving)
+	lead := 0
+	lifeEventually(t, "a leader", func() bool {
+		for i, n := range nodes[:3] {
+			if n.life.raft.IsLeader() {
+				lead = i
+				return true
+			}
+		}
+		return false
+	})
+	leaver, stay := nodes[lead], nodes[3]
+	if err := setState(t, stay, leaver.sid, hashring.StoreDraining); err != nil {
+		t.Fatal(err)
+	}
+	if err := setState(t, stay, stay.sid, hashring.StoreDraining); !errors.Is(err, hashring.ErrNoRoom) {
+		t.Fatalf("the second drain leaves two nodes for three replicas: %v", err)
+	}
+	lifeEventually(t, "the drained node is empty", func() bool {
+		pass(t, nodes)
+		r := stay.life.Ring()
+		_, settled := settledPlaces(r, nodes)
+		return settled && r.Holding(leaver.sid).Drained()
+	})
+	lifeEventually(t, "it votes no more", func() bool {
+		voters := stay.life.Voters(t.Context())
+		return len(voters) == 3 && !slices.Contains(voters, leaver.sid)
+	})
+	if err := setState(t, stay, leaver.sid, hashring.StoreRetired); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-leaver.fatal; !errors.Is(err, ErrRemoved) {
+		t.Fatalf("got %v", err)
+	}
+	leaver.stop()
+	leaver.start()
+	if err := <-leaver.fatal; !errors.Is(err, ErrRemoved) {
+		t.Fatalf("started again: %v", err)
+	}
+}
+
+// A node that is silent for --replace-after has its places rebuilt by the others, and its vote.
+func TestLifeASilentNodeIsReplaced(t *testing.T) {
+	nodes := fourNodes(t, func(c *Config) {
+		moving(c)
+		c.ReplaceAfter = 2 * time.Second
+	})
+	dead := nodes[1]
+	sid := dead.sid
+	dead.stop()
+	live := []*lifeNode{nodes[0], nodes[2], nodes[3]}
+	lifeEventually(t, "its places are the others'", func() bool {
+		pass(t, live)
+		r := live[0].life.Ring()
+		_, settled := settledPlaces(r, live)
+		h := r.Holding(sid)
+		return settled && h.Places == 0 && h.Absent == 12
+	})
+	lifeEventually(t, "its vote is another's", func() bool {
+		voters := live[0].life.Voters(t.Context())
+		return len(voters) == 3 && !slices.Contains(voters, sid)
+	})
+	if st, _ := live[0].life.Ring().Store(sid); st.SilentMS == 0 {
+		t.Error("the ring does not say since when it is silent")
+	}
+	dead.start()
+	lifeEventually(t, "it is heard again", func() bool {
+		st, _ := live[0].life.Ring().Store(sid)
+		return st.SilentMS == 0
+	})
+}
+
+// Nothing moves for the sake of the load where an operator has not accepted it, or has
+// paused all moves; a drain needs no further word.
+func TestBeginTakesWhatItMay(t *testing.T) {
+	a, b, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
+	st := &hashring.State{Stores: []hashring.Store{{SID: a, State: hashring.StoreUp}, {SID: b, State: hashring.StoreDraining}, {SID: c, State: hashring.StoreUp}},
+		Partitions: make([]hashring.Partition, 40)}
+	plan := &hashring.Plan{}
+	for p := range uint32(40) {
+		from := a
+		if p >= 20 {
+			from = b
+		}
+		plan.Changes = append(plan.Changes, hashring.PlaceChange{Partition: 39 - p, Kind: hashring.PlaceCopy, From: from, To: hashring.SID{9, byte(p)}})
+	}
+	count := func(manual bool) (of [2]int) {
+		changes, _ := startable(st, plan, manual)
+		for i, ch := range changes {
+			if i > 0 && changes[i-1].Partition >= ch.Partition {
+				t.Errorf("partition %d is out of order", ch.Partition)
+			}
+			of[ch.From[0]-1]++
+		}
+		return of
+	}
+	if got := count(false); got != [2]int{movesAtOnce, movesAtOnce} {
+		t.Errorf("by itself: %v", got)
+	}
+	if got := count(true); got != [2]int{0, movesAtOnce} {
+		t.Errorf("manual: %v", got)
+	}
+	st.Accepted = true
+	st.Partitions[0].Moving = &hashring.Moving{From: a, To: c}
+	st.Partitions[1] = hashring.Partition{Replicas: []hashring.SID{c, a}, Leaving: true}
+	if got := count(true); got != [2]int{movesAtOnce - 2, movesAtOnce} {
+		t.Errorf("manual, accepted: %v", got)
+	}
+	st.Paused = true
+	plan.Changes[0].Kind, plan.Changes[20].Kind = hashring.PlaceAbort, hashring.PlaceStay
+	if got := count(false); got != [2]int{1, 1} {
+		t.Errorf("paused, what keeps partitions from a majority is not given up: %v", got)
+	}
+}
+
+// Stages that compare all owners wait for a dead one until its place is rebuilt, so the rebuild
+// must not wait for them.
+func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
+	a, dead, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
+	for kind, part := range map[hashring.PlaceKind]hashring.Partition{
+		hashring.PlaceResize: {Resize: hashring.Resize{N: 2, Stage: hashring.ResizeFill}},
+		hashring.PlaceLeave:  {Leaving: true},
+	} {
+		st := &hashring.State{}
+		part.Replicas = []hashring.SID{a, dead, c}
+		for range movesAtOnce {
+			st.Partitions = append(st.Partitions, part)
+		}
+		plan := hashring.Plan{Changes: []hashring.PlaceChange{{Partition: 20, Kind: hashring.PlaceRebuild, From: dead, To: c}, {Partition: 21, Kind: kind, From: c}}}
+		if got, _ := startable(st, &plan, false); len(got) != 1 || got[0].Kind != hashring.PlaceRebuild {
+			t.Errorf("%s: %+v", kind, got)
+		}
+	}
+}
+
+func TestSmallerPartitionsMoveMoreAtOnce(t *testing.T) {
+	for partitions, want := range map[int]int{16: 8, 64: 8, 256: 32, 1024: 32} {
+		st := &hashring.State{Partitions: make([]hashring.Partition, partitions)}
+		var plan hashring.Plan
+		for p := range st.Partitions {
+			plan.Changes = append(plan.Changes, hashring.PlaceChange{Partition: uint32(p), Kind: hashring.PlaceCopy, From: hashring.SID{1}, To: hashring.SID{2}})
+		}
+		if changes, _ := startable(st, &plan, false); len(changes) != want {
+			t.Errorf("%d partitions: %d moves begin, want %d", partitions, len(changes), want)
+		}
+	}
+}

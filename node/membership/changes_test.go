@@ -1,0 +1,206 @@
+package membership
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/quoratedb/quorate/gossip"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/ringraft"
+	"github.com/quoratedb/quorate/node/wire"
+)
+
+// tappedPeer keeps what is said to whom.
+type tappedPeer struct {
+	transport
+	mu   sync.Mutex
+	said map[string][]string
+	got  map[string][]string // and what is answered
+}
+
+func (p *tappedPeer) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
+	b, err := p.transport.Call(ctx, addr, method, payload)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.said[addr] = append(p.said[addr], method+string(payload))
+	p.got[addr] = append(p.got[addr], string(b))
+	return b, err
+}
+
+// changeLives are nodes a, b and c of one cluster; c is of the last release.
+func changeLives(t *testing.T) (all []*Lifecycle, tap *tappedPeer, st *hashring.State) {
+	all = fakeLives(3)
+	st = &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureMoves, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
+	var members []gossip.Member
+	for i, l := range all {
+		must(t, l.cfg.Store.SetCluster(st.Cluster))
+		m := l.meta()
+		m.Feature = wire.ProtocolMax
+		if i == 2 {
+			m.Feature = protocolChanges - 1
+		}
+		members = append(members, gossip.Member{Meta: m, State: gossip.Alive})
+		st.Stores = append(st.Stores, hashring.Store{SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureMoves})
+	}
+	st.Partitions = hashring.Claim(64, st.Stores, 3)
+	for _, l := range all {
+		parts := *l.parts.Load()
+		parts.gossip = fakeGossip{gossip.NewView(l.self, members)}
+		l.parts.Store(&parts)
+	}
+	parts := *all[0].parts.Load()
+	tap = &tappedPeer{transport: parts.peer, said: map[string][]string{}, got: map[string][]string{}}
+	parts.peer = tap
+	all[0].parts.Store(&parts)
+	return all, tap, st
+}
+
+// next is a state with one partition changed.
+func nextRing(st *hashring.State) *hashring.State {
+	next := *st
+	next.Version++
+	next.Partitions = slices.Clone(st.Partitions)
+	part := &next.Partitions[next.Version%64]
+	part.Epoch++
+	return &next
+}
+
+func TestRingTravelsAsChanges(t *testing.T) {
+	all, tap, st := changeLives(t)
+	push := func() {
+		t.Helper()
+		clear(tap.said)
+		all[0].learn(st)
+		all[0].push(context.Background())
+		want := all[0].Ring().Sum()
+		for _, l := range all {
+			if r := l.Ring(); r == nil || r.Version != st.Version || r.Sum() != want {
+				t.Fatalf("%s has not followed to ring %d", l.cfg.Name, st.Version)
+			}
+		}
+	}
+	push() // nobody knows a ring
+	for range 3 {
+		st = nextRing(st)
+		push()
+		if b := tap.said["b"]; len(b) != 1 || !strings.Contains(b[0], `"changes"`) || len(b[0]) > 2000 {
+			t.Fatalf("one change to b: %s", b)
+		}
+		if c := tap.said["c"]; len(c) != 1 || strings.Contains(c[0], `"changes"`) {
+			t.Fatalf("an older node is sent what it does not read: %s", c)
+		}
+	}
+	// One whose ring is another than its version says gets the whole.
+	other := nextRing(st)
+	other.Partitions[50].Epoch = 99
+	all[1].learn(other)
+	st = nextRing(nextRing(st))
+	push()
+	if b := tap.said["b"]; len(b) != 2 || strings.Contains(b[1], `"changes"`) {
+		t.Fatalf("%s", b)
+	}
+}
+
+func TestRingIsFetchedAsChanges(t *testing.T) {
+	all, tap, st := changeLives(t)
+	ctx := context.Background()
+	all[0].learn(st)
+	all[1].learn(st)
+	for range 3 {
+		st = nextRing(st)
+		all[1].learn(st)
+	}
+	must(t, all[0].fetch(ctx, "b", false))
+	if all[0].version() != st.Version || len(tap.said["b"]) != 1 {
+		t.Fatalf("ring %d, %s", all[0].version(), tap.said["b"])
+	}
+	ask, err := encodePayload(ringRequest{head{payloadFormat}, st.Version - 2, false})
+	must(t, err)
+	for protocol, changes := range map[uint16]bool{protocolChanges: true, protocolChanges - 1: false} {
+		b, err := all[1].Control(ctx, all[2].Hello(2, protocol), methodRing, ask)
+		if err != nil || strings.Contains(string(b), `"changes"`) != changes || strings.Contains(string(b), `"state"`) == changes {
+			t.Fatalf("protocol %d: %s, %v", protocol, b, err)
+		}
+	}
+	// A ring that went another way is fetched whole.
+	other := nextRing(st)
+	other.Partitions[50].Epoch = 99
+	all[0].learn(other)
+	for range 2 {
+		st = nextRing(st)
+		all[1].learn(st)
+	}
+	must(t, all[0].fetch(ctx, "b", false))
+	if all[0].Ring().Sum() != all[1].Ring().Sum() {
+		t.Fatal("the rings differ")
+	}
+}
+
+// soleRaft is a group of one, or of another one.
+type soleRaft struct {
+	fakeRaft
+	st     *hashring.State
+	leader string // who leads instead; empty: nobody
+}
+
+func (r *soleRaft) IsLeader() bool { return r.leader == "" }
+
+func (r *soleRaft) State() *hashring.State { return r.st }
+
+func (r *soleRaft) Propose(_ context.Context, c hashring.Command) (*hashring.State, error) {
+	if r.leader != "" {
+		return nil, &ringraft.NotLeaderError{Leader: hashring.SID{2}, Addr: r.leader}
+	}
+	next, err := r.st.Apply(r.st.Version+1, c)
+	if err == nil {
+		r.st = next
+	}
+	return next, err
+}
+
+func TestProposalIsAnsweredByChanges(t *testing.T) {
+	all, tap, st := changeLives(t)
+	for i, r := range []*soleRaft{{leader: "b"}, {st: st}} {
+		all[i].learn(st)
+		parts := *all[i].parts.Load()
+		parts.raft = r
+		all[i].parts.Store(&parts)
+	}
+	round := func() hashring.Command {
+		r := all[0].Ring()
+		return hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{{Partition: 7, Epoch: r.Partitions[7].PlanEpoch(),
+			Generation: r.Purge(7).Generation + 1, TimeMS: r.Purge(7).TimeMS + 1}}}}
+	}
+	for range 3 {
+		clear(tap.got)
+		clear(tap.said)
+		got, err := all[0].Propose(context.Background(), round())
+		must(t, err)
+		if got.Version != all[1].version() || all[0].Ring().Sum() != all[1].Ring().Sum() {
+			t.Fatalf("ring %d, %d at the leader", got.Version, all[1].version())
+		}
+		if b := tap.got["b"]; len(b) == 0 || !strings.Contains(b[0], `"changes"`) || strings.Contains(b[0], `"state"`) {
+			t.Fatalf("%s", b)
+		}
+		if len(tap.said["c"]) > 0 || len(all[1].pusher.signal) == 0 {
+			t.Fatalf("the leader is to bring it around, not %s", tap.said["c"])
+		}
+	}
+	// A bucket is shown as it was made.
+	got, err := all[0].Propose(context.Background(), hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "new"}})
+	if err != nil || got.Buckets["new"].ID == 0 {
+		t.Fatal(got, err)
+	}
+	// The proposer's ring went another way.
+	other := nextRing(all[0].Ring().State)
+	other.Partitions[50].Epoch = 99
+	leader := all[1].parts.Load().raft.(*soleRaft)
+	leader.st = nextRing(leader.st)
+	all[0].learn(other)
+	if _, err := all[0].Propose(context.Background(), round()); err != nil || all[0].Ring().Sum() != all[1].Ring().Sum() {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,88 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/httpapi"
+)
+
+// surveyed is what three nodes say whose stores were set back to backups of different age:
+// n3 alone knows of no later start of its own.
+func surveyed(t *testing.T) []*surveyResponse {
+	t.Helper()
+	st := &hashring.State{}
+	version := uint64(30)
+	apply := func(c hashring.Command) {
+		t.Helper()
+		version++
+		next, err := st.Apply(version, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		st = next
+	}
+	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.ClusterID{1}, Replicas: 3, Feature: hashring.FeatureRefound}})
+	first := &hashring.FirstRing{Partitions: 4}
+	var out []*surveyResponse
+	for i := byte(1); i <= 3; i++ {
+		name := "n" + string('0'+rune(i))
+		s := hashring.Store{SID: hashring.SID{i}, Node: name, API: name + ":1", Gossip: name + ":2", Peer: name + ":3", Boot: 2, Nonce: uint64(i), State: hashring.StoreUp, FeatureMax: hashring.FeatureRefound}
+		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: s}})
+		first.Stores = append(first.Stores, s.SID)
+		out = append(out, &surveyResponse{SID: s.SID, Node: name, Peer: s.Peer, State: httpapi.RefoundRolledBack, Boot: 2, Nonces: []uint64{uint64(10 * i)}, Own: uint64(i), Known: uint64(i)})
+	}
+	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: first})
+	b, err := hashring.EncodeState(st)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := out[2]
+	last.State, last.Nonces, last.Own, last.Known, last.Ring, last.Voters = httpapi.RefoundServes, []uint64{3}, st.Version, st.Version, b, first.Stores
+	return out
+}
+
+func TestPlanRefound(t *testing.T) {
+	p, err := planRefound(surveyed(t), nil)
+	if err != nil || p.refused != "" || p.founder.Node != "n3" {
+		t.Fatalf("%+v, %v", p, err)
+	}
+	if c := p.how.Copies; len(c) != 2 || c[0].SID != (hashring.SID{2}) || c[0].Nonce != 20 || len(p.how.Away) != 0 {
+		t.Errorf("not the newest first: %+v", p.how)
+	}
+
+	none := "there is nothing to recover"
+	for want, change := range map[string]func(a []*surveyResponse) ([]*surveyResponse, []string){
+		none: func(a []*surveyResponse) ([]*surveyResponse, []string) { a[2].Led = true; return a, nil },
+		"":   func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[2:], nil }, // one is left
+		"n1 accepts connections but does not answer": func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[1:], []string{"n1"} },
+		"2 of the Raft group's 3 voters answer": func(a []*surveyResponse) ([]*surveyResponse, []string) {
+			a[0].Voters, a[0].State, a[0].Nonces = a[2].Voters, httpapi.RefoundServes, []uint64{1}
+			return a, nil
+		},
+		"both run copies": func(a []*surveyResponse) ([]*surveyResponse, []string) { b := *a[1]; return append(a, &b), nil },
+		"has not compared its store": func(a []*surveyResponse) ([]*surveyResponse, []string) {
+			a[1].State = httpapi.RefoundServes
+			return a, nil
+		},
+		"no node with a readable store answers": func(a []*surveyResponse) ([]*surveyResponse, []string) {
+			for i := range a {
+				a[i].State = httpapi.RefoundDamaged
+			}
+			return a, nil
+		},
+	} {
+		p, err := planRefound(change(surveyed(t)))
+		switch {
+		case err != nil:
+			t.Errorf("%s: %v", want, err)
+		case want == none || p == nil:
+			if p != nil || want != none {
+				t.Errorf("%q: %+v", want, p)
+			}
+		case want == "" && p.refused != "" || !strings.Contains(p.refused, want):
+			t.Errorf("%q, not %q", p.refused, want)
+		}
+	}
+}

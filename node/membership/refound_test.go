@@ -1,0 +1,65 @@
+package membership
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/store"
+)
+
+// ledRaft hears a leader; zero: none.
+type ledRaft struct {
+	fakeRaft
+	leader hashring.SID
+}
+
+func (r ledRaft) Leader() (hashring.SID, string) { return r.leader, "" }
+
+// D7: a plan rests on what was there when it was made. If the ring or the Raft group has changed
+// since, its founder refuses, and nothing has happened.
+func TestOnlyAPlanThatStillHoldsFoundsAGroup(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		known  uint64 // as the plan has it; the founder has ring 10
+		leader hashring.SID
+		change func(*hashring.State)
+		ok     bool
+	}{
+		{name: "as planned", known: 10, ok: true},
+		{name: "the ring is newer than the plan's", known: 9},
+		{name: "there is a leader", known: 10, leader: hashring.SID{2}},
+		{name: "another cluster's ring", known: 10, change: func(st *hashring.State) { st.Cluster = hashring.SID{8} }},
+		{name: "a ring of the former group", known: 10, change: func(st *hashring.State) { st.Group = 0 }},
+		{name: "an older ring", known: 10, change: func(st *hashring.State) { st.Version, st.Group = 9, 9 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			peers, _ := lineages(t)
+			l := peers[0]
+			l.raftDir = t.TempDir()
+			l.cfg.Holdings = func(context.Context) (store.Holdings, error) { return store.Holdings{Ring: l.Ring().State}, nil }
+			parts := *l.parts.Load()
+			parts.raft = ledRaft{leader: c.leader}
+			l.parts.Store(&parts)
+			next := *l.Ring().State
+			next.Version, next.Group, next.Feature = 1000, 1000, hashring.FeatureRefound
+			next.Stores = slices.Clone(next.Stores)
+			for i := range next.Stores {
+				next.Stores[i].FeatureMax = next.Feature
+			}
+			if c.change != nil {
+				c.change(&next)
+			}
+			ring, err := hashring.EncodeState(&next)
+			must(t, err)
+			in, err := encodePayload(foundRequest{head{payloadFormat}, c.known, ring})
+			must(t, err)
+			_, err = l.Control(context.Background(), peers[1].Hello(1, protocolChanges), methodFound, in)
+			l.wg.Wait()
+			if (err == nil) != c.ok || (l.version() == 1000) != c.ok {
+				t.Errorf("ring %d: %v", l.version(), err)
+			}
+		})
+	}
+}

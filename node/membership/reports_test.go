@@ -1,0 +1,151 @@
+package membership
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+func reportsOf(held []queuedReport) (out []strong.Word) {
+	for _, h := range held {
+		out = append(out, h.report)
+	}
+	return out
+}
+
+func TestReportsKeepTheLatestOfEachKind(t *testing.T) {
+	a, b := hashring.SID{1}, hashring.SID{2}
+	w := newReportQueue()
+	w.add([]strong.Word{{Partition: 7, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}})
+	w.add([]strong.Word{{Partition: 7, Kind: strong.Silent, Epoch: 4}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}})
+	<-w.signal
+	want := []strong.Word{{Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.Silent, Epoch: 4},
+		{Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}}
+	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
+		t.Fatalf("%+v", got)
+	}
+	if left := w.take(nil); len(left) != 0 {
+		t.Fatalf("taken twice: %+v", left)
+	}
+}
+
+func TestReportsThatWereNotDeliveredYieldToNewerOnesAndAge(t *testing.T) {
+	w := newReportQueue()
+	w.add([]strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Silent, Epoch: 3}, {Partition: 3, Kind: strong.Silent, Epoch: 3}})
+	held := w.take(nil)
+	w.add([]strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 4}})
+	held[2].at = held[2].at.Add(-reportKeep - time.Second)
+	w.putBack(held)
+	want := []strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 4}, {Partition: 2, Kind: strong.Silent, Epoch: 3}}
+	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
+		t.Fatalf("%+v", got)
+	}
+}
+
+func TestReportsAreBoundedAndLeaveOutWhatTheRingHasAnswered(t *testing.T) {
+	w := newReportQueue()
+	for i := range uint32(reportsMax + 10) {
+		w.add([]strong.Word{{Partition: i, Kind: strong.Silent, Epoch: 1}})
+	}
+	w.add([]strong.Word{{Partition: 5, Kind: strong.Silent, Epoch: 2}}) // one that is there already is replaced all the same
+	if held := w.take(nil); len(held) != reportsMax || held[5].report.Epoch != 2 {
+		t.Fatalf("%d words are kept, want %d; %+v", len(held), reportsMax, held[5].report)
+	}
+	r := hashring.NewRing(&hashring.State{Partitions: []hashring.Partition{{Epoch: 9, Strong: &hashring.StrongConfig{Epoch: 8, Activated: true}}}})
+	w.add([]strong.Word{{Kind: strong.Silent, Epoch: 7}})
+	w.add([]strong.Word{{Kind: strong.Activate, Epoch: 8}})
+	if held := w.take(r); len(held) != 0 {
+		t.Fatalf("the ring has answered %+v", reportsOf(held))
+	}
+	w.add([]strong.Word{{Kind: strong.Silent, Epoch: 8}, {Kind: strong.Activate, Epoch: 9}, {Partition: 4, Kind: strong.Silent, Epoch: 1}})
+	if held := w.take(r); len(held) != 3 {
+		t.Fatalf("words that the ring has not answered are left out: %+v", reportsOf(held))
+	}
+}
+
+// recorder is a judge that only listens.
+type recorder struct {
+	mu    sync.Mutex
+	heard []strong.Word
+}
+
+func (r *recorder) Take(_ time.Duration, w strong.Word) {
+	r.mu.Lock()
+	r.heard = append(r.heard, w)
+	r.mu.Unlock()
+}
+
+func (r *recorder) Move(time.Duration, uint32, hashring.SID) {}
+func (r *recorder) Next() time.Duration                      { return 0 }
+
+func (r *recorder) Changes(time.Duration, *hashring.State, func(hashring.SID) bool) []hashring.StrongChange {
+	return nil
+}
+
+func (r *recorder) has(w strong.Word) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Contains(r.heard, w)
+}
+
+// TestReportsReachWhoeverLeads: from the leader itself, from a follower, from nodes that
+// have no vote, and the next leader when the one that they were on their way to has gone.
+func TestReportsReachWhoeverLeads(t *testing.T) {
+	nodes := lifeCluster(t, 5, 5)
+	var ctrl recorder
+	for _, n := range nodes {
+		n.change = func(c *Config) { c.newController = func() controller { return &ctrl } }
+	}
+	startAll(nodes)
+	awaitRing(t, nodes, 5, 5)
+	awaitVoters(t, nodes, 3)
+	for i, n := range nodes {
+		w := strong.Word{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 1, Last: strong.Position{Epoch: 1, Index: 7}, Full: true}
+		lifeEventually(t, "the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Word{w}); return ctrl.has(w) })
+	}
+	left := slices.DeleteFunc(slices.Clone(nodes), func(n *lifeNode) bool {
+		leads := n.life.session.Load() != nil
+		if leads {
+			n.stop()
+		}
+		return leads
+	})
+	if len(left) != 4 {
+		t.Fatalf("%d nodes do not lead, want 4", len(left))
+	}
+	for i, n := range left {
+		w := strong.Word{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 2}
+		lifeEventually(t, "after the leader's end, the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Word{w}); return ctrl.has(w) })
+	}
+}
+
+func TestAStoreSpeaksForItselfAlone(t *testing.T) {
+	l := fakeLives(2)
+	a, b := l[0], l[1]
+	cluster := hashring.SID{0xc}
+	must(t, a.cfg.Store.SetCluster(cluster))
+	must(t, b.cfg.Store.SetCluster(cluster))
+	var ctrl recorder
+	b.session.Store(newFailoverSession(&ctrl))
+	own, others := strong.Word{From: a.self, Kind: strong.Silent, Epoch: 1}, strong.Word{From: b.self, Kind: strong.Silent, Epoch: 1}
+	for _, c := range []struct {
+		reports []strong.Word
+		ok      bool
+	}{{[]strong.Word{own}, true}, {[]strong.Word{own, others}, false}, {make([]strong.Word, reportsPerCall+1), false}} {
+		ctrl.heard = nil
+		var out reportsResponse
+		err := a.ask(t.Context(), b.cfg.Name, methodReports, reportsRequest{head{payloadFormat}, c.reports}, &out)
+		if (err == nil) != c.ok || out.Taken != c.ok || (len(ctrl.heard) > 0) != c.ok {
+			t.Errorf("%d words: %v, taken=%v, heard %d", len(c.reports), err, out.Taken, len(ctrl.heard))
+		}
+	}
+	b.session.Load().end()
+	var out reportsResponse
+	if err := a.ask(t.Context(), b.cfg.Name, methodReports, reportsRequest{head{payloadFormat}, []strong.Word{own}}, &out); err != nil || out.Taken {
+		t.Fatalf("taken by a node that leads no more: %v", err)
+	}
+}
