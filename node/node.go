@@ -199,7 +199,7 @@ func (n *Node) runShards() {
 func (n *Node) wantRing(version uint64, from hashring.SID) { n.membership.Want(version, from) }
 
 // sendReports passes a shard's reports on to the Raft leader.
-func (n *Node) sendReports(reports []strong.Word) { n.membership.Report(reports) }
+func (n *Node) sendReports(reports []strong.Report) { n.membership.Report(reports) }
 
 // propose commits a ring command for the shards.
 func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {

@@ -43,8 +43,8 @@ type shard struct {
 	clock        func() core.Now
 	want         func(version uint64, from hashring.SID)
 	propose      func(core.Proposal)
-	report       func([]strong.Word) // to the Raft leader; does not retain the slice
-	reportDamage func(error)         // tells the store about damage found in a step
+	report       func([]strong.Report) // to the Raft leader; does not retain the slice
+	reportDamage func(error)           // tells the store about damage found in a step
 	stats        atomic.Pointer[core.Stats]
 	asks         chan func(*core.Core) // operator queries, run between steps
 
@@ -69,7 +69,7 @@ type backing interface {
 }
 
 func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,
-	want func(uint64, hashring.SID), propose func(core.Proposal), report func([]strong.Word)) *shard {
+	want func(uint64, hashring.SID), propose func(core.Proposal), report func([]strong.Report)) *shard {
 	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
 	sh.core = core.New(cfg, &sh.prefetch.engine)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/failover"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -14,7 +15,7 @@ import (
 type leadership struct {
 	n      *node
 	inc    uint32
-	judge  *strong.Judge
+	judge  *failover.Controller
 	began  time.Duration
 	frozen *hashring.State // its state when it was deposed; nil: still the leader
 	turn   bool            // an evaluation is scheduled
@@ -56,7 +57,7 @@ func (a *authority) elect() {
 	}
 	for _, i := range w.ctlRand.Perm(len(w.nodes)) {
 		if n := w.nodes[i]; n.running() && n.confirmed && a.reachable(n) {
-			a.leaders.now = &leadership{n: n, inc: n.inc, judge: strong.NewJudge(strong.JudgeOptions{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
+			a.leaders.now = &leadership{n: n, inc: n.inc, judge: failover.New(failover.Options{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
 			w.note("%s becomes the Raft leader", n.name)
 			return
 		}
@@ -82,7 +83,7 @@ func (a *authority) depose() {
 }
 
 // sendReports delivers a shard's reports to the node that n believes is the leader.
-func (n *node) sendReports(words []strong.Word) {
+func (n *node) sendReports(words []strong.Report) {
 	w, a := n.w, &n.w.auth
 	if len(words) == 0 {
 		return

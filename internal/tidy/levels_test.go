@@ -47,6 +47,7 @@ var table = []unit{
 	{dir: "quorum", level: 2, class: pure},
 	{dir: "quorum/strong", level: 2, class: pure},
 	{dir: "antientropy", level: 2, class: pure},
+	{dir: "quorum/failover", level: 3, class: pure},
 	{dir: "node/core", level: 3, class: pure},
 	{dir: "node/wire", level: 4, class: pure},
 	{dir: "node/api", level: 4, class: pure},

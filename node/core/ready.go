@@ -75,7 +75,7 @@ type Ready struct {
 	Proposals []Proposal
 	// Words about strong partitions are for whoever leads the Raft group. None is
 	// answered: they are said again until the ring state changes.
-	Words []strong.Word
+	Words []strong.Report
 	// Damage reports, once per partition, that the local copy of a strong partition is damaged (D4). The
 	// copy no longer counts, and the driver replaces the whole store when that is safe.
 	Damage error

@@ -274,7 +274,7 @@ func (c *Core) strongDone(sp *strongPart, out *strong.Out) {
 func (c *Core) strongWords(sp *strongPart, proposals []strong.Proposal) {
 	for i := range proposals {
 		p := &proposals[i]
-		c.ready.Words = append(c.ready.Words, strong.Word{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
+		c.ready.Words = append(c.ready.Words, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
 	}
 }
 

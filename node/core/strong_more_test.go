@@ -47,7 +47,7 @@ func TestStrongLearner(t *testing.T) {
 	d := sidOf("d")
 	w.change(0, func(_ *hashring.Partition, conf *hashring.StrongConfig) { conf.Learners = []hashring.SID{d} })
 	w.until("it has kept up", func() bool {
-		return slices.ContainsFunc(w.said, func(word strong.Word) bool { return word.Kind == strong.LearnerReady && word.Prefer == d })
+		return slices.ContainsFunc(w.said, func(word strong.Report) bool { return word.Kind == strong.LearnerReady && word.Prefer == d })
 	})
 	was := w.ring.Partitions[0].Strong.Sets[0]
 	now := []hashring.SID{sidOf("a"), sidOf("b"), d}

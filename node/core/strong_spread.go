@@ -6,7 +6,7 @@ import (
 )
 
 // strongSpread is what a shard remembers to tell the judge which partitions led here could
-// be led elsewhere (quorum/strong/judge_spread.go).
+// be led elsewhere (quorum/failover/spread.go).
 type strongSpread struct {
 	version uint64               // the ring version that led was computed from
 	led     map[hashring.SID]int // number of strong partitions per primary

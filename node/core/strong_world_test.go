@@ -13,9 +13,9 @@ import (
 // for the Raft group: it goes by the words of the stores, as a Judge would.
 type strongWorld struct {
 	*world
-	silent map[uint32]map[hashring.SID]strong.Word // by partition, of its present epoch
-	frozen bool                                    // it decides nothing
-	said   []strong.Word
+	silent map[uint32]map[hashring.SID]strong.Report // by partition, of its present epoch
+	frozen bool                                      // it decides nothing
+	said   []strong.Report
 }
 
 func newStrongWorld(t testing.TB, names string, partitions int) *strongWorld {
@@ -24,7 +24,7 @@ func newStrongWorld(t testing.TB, names string, partitions int) *strongWorld {
 
 // newStrongWorldAt is one of a feature level, whose stores lend their promises (S11).
 func newStrongWorldAt(t testing.TB, names string, partitions int, level uint16, lease time.Duration) *strongWorld {
-	w := &strongWorld{world: emptyWorld(t, names, 1), silent: map[uint32]map[hashring.SID]strong.Word{}}
+	w := &strongWorld{world: emptyWorld(t, names, 1), silent: map[uint32]map[hashring.SID]strong.Report{}}
 	w.strong.Lease = lease
 	s := ringState(names, partitions, 3)
 	s.Feature = level
@@ -76,7 +76,7 @@ func (w *strongWorld) move(p uint32, to hashring.SID) {
 	})
 }
 
-func (w *strongWorld) take(n *wnode, word strong.Word) {
+func (w *strongWorld) take(n *wnode, word strong.Report) {
 	w.said = append(w.said, word)
 	part := &w.ring.Partitions[word.Partition]
 	if w.frozen || word.Epoch != part.Strong.Epoch || word.From != n.sid {
@@ -94,7 +94,7 @@ func (w *strongWorld) take(n *wnode, word strong.Word) {
 		w.move(word.Partition, to)
 	case strong.Silent:
 		if w.silent[word.Partition] == nil {
-			w.silent[word.Partition] = map[hashring.SID]strong.Word{}
+			w.silent[word.Partition] = map[hashring.SID]strong.Report{}
 		}
 		heard := w.silent[word.Partition]
 		heard[n.sid] = word

@@ -42,7 +42,7 @@ type world struct {
 	// propose takes what a node wants committed to the ring.
 	propose func(n *wnode, p Proposal)
 	// words takes what a node says of strong partitions.
-	words        func(n *wnode, word strong.Word)
+	words        func(n *wnode, word strong.Report)
 	strong       strong.Options
 	deafTo       map[*wnode]bool // these hear nothing of the ring
 	purgeEvery   time.Duration

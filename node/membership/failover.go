@@ -14,7 +14,7 @@ import (
 // controller is the failover controller: it turns the stores' reports on strong partitions into ring
 // changes.
 type controller interface {
-	Take(now time.Duration, w strong.Word)
+	Take(now time.Duration, w strong.Report)
 	Move(now time.Duration, p uint32, to hashring.SID)
 	// Changes returns the contents of one command. Next returns when to call it again if no report
 	// arrives, or 0 if there is no need.
@@ -68,7 +68,7 @@ func (s *failoverSession) tell(f func(now time.Duration, j controller)) bool {
 	return true
 }
 
-func (s *failoverSession) accept(reports []strong.Word) bool {
+func (s *failoverSession) accept(reports []strong.Report) bool {
 	return s.tell(func(now time.Duration, j controller) {
 		for i := range reports {
 			j.Take(now, reports[i])

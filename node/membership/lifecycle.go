@@ -14,7 +14,7 @@ import (
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
-	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/failover"
 )
 
 // Lifecycle takes one start of a store to registered membership in a cluster, and then keeps its ring
@@ -216,7 +216,7 @@ func New(cfg Config) *Lifecycle {
 		cfg.ClusterMS = func() int64 { return time.Now().UnixMilli() }
 	}
 	if cfg.newController == nil {
-		cfg.newController = func() controller { return strong.NewJudge(strong.JudgeOptions{}) }
+		cfg.newController = func() controller { return failover.New(failover.Options{}) }
 	}
 	id := cfg.Store.Identity()
 	l := &Lifecycle{cfg: cfg, log: cfg.Log, self: id.SID, boot: id.Boot, nonce: id.Nonce(), drew: id.Drew(), runID: randomSID(), began: time.Now(),

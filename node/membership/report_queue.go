@@ -28,7 +28,7 @@ type reportKey struct {
 	learner   hashring.SID // only for strong.LearnerReady
 }
 
-func keyOf(w *strong.Word) reportKey {
+func keyOf(w *strong.Report) reportKey {
 	k := reportKey{partition: w.Partition, kind: w.Kind}
 	if w.Kind == strong.LearnerReady {
 		k.learner = w.Prefer
@@ -37,7 +37,7 @@ func keyOf(w *strong.Word) reportKey {
 }
 
 type queuedReport struct {
-	report strong.Word
+	report strong.Report
 	at     time.Time
 }
 
@@ -53,7 +53,7 @@ func newReportQueue() *reportQueue {
 }
 
 // add queues reports. It does not retain the slice.
-func (w *reportQueue) add(reports []strong.Word) {
+func (w *reportQueue) add(reports []strong.Report) {
 	now := time.Now()
 	w.mu.Lock()
 	for i := range reports {
@@ -107,7 +107,7 @@ func (w *reportQueue) putBack(undelivered []queuedReport) {
 }
 
 // outdated reports whether the ring has made w obsolete.
-func outdated(r *hashring.Ring, w *strong.Word) bool {
+func outdated(r *hashring.Ring, w *strong.Report) bool {
 	if r == nil || int(w.Partition) >= len(r.Partitions) {
 		return false
 	}

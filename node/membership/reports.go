@@ -22,7 +22,7 @@ const methodReports = "words"
 // reportsRequest carries reports from the caller's own store.
 type reportsRequest struct {
 	head
-	Reports []strong.Word `json:"words"`
+	Reports []strong.Report `json:"words"`
 }
 
 // reportsResponse says that the leader accepted the call, or names the likely leader.
@@ -36,7 +36,7 @@ type reportsResponse struct {
 var errNoLeader = errors.New("no leader of the Raft group is known")
 
 // Report queues a shard's reports for the failover controller. It does not block or retain the slice.
-func (l *Lifecycle) Report(reports []strong.Word) { l.reports.add(reports) }
+func (l *Lifecycle) Report(reports []strong.Report) { l.reports.add(reports) }
 
 // reportLoop delivers the shards' reports to the Raft leader. New reports queue up during a delivery.
 func (l *Lifecycle) reportLoop(ctx context.Context) {
@@ -67,7 +67,7 @@ func (l *Lifecycle) reportLoop(ctx context.Context) {
 // told about elections and may know only a former leader, so it tries the other nodes in turn and follows
 // their redirects.
 func (l *Lifecycle) deliver(ctx context.Context, held []queuedReport) error {
-	reports := make([]strong.Word, len(held))
+	reports := make([]strong.Report, len(held))
 	for i := range held {
 		reports[i] = held[i].report
 	}
@@ -92,7 +92,7 @@ func (l *Lifecycle) deliver(ctx context.Context, held []queuedReport) error {
 }
 
 // reportAt sends reports to addr and follows one redirect.
-func (l *Lifecycle) reportAt(ctx context.Context, addr string, reports []strong.Word) error {
+func (l *Lifecycle) reportAt(ctx context.Context, addr string, reports []strong.Report) error {
 	for range 2 {
 		var out reportsResponse
 		if err := l.ask(ctx, addr, methodReports, reportsRequest{head{payloadFormat}, reports}, &out); err != nil {
@@ -110,7 +110,7 @@ func (l *Lifecycle) reportAt(ctx context.Context, addr string, reports []strong.
 }
 
 // acceptReports passes reports to the local controller. It returns false if this node is not the leader.
-func (l *Lifecycle) acceptReports(reports []strong.Word) bool {
+func (l *Lifecycle) acceptReports(reports []strong.Report) bool {
 	b := l.session.Load()
 	return b != nil && b.accept(reports)
 }

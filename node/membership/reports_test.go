@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-func reportsOf(held []queuedReport) (out []strong.Word) {
+func reportsOf(held []queuedReport) (out []strong.Report) {
 	for _, h := range held {
 		out = append(out, h.report)
 	}
@@ -20,10 +20,10 @@ func reportsOf(held []queuedReport) (out []strong.Word) {
 func TestReportsKeepTheLatestOfEachKind(t *testing.T) {
 	a, b := hashring.SID{1}, hashring.SID{2}
 	w := newReportQueue()
-	w.add([]strong.Word{{Partition: 7, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}})
-	w.add([]strong.Word{{Partition: 7, Kind: strong.Silent, Epoch: 4}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}})
+	w.add([]strong.Report{{Partition: 7, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}})
+	w.add([]strong.Report{{Partition: 7, Kind: strong.Silent, Epoch: 4}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}})
 	<-w.signal
-	want := []strong.Word{{Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.Silent, Epoch: 4},
+	want := []strong.Report{{Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.Silent, Epoch: 4},
 		{Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}}
 	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
 		t.Fatalf("%+v", got)
@@ -35,12 +35,12 @@ func TestReportsKeepTheLatestOfEachKind(t *testing.T) {
 
 func TestReportsThatWereNotDeliveredYieldToNewerOnesAndAge(t *testing.T) {
 	w := newReportQueue()
-	w.add([]strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Silent, Epoch: 3}, {Partition: 3, Kind: strong.Silent, Epoch: 3}})
+	w.add([]strong.Report{{Partition: 1, Kind: strong.Silent, Epoch: 3}, {Partition: 2, Kind: strong.Silent, Epoch: 3}, {Partition: 3, Kind: strong.Silent, Epoch: 3}})
 	held := w.take(nil)
-	w.add([]strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 4}})
+	w.add([]strong.Report{{Partition: 1, Kind: strong.Silent, Epoch: 4}})
 	held[2].at = held[2].at.Add(-reportKeep - time.Second)
 	w.putBack(held)
-	want := []strong.Word{{Partition: 1, Kind: strong.Silent, Epoch: 4}, {Partition: 2, Kind: strong.Silent, Epoch: 3}}
+	want := []strong.Report{{Partition: 1, Kind: strong.Silent, Epoch: 4}, {Partition: 2, Kind: strong.Silent, Epoch: 3}}
 	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
 		t.Fatalf("%+v", got)
 	}
@@ -49,19 +49,19 @@ func TestReportsThatWereNotDeliveredYieldToNewerOnesAndAge(t *testing.T) {
 func TestReportsAreBoundedAndLeaveOutWhatTheRingHasAnswered(t *testing.T) {
 	w := newReportQueue()
 	for i := range uint32(reportsMax + 10) {
-		w.add([]strong.Word{{Partition: i, Kind: strong.Silent, Epoch: 1}})
+		w.add([]strong.Report{{Partition: i, Kind: strong.Silent, Epoch: 1}})
 	}
-	w.add([]strong.Word{{Partition: 5, Kind: strong.Silent, Epoch: 2}}) // one that is there already is replaced all the same
+	w.add([]strong.Report{{Partition: 5, Kind: strong.Silent, Epoch: 2}}) // one that is there already is replaced all the same
 	if held := w.take(nil); len(held) != reportsMax || held[5].report.Epoch != 2 {
 		t.Fatalf("%d words are kept, want %d; %+v", len(held), reportsMax, held[5].report)
 	}
 	r := hashring.NewRing(&hashring.State{Partitions: []hashring.Partition{{Epoch: 9, Strong: &hashring.StrongConfig{Epoch: 8, Activated: true}}}})
-	w.add([]strong.Word{{Kind: strong.Silent, Epoch: 7}})
-	w.add([]strong.Word{{Kind: strong.Activate, Epoch: 8}})
+	w.add([]strong.Report{{Kind: strong.Silent, Epoch: 7}})
+	w.add([]strong.Report{{Kind: strong.Activate, Epoch: 8}})
 	if held := w.take(r); len(held) != 0 {
 		t.Fatalf("the ring has answered %+v", reportsOf(held))
 	}
-	w.add([]strong.Word{{Kind: strong.Silent, Epoch: 8}, {Kind: strong.Activate, Epoch: 9}, {Partition: 4, Kind: strong.Silent, Epoch: 1}})
+	w.add([]strong.Report{{Kind: strong.Silent, Epoch: 8}, {Kind: strong.Activate, Epoch: 9}, {Partition: 4, Kind: strong.Silent, Epoch: 1}})
 	if held := w.take(r); len(held) != 3 {
 		t.Fatalf("words that the ring has not answered are left out: %+v", reportsOf(held))
 	}
@@ -70,10 +70,10 @@ func TestReportsAreBoundedAndLeaveOutWhatTheRingHasAnswered(t *testing.T) {
 // recorder is a judge that only listens.
 type recorder struct {
 	mu    sync.Mutex
-	heard []strong.Word
+	heard []strong.Report
 }
 
-func (r *recorder) Take(_ time.Duration, w strong.Word) {
+func (r *recorder) Take(_ time.Duration, w strong.Report) {
 	r.mu.Lock()
 	r.heard = append(r.heard, w)
 	r.mu.Unlock()
@@ -86,7 +86,7 @@ func (r *recorder) Changes(time.Duration, *hashring.State, func(hashring.SID) bo
 	return nil
 }
 
-func (r *recorder) has(w strong.Word) bool {
+func (r *recorder) has(w strong.Report) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Contains(r.heard, w)
@@ -104,8 +104,8 @@ func TestReportsReachWhoeverLeads(t *testing.T) {
 	awaitRing(t, nodes, 5, 5)
 	awaitVoters(t, nodes, 3)
 	for i, n := range nodes {
-		w := strong.Word{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 1, Last: strong.Position{Epoch: 1, Index: 7}, Full: true}
-		lifeEventually(t, "the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Word{w}); return ctrl.has(w) })
+		w := strong.Report{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 1, Last: strong.Position{Epoch: 1, Index: 7}, Full: true}
+		lifeEventually(t, "the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Report{w}); return ctrl.has(w) })
 	}
 	left := slices.DeleteFunc(slices.Clone(nodes), func(n *lifeNode) bool {
 		leads := n.life.session.Load() != nil
@@ -118,8 +118,8 @@ func TestReportsReachWhoeverLeads(t *testing.T) {
 		t.Fatalf("%d nodes do not lead, want 4", len(left))
 	}
 	for i, n := range left {
-		w := strong.Word{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 2}
-		lifeEventually(t, "after the leader's end, the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Word{w}); return ctrl.has(w) })
+		w := strong.Report{Partition: uint32(i), From: n.sid, Kind: strong.Silent, Epoch: 2}
+		lifeEventually(t, "after the leader's end, the word of "+n.name+" is heard", func() bool { n.life.reports.add([]strong.Report{w}); return ctrl.has(w) })
 	}
 }
 
@@ -131,11 +131,11 @@ func TestAStoreSpeaksForItselfAlone(t *testing.T) {
 	must(t, b.cfg.Store.SetCluster(cluster))
 	var ctrl recorder
 	b.session.Store(newFailoverSession(&ctrl))
-	own, others := strong.Word{From: a.self, Kind: strong.Silent, Epoch: 1}, strong.Word{From: b.self, Kind: strong.Silent, Epoch: 1}
+	own, others := strong.Report{From: a.self, Kind: strong.Silent, Epoch: 1}, strong.Report{From: b.self, Kind: strong.Silent, Epoch: 1}
 	for _, c := range []struct {
-		reports []strong.Word
+		reports []strong.Report
 		ok      bool
-	}{{[]strong.Word{own}, true}, {[]strong.Word{own, others}, false}, {make([]strong.Word, reportsPerCall+1), false}} {
+	}{{[]strong.Report{own}, true}, {[]strong.Report{own, others}, false}, {make([]strong.Report, reportsPerCall+1), false}} {
 		ctrl.heard = nil
 		var out reportsResponse
 		err := a.ask(t.Context(), b.cfg.Name, methodReports, reportsRequest{head{payloadFormat}, c.reports}, &out)
@@ -145,7 +145,7 @@ func TestAStoreSpeaksForItselfAlone(t *testing.T) {
 	}
 	b.session.Load().end()
 	var out reportsResponse
-	if err := a.ask(t.Context(), b.cfg.Name, methodReports, reportsRequest{head{payloadFormat}, []strong.Word{own}}, &out); err != nil || out.Taken {
+	if err := a.ask(t.Context(), b.cfg.Name, methodReports, reportsRequest{head{payloadFormat}, []strong.Report{own}}, &out); err != nil || out.Taken {
 		t.Fatalf("taken by a node that leads no more: %v", err)
 	}
 }

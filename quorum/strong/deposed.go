@@ -35,7 +35,7 @@ func (r *Replica) depose() {
 }
 
 // settleOrphans answers the orphans whose fate is known or whose deadline has passed.
-func (r *Replica) lastWords() {
+func (r *Replica) settleOrphans() {
 	r.orphans = slices.DeleteFunc(r.orphans, func(p orphan) bool {
 		at := r.log.epochAt(p.index)
 		certain := r.hard.Applied >= p.index || plant.Is(plant.StrongCutIsNo) && at > p.epoch
@@ -57,7 +57,7 @@ func (r *Replica) lastWords() {
 }
 
 // abandonOrphans answers all orphans with "unknown", because this store will never learn their fate.
-func (r *Replica) forsake() {
+func (r *Replica) abandonOrphans() {
 	for _, p := range r.orphans {
 		r.giveUp(p.reply, PrimaryChanged, true)
 	}

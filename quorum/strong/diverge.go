@@ -25,19 +25,19 @@ import (
 type trust struct {
 	// Both are handled at the end of the step. broken: a value is unreadable or was found wrong, so the
 	// store diverges. sumChanged: a primary must resign, since its followers compared with the old sum.
-	broken, astray bool
-	err            error // from the failed read
+	broken, sumChanged bool
+	err                error // from the failed read
 
-	at, sum   uint64 // the primary's sum, to compare once index at is applied
-	epoch     uint64 // of the last comparison
-	off       uint64 // this store's sum minus the primary's
-	checked   uint64 // index of the last comparison
-	strayed   uint64 // see correction.go
-	pulled    uint64 // epoch of the last rebuild
-	pulledAt  time.Duration
-	askedAt   time.Duration // when the last pull began
-	conflicts uint64
-	rebuilds  uint64
+	at, sum    uint64 // the primary's sum, to compare once index at is applied
+	epoch      uint64 // of the last comparison
+	off        uint64 // this store's sum minus the primary's
+	checked    uint64 // index of the last comparison
+	correction uint64 // see correction.go
+	pulled     uint64 // epoch of the last rebuild
+	pulledAt   time.Duration
+	askedAt    time.Duration // when the last pull began
+	conflicts  uint64
+	rebuilds   uint64
 }
 
 // differing reports whether the local values are known to differ from the primary's.
@@ -86,17 +86,17 @@ func (r *Replica) compareSum() {
 }
 
 // correctSum handles a finished scrub, which found that the values differ from their sum by off.
-func (r *Replica) scrubEnds(off uint64) {
+func (r *Replica) correctSum(off uint64) {
 	t := &r.trust
-	blamed := r.blamed()
+	majority := r.majorityOffset()
 	switch {
-	case blamed != 0 && off != blamed:
+	case majority != 0 && off != majority:
 		t.broken = true
 	case off == 0:
 		return
 	}
-	t.astray = true
-	t.stray(off)
+	t.sumChanged = true
+	t.noteCorrection(off)
 	t.conflicts++
 	if t.epoch != r.cfg.Epoch {
 		t.off, t.epoch = 0, r.cfg.Epoch
@@ -109,7 +109,7 @@ func (r *Replica) scrubEnds(off uint64) {
 }
 
 // reportOffset adds the result of the last comparison to an ack.
-func (r *Replica) tellOff(ack *Message) {
+func (r *Replica) reportOffset(ack *Message) {
 	ack.Differs = r.differing()
 	if t := &r.trust; !r.hard.Diverged && t.epoch == ack.Epoch {
 		ack.SumAt, ack.Sum = t.checked, t.off
@@ -128,13 +128,13 @@ func (r *Replica) diverge() {
 		r.scrub = scrub{rounds: r.scrub.rounds}
 		r.forfeit = r.cfg.Primary == r.self
 	}
-	if (r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads) || t.astray && len(r.members) > 1) && r.lead != nil {
+	if (r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads) || t.sumChanged && len(r.members) > 1) && r.lead != nil {
 		r.resign()
 	}
 	if len(r.members) <= 1 && t.err != nil {
 		r.out.Err = t.err
 	}
-	t.broken, t.astray, t.err = false, false, nil
+	t.broken, t.sumChanged, t.err = false, false, nil
 	if !r.hard.Diverged || r.install != nil || r.suspect || r.cfg.Primary == r.self || !r.cfg.Holds(r.self) || r.hard.Promised != r.cfg.Epoch {
 		return
 	}
@@ -146,7 +146,7 @@ func (r *Replica) diverge() {
 
 // keepOnlyCopy clears Diverged on a partition's last store, as after a forced recovery (T5). With no
 // source to pull from, the store keeps its values and recomputes their sum.
-func (r *Replica) settleFor() {
+func (r *Replica) keepOnlyCopy() {
 	if r.hard.Diverged && len(r.members) == 1 && r.cfg.Primary == r.self {
 		r.dropInstall()
 		r.hard.Diverged, r.hardDirty = false, true
@@ -155,14 +155,14 @@ func (r *Replica) settleFor() {
 }
 
 // valuesRebuilt records that a snapshot has made the values equal to the primary's.
-func (r *Replica) pulledAnew(in *install) {
+func (r *Replica) valuesRebuilt(in *install) {
 	t := &r.trust
 	if r.hard.Diverged {
 		t.pulled, t.pulledAt = in.epoch, r.now.Mono
 		t.rebuilds++
 	}
 	r.hard.Diverged = false
-	t.at, t.off, t.checked, t.strayed = 0, 0, 0, 0
+	t.at, t.off, t.checked, t.correction = 0, 0, 0, 0
 }
 
 // resign steps down and asks for a new epoch, which may name this store again.
@@ -173,17 +173,17 @@ func (r *Replica) resign() {
 }
 
 // compareFollower records a follower's offset. If the follower differs, the primary scrubs its own values.
-func (r *Replica) weigh(p *peer, m *Message) {
+func (r *Replica) compareFollower(p *peer, m *Message) {
 	p.differs, p.compared, p.off = m.Differs, m.SumAt > 0, m.Sum
-	if l := r.lead; p.differs && !r.scrub.hurry && (l.doubtAt == 0 || r.now.Mono >= l.doubtAt+2*r.opts.Doubt || r.blamed() != 0) {
+	if l := r.lead; p.differs && !r.scrub.hurry && (l.doubtAt == 0 || r.now.Mono >= l.doubtAt+2*r.opts.Doubt || r.majorityOffset() != 0) {
 		l.doubtAt, l.doubtScrub = r.now.Mono, r.scrub.rounds
 		r.hurryScrub()
 	}
-	r.weighStray(p)
+	r.checkCorrection(p)
 }
 
 // majorityOffset returns the nonzero offset shared by a majority of some set, or 0.
-func (r *Replica) blamed() uint64 {
+func (r *Replica) majorityOffset() uint64 {
 	if l := r.lead; l != nil {
 		for _, p := range l.peers {
 			if p.compared && p.off != 0 && r.cfg.majorityOfOne(r.offBy(p.off)) {
@@ -207,10 +207,10 @@ func (r *Replica) offBy(off uint64) func(hashring.SID) bool {
 
 // followerIsWrong reports whether p differs while a majority agrees with this primary. With only two
 // members, the primary wins once it has scrubbed its own values.
-func (r *Replica) condemns(p *peer) bool {
+func (r *Replica) followerIsWrong(p *peer) bool {
 	if !p.differs || !p.compared {
 		return false
 	}
 	l := r.lead
-	return r.cfg.majority(r.offBy(0)) || len(r.members) == 2 && r.trust.strayed == 0 && r.scrub.rounds > l.doubtScrub && r.now.Mono >= l.doubtAt+r.opts.Doubt
+	return r.cfg.majority(r.offBy(0)) || len(r.members) == 2 && r.trust.correction == 0 && r.scrub.rounds > l.doubtScrub && r.now.Mono >= l.doubtAt+r.opts.Doubt
 }

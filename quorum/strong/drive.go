@@ -27,7 +27,7 @@ func (r *Replica) HandOver(prefer hashring.SID) {
 	if r.lead != nil {
 		r.handing, r.handTo = true, prefer
 		r.release()
-		r.saidAt = r.now.Mono - r.opts.Silence
+		r.reportedAt = r.now.Mono - r.opts.Silence
 	}
 }
 
@@ -41,7 +41,7 @@ func (r *Replica) Distrust() {
 		r.propose(AskOut, hashring.SID{})
 		r.stepDown()
 	}
-	r.forsake()
+	r.abandonOrphans()
 	r.forfeit = r.cfg.Primary == r.self
 }
 

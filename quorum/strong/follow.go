@@ -42,7 +42,7 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	}
 	r.takeSum(m)
 	ack := &Message{Kind: MsgAppendAck, Epoch: m.Epoch, Full: !r.suspect, Round: m.Round}
-	r.tellOff(ack)
+	r.reportOffset(ack)
 	r.lend(m, ack)
 	if at := r.log.epochAt(m.Prev.Index); m.Prev.Index > r.log.base.Index && at != m.Prev.Epoch && !(plant.Is(plant.StrongNoPrevCheck) && at != 0) {
 		ack.Prev, ack.Reject, ack.Match = m.Prev, true, r.hint(m.Prev.Index)
@@ -98,8 +98,8 @@ func (r *Replica) accept(prev Position, entries []*Entry) {
 func (r *Replica) cutTail(i uint64) {
 	assert.That(i > r.hard.Commit, "S8", "cut at %d, commit %d", i, r.hard.Commit)
 	r.log.cutTail(i, r.hard.Applied)
-	for n := range r.marks {
-		r.marks[n].last = min(r.marks[n].last, i-1)
+	for n := range r.unsynced {
+		r.unsynced[n].last = min(r.unsynced[n].last, i-1)
 	}
 	r.durable = min(r.durable, i-1)
 	r.logSeq = r.seq
@@ -146,7 +146,7 @@ func (r *Replica) onPeek(from hashring.SID, m *Message) {
 
 // current returns the newest value of a key, applied or not, and its index.
 func (r *Replica) current(b hashring.BucketID, key []byte) (v *Value, index uint64, err error) {
-	r.log.find(r.hard.Applied)
+	r.log.buildIndex(r.hard.Applied)
 	if n, ok := r.log.of(b, key); ok && !plant.Is(plant.StrongNoOverlay) {
 		return r.log.cached(n.index).Value, n.index, nil
 	}

@@ -40,11 +40,11 @@ type lead struct {
 	// The last scrub caused by a differing follower: when it began, and how many scrubs preceded it.
 	doubtAt    time.Duration
 	doubtScrub uint64
-	strayAt    time.Duration // when a follower's offset first contradicted trust.correction
+	disputedAt time.Duration // when a follower's offset first contradicted trust.correction
 	peers      []*peer
 	// For the isolation check: when leading began, when the check last ran, and which stores were heard.
-	began, listenAt time.Duration
-	heard           []hearing
+	began, checkedAt time.Duration
+	heard            []contact
 
 	pend  []pending // sequenced operations, by index
 	waits []waiter  // requests that need a confirmation round
@@ -80,13 +80,13 @@ func (r *Replica) Configure(cfg Config) {
 		r.depose()
 	}
 	if cfg.Incarnation != r.cfg.Incarnation { // T5: committed entries may be lost
-		r.forsake()
+		r.abandonOrphans()
 	}
 	r.cfg, r.members = cfg, cfg.Members()
 	r.heardAt, r.forfeit, r.handing = r.now.Mono, false, false
 	r.trust.at = 0
 	r.leave()
-	r.settleFor()
+	r.keepOnlyCopy()
 	switch {
 	case cfg.Primary != r.self || r.hard.Promised > cfg.Epoch:
 	case r.suspect, r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads), r.hard.Promised == cfg.Epoch && !plant.Is(plant.StrongRestartLeads):
@@ -104,7 +104,7 @@ func (r *Replica) leave() {
 	if r.cfg.Holds(r.self) {
 		return
 	}
-	r.forsake()
+	r.abandonOrphans()
 	if r.hard.Promised < r.cfg.Epoch {
 		// Its lease counts in no set of this epoch. The members make sure that the epoch cannot begin
 		// while a lease is held (S11).
@@ -120,8 +120,8 @@ func (r *Replica) leave() {
 	r.hard = Hard{Promised: r.hard.Promised, Generation: r.newID(), Lease: r.hard.Lease}
 	r.hardDirty, r.logSeq = true, r.seq
 	r.log, r.durable = newLog(Position{}), 0
-	for i := range r.marks {
-		r.marks[i].last = 0
+	for i := range r.unsynced {
+		r.unsynced[i].last = 0
 	}
 }
 
@@ -130,7 +130,7 @@ func (r *Replica) leave() {
 // start over.
 func (r *Replica) beginEpoch() {
 	r.promiseOwn()
-	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.opts.Retry, began: r.now.Mono, listenAt: r.now.Mono}
+	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.opts.Retry, began: r.now.Mono, checkedAt: r.now.Mono}
 }
 
 // promiseOwn promises the epoch that this store is to lead. It returns false if it must wait for a lease.
@@ -187,11 +187,11 @@ func (r *Replica) progress() {
 	if own := r.promiseOwn(); own && max(r.promiseSeq, r.logSeq) <= r.synced || plant.Is(plant.StrongSealUnsynced) {
 		l.attest(attested{r.self, !r.suspect, r.log.last()})
 		if r.cfg.majority(l.sealed) || plant.Is(plant.StrongOneSetSeals) && (&Config{Sets: r.cfg.Sets[len(r.cfg.Sets)-1:]}).majority(l.sealed) {
-			r.judge()
+			r.chooseLog()
 			return
 		}
 	}
-	if !r.again(&l.sentAt, r.opts.Retry) {
+	if !r.everyInterval(&l.sentAt, r.opts.Retry) {
 		return
 	}
 	for _, s := range r.members {
@@ -203,7 +203,7 @@ func (r *Replica) progress() {
 
 // chooseLog picks the most advanced of the attested logs, which holds every committed entry. If that is
 // another store's, this one pulls from it before leading.
-func (r *Replica) judge() {
+func (r *Replica) chooseLog() {
 	l := r.lead
 	l.best = attested{r.self, true, r.log.last()}
 	for _, a := range l.seals {
@@ -373,19 +373,19 @@ func (r *Replica) watch() {
 	switch {
 	case r.cfg.Epoch == 0 || !r.cfg.IsMember(r.self):
 	case l == nil && r.cfg.Primary == r.self:
-		if r.forfeit && r.again(&r.saidAt, r.opts.Silence/2) {
+		if r.forfeit && r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
 			r.propose(AskOut, hashring.SID{})
 		}
 	case l == nil:
-		if r.due(r.heardAt, r.opts.Silence) && r.again(&r.saidAt, r.opts.Silence/2) {
+		if r.due(r.heardAt, r.opts.Silence) && r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
 			r.propose(Silent, hashring.SID{})
 		}
-	case l.active && !r.cfg.Activated && r.again(&l.toldAt, r.opts.Retry):
+	case l.active && !r.cfg.Activated && r.everyInterval(&l.toldAt, r.opts.Retry):
 		r.propose(Activate, hashring.SID{})
-	case r.handing && r.again(&r.saidAt, r.opts.Silence/2):
+	case r.handing && r.everyInterval(&r.reportedAt, r.opts.Silence/2):
 		r.propose(AskOut, r.handTo)
 	}
-	r.watchEars()
+	r.checkIsolation()
 	r.watchDisk()
 	r.watchLearners()
 }
@@ -393,10 +393,10 @@ func (r *Replica) watch() {
 // watchDisk checks the age of the oldest unsynced batch. Any replica reports a stalled disk, so that it is
 // not chosen as primary. A primary also resigns.
 func (r *Replica) watchDisk() {
-	if len(r.marks) == 0 || !r.due(r.marks[0].at, r.opts.Disk) {
+	if len(r.unsynced) == 0 || !r.due(r.unsynced[0].at, r.opts.Disk) {
 		return
 	}
-	if r.again(&r.stalledAt, r.opts.Silence/2) {
+	if r.everyInterval(&r.stalledAt, r.opts.Silence/2) {
 		r.propose(Stalled, hashring.SID{})
 	}
 	if r.lead != nil {

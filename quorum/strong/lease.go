@@ -49,31 +49,31 @@ func (r *Replica) lend(m, ack *Message) {
 }
 
 // deferredSeal is a seal that waits for a lease to expire.
-type heldSeal struct {
+type deferredSeal struct {
 	from hashring.SID
 	m    *Message
 }
 
 // deferSeal handles a later epoch's message while a lease is in force. The new primary resends all
 // messages, but keeping its seal saves it a retry interval.
-func (r *Replica) hold(from hashring.SID, m *Message) {
+func (r *Replica) deferSeal(from hashring.SID, m *Message) {
 	r.heardAt = r.now.Mono
-	if m.Kind == MsgSeal && (r.held.m == nil || m.Epoch >= r.held.m.Epoch) {
-		r.held = heldSeal{from, m}
+	if m.Kind == MsgSeal && (r.deferred.m == nil || m.Epoch >= r.deferred.m.Epoch) {
+		r.deferred = deferredSeal{from, m}
 	}
 }
 
 // resumeSeal answers the deferred seal once the lease has expired.
-func (r *Replica) unhold() {
-	if r.held.m == nil {
+func (r *Replica) resumeSeal() {
+	if r.deferred.m == nil {
 		return
 	}
 	if r.lends() {
 		r.wake(r.lentUntil)
 		return
 	}
-	h := r.held
-	r.held = heldSeal{}
+	h := r.deferred
+	r.deferred = deferredSeal{}
 	r.Receive(h.from, h.m)
 }
 

@@ -40,7 +40,7 @@ func (o *Options) calmBeat() time.Duration { return max(o.Heartbeat, o.Silence/4
 
 // CalmBeat returns the interval at whose multiples messages with Message.Calm are sent.
 func (o Options) CalmBeat() time.Duration {
-	o = o.filled()
+	o = o.withDefaults()
 	return o.calmBeat()
 }
 
@@ -50,7 +50,7 @@ func or[T int | time.Duration](v *T, normal T) {
 	}
 }
 
-func (o Options) filled() Options {
+func (o Options) withDefaults() Options {
 	or(&o.Heartbeat, 250*time.Millisecond)
 	or(&o.Retry, 300*time.Millisecond)
 	or(&o.Silence, 2*time.Second)
@@ -91,6 +91,6 @@ const (
 	// pollFirst and pollMax bound the delay between a quorum read's polls of an entry that is not known to
 	// be committed. After polls attempts the read goes to the primary.
 	pollFirst = 2 * time.Millisecond
-	pollMost  = 50 * time.Millisecond
+	pollMax   = 50 * time.Millisecond
 	polls     = 8
 )

@@ -34,14 +34,14 @@ func newLog(base Position) log {
 }
 
 // keyBufSize fits nearly every key, so that lookups do not allocate.
-const keyRoom = 128
+const keyBufSize = 128
 
-func appendKey(room []byte, b hashring.BucketID, key []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(room, uint64(b)), key...)
+func appendKey(buf []byte, b hashring.BucketID, key []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(buf, uint64(b)), key...)
 }
 
 // buildIndex indexes the entries after applied, and those appended from now on.
-func (l *log) find(applied uint64) {
+func (l *log) buildIndex(applied uint64) {
 	if l.newest != nil {
 		return
 	}
@@ -52,12 +52,12 @@ func (l *log) find(applied uint64) {
 }
 
 // dropIndex undoes buildIndex.
-func (l *log) forget() { l.newest, l.ids = nil, nil }
+func (l *log) dropIndex() { l.newest, l.ids = nil, nil }
 
 // of looks up a key's unapplied effects. Call buildIndex first.
 func (l *log) of(b hashring.BucketID, key []byte) (keyInLog, bool) {
-	var room [keyRoom]byte
-	k, ok := l.newest[string(appendKey(room[:0], b, key))]
+	var buf [keyBufSize]byte
+	k, ok := l.newest[string(appendKey(buf[:0], b, key))]
 	return k, ok
 }
 
@@ -138,8 +138,8 @@ func (l *log) applied(e *Entry) {
 	}
 	if e.Kind == Effect {
 		if n, _ := l.of(e.Bucket, e.Key); n.count <= 1 {
-			var room [keyRoom]byte
-			delete(l.newest, string(appendKey(room[:0], e.Bucket, e.Key)))
+			var buf [keyBufSize]byte
+			delete(l.newest, string(appendKey(buf[:0], e.Bucket, e.Key)))
 		} else {
 			l.newest[string(appendKey(nil, e.Bucket, e.Key))] = keyInLog{n.index, n.count - 1}
 		}
@@ -163,7 +163,7 @@ func (l *log) cutTail(i, appliedTo uint64) {
 	for n := appliedTo + 1; n <= l.lastIndex(); n++ {
 		l.open += l.cached(n).Size() // unapplied entries are always cached
 	}
-	l.forget()
+	l.dropIndex()
 }
 
 // cutHead drops the entries up to i, all of them applied.

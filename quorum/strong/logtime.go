@@ -72,7 +72,7 @@ func (r *Replica) clocks() (out clocks, enough bool) {
 }
 
 // recordClock records the wall clock in an ack. 0 means that the ack has none.
-func (r *Replica) showClock(p *peer, wallMS int64) {
+func (r *Replica) recordClock(p *peer, wallMS int64) {
 	if wallMS > 0 {
 		p.clock, p.clocked = wallMS-r.now.Mono.Milliseconds(), true
 	}

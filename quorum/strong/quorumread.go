@@ -21,8 +21,8 @@ type QuorumRead struct {
 	retry    time.Duration
 	askedAt  time.Duration
 	ask      bool
-	look     int
-	again    time.Duration // when to poll again; 0: not scheduled
+	poll     int
+	pollAt   time.Duration // when to poll again; 0: not scheduled
 	newIDs   func() uint64
 	finished bool
 }
@@ -45,7 +45,7 @@ type ReadStep struct {
 // NewQuorumRead starts a read under the coordinator's configuration. newID must return message ids that
 // this store has never used.
 func NewQuorumRead(cfg Config, q Read, opts Options, newID func() uint64) *QuorumRead {
-	return &QuorumRead{cfg: cfg, members: cfg.Members(), read: q, retry: opts.filled().Retry, newIDs: newID, ask: true}
+	return &QuorumRead{cfg: cfg, members: cfg.Members(), read: q, retry: opts.withDefaults().Retry, newIDs: newID, ask: true}
 }
 
 // Receive records a member's reply.
@@ -66,20 +66,20 @@ func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 		q.finished = true
 		return out
 	}
-	if q.again != 0 && now >= q.again {
-		q.again, q.ask = 0, true
+	if q.pollAt != 0 && now >= q.pollAt {
+		q.pollAt, q.ask = 0, true
 	}
 	switch {
 	case q.ask: // a new poll discards earlier replies
 		q.id, q.replies, q.ask, q.askedAt = q.newIDs(), nil, false, now
 		q.askMissing(&out)
-	case q.again == 0 && now >= q.askedAt+q.retry:
+	case q.pollAt == 0 && now >= q.askedAt+q.retry:
 		q.askedAt = now
 		q.askMissing(&out)
 	}
 	out.Wake = min(q.askedAt+q.retry, q.read.Deadline)
-	if q.again != 0 {
-		out.Wake = min(q.again, q.read.Deadline)
+	if q.pollAt != 0 {
+		out.Wake = min(q.pollAt, q.read.Deadline)
 	}
 	return out
 }
@@ -119,7 +119,7 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 	}
 	full := func(s hashring.SID) bool { m := q.reply(s); return m != nil && m.Full }
 	switch {
-	case best != nil && q.again == 0 && (q.cfg.majority(full) || plant.Is(plant.StrongPeekOne)):
+	case best != nil && q.pollAt == 0 && (q.cfg.majority(full) || plant.Is(plant.StrongPeekOne)):
 		if !best.Open || plant.Is(plant.StrongPeekOpen) {
 			end(Done, OK)
 			out.Reply.Value, out.Reply.Applied = best.Value, best.Commit
@@ -129,11 +129,11 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 			return
 		}
 		// The key's newest entry may not be committed, so poll again.
-		if q.look++; q.look > polls {
+		if q.poll++; q.poll > polls {
 			end(Redirect, No)
 			return
 		}
-		q.again = now + min(pollFirst<<(q.look-1), pollMost)
+		q.pollAt = now + min(pollFirst<<(q.poll-1), pollMax)
 	case now >= q.read.Deadline:
 		end(Timeout, No)
 	}

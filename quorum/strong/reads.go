@@ -135,7 +135,7 @@ func (r *Replica) answerWait(w waiter) {
 	}
 	switch {
 	case !w.to.IsZero():
-		r.hasten(w.to)
+		r.pushCommit(w.to)
 		r.send(w.to, &Message{Kind: MsgReadIndexReply, Epoch: r.lead.epoch, ID: w.id, Match: w.index})
 	case w.read != nil:
 		w.reply.Lease = w.lease
@@ -146,7 +146,7 @@ func (r *Replica) answerWait(w waiter) {
 }
 
 // pushCommit sends the commit index to a waiting store now rather than with the next Append.
-func (r *Replica) hasten(s hashring.SID) {
+func (r *Replica) pushCommit(s hashring.SID) {
 	if p := r.lead.peer(s); p != nil && !p.behind && !p.probing && p.sentCommit < min(r.hard.Commit, p.next-1) {
 		r.heartbeat(p)
 	}

@@ -28,26 +28,26 @@ type Replica struct {
 	synced     uint64
 	promiseSeq uint64 // batch of the newest promise
 	logSeq     uint64 // batch of the newest change of the log
-	marks      []mark
+	unsynced   []unsyncedBatch
 	durable    uint64 // log entries up to it are synced
 
-	lead      *lead    // nil unless primary
-	orphans   []orphan // see deposed.go
-	rounds    uint64   // confirmation rounds since the process started
-	forfeit   bool     // named primary, but must not lead this epoch (S3)
-	handing   bool     // asking for a successor (handTo, if set) while still leading
-	handTo    hashring.SID
-	heardAt   time.Duration
-	saidAt    time.Duration // last Silent or AskOut
-	stalledAt time.Duration // last Stalled
-	wakeAt    time.Duration // when the next step was due; 0: never
-	expireMS  int64         // completion records stamped before this have been expired
-	safe      uint64        // every store that holds the log has applied this much
-	cutSoon   uint64        // see CutSoon
+	lead       *lead    // nil unless primary
+	orphans    []orphan // see deposed.go
+	rounds     uint64   // confirmation rounds since the process started
+	forfeit    bool     // named primary, but must not lead this epoch (S3)
+	handing    bool     // asking for a successor (handTo, if set) while still leading
+	handTo     hashring.SID
+	heardAt    time.Duration
+	reportedAt time.Duration // last Silent or AskOut
+	stalledAt  time.Duration // last Stalled
+	wakeAt     time.Duration // when the next step was due; 0: never
+	expireMS   int64         // completion records stamped before this have been expired
+	safe       uint64        // every store that holds the log has applied this much
+	cutSoon    uint64        // see CutSoon
 
 	lentUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
 	lendSeq   uint64        // batch that makes Hard.Lease durable
-	held      heldSeal
+	deferred  deferredSeal
 	newest    uint64 // highest epoch seen in any message
 
 	reads   validated
@@ -64,7 +64,7 @@ type Replica struct {
 }
 
 // unsyncedBatch records how much of the log a batch will make durable.
-type mark struct {
+type unsyncedBatch struct {
 	seq  uint64
 	last uint64
 	at   time.Duration
@@ -76,7 +76,7 @@ func New(self hashring.SID, opts Options, store Storage, saved Saved, firstID ui
 	if plant.Is(plant.StrongIDsRepeat) {
 		firstID = 0
 	}
-	r := &Replica{self: self, opts: opts.filled(), store: store, suspect: saved.Suspect, hard: saved.Hard, log: newLog(saved.Hard.Base), id: firstID, now: now, heardAt: now.Mono}
+	r := &Replica{self: self, opts: opts.withDefaults(), store: store, suspect: saved.Suspect, hard: saved.Hard, log: newLog(saved.Hard.Base), id: firstID, now: now, heardAt: now.Mono}
 	if err := r.restore(saved); err != nil {
 		return nil, err
 	}
@@ -124,13 +124,13 @@ func (r *Replica) Begin(now Now, seq uint64) {
 	r.before, r.now, r.seq = r.now, now, seq
 	r.out, r.spare = Out{Sends: r.spare.Sends, Replies: r.spare.Replies}, Out{}
 	if r.wakeAt != 0 && now.Mono >= r.wakeAt+r.opts.Silence/2 && !plant.Is(plant.StrongSleeperSpeaks) {
-		r.overslept()
+		r.resetSilence()
 	}
 }
 
 // resetSilence restarts the failure detectors. A store that was itself paused cannot tell whether the
 // others were silent.
-func (r *Replica) overslept() {
+func (r *Replica) resetSilence() {
 	r.heardAt = r.now.Mono
 	if r.lead != nil {
 		r.lead.began = r.now.Mono
@@ -141,10 +141,10 @@ func (r *Replica) overslept() {
 func (r *Replica) Synced(seq uint64) {
 	r.synced = max(r.synced, seq)
 	n := 0
-	for ; n < len(r.marks) && r.marks[n].seq <= seq; n++ {
-		r.durable = r.marks[n].last
+	for ; n < len(r.unsynced) && r.unsynced[n].seq <= seq; n++ {
+		r.durable = r.unsynced[n].last
 	}
-	r.marks = append(r.marks[:0], r.marks[n:]...)
+	r.unsynced = append(r.unsynced[:0], r.unsynced[n:]...)
 }
 
 // Receive handles a message from another replica of the partition or from a quorum read.
@@ -194,7 +194,7 @@ func (r *Replica) Receive(from hashring.SID, m *Message) {
 
 // Finish ends the step. It acts on all inputs and returns the output.
 func (r *Replica) Finish() Out {
-	r.unhold()
+	r.resumeSeal()
 	r.progress()
 	r.advance()
 	r.apply()
@@ -217,16 +217,16 @@ func (r *Replica) Finish() Out {
 }
 
 // spareMax bounds the capacity of recycled slices, because there are many partitions.
-const spareMost = 32
+const spareMax = 32
 
 // Recycle takes back the result of Finish for reuse. The caller must not keep its slices.
 func (r *Replica) Recycle(out Out) {
 	r.spare = Out{}
-	if cap(out.Sends) <= spareMost {
+	if cap(out.Sends) <= spareMax {
 		clear(out.Sends)
 		r.spare.Sends = out.Sends[:0]
 	}
-	if cap(out.Replies) <= spareMost {
+	if cap(out.Replies) <= spareMax {
 		clear(out.Replies)
 		r.spare.Replies = out.Replies[:0]
 	}
@@ -244,12 +244,12 @@ func (r *Replica) stage() {
 	if !r.out.Staged {
 		return
 	}
-	m := mark{r.seq, r.log.lastIndex(), r.now.Mono}
-	if n := len(r.marks); n > 0 && r.marks[n-1].seq == r.seq {
-		m.at = r.marks[n-1].at
-		r.marks[n-1] = m
+	m := unsyncedBatch{r.seq, r.log.lastIndex(), r.now.Mono}
+	if n := len(r.unsynced); n > 0 && r.unsynced[n-1].seq == r.seq {
+		m.at = r.unsynced[n-1].at
+		r.unsynced[n-1] = m
 	} else {
-		r.marks = append(r.marks, m)
+		r.unsynced = append(r.unsynced, m)
 	}
 }
 
@@ -311,7 +311,7 @@ func beat(at, h time.Duration) time.Duration { return ((at+h/2)/h + 1) * h }
 
 // everyInterval reports whether every has elapsed since *last, and if so resets *last. Either way it asks
 // for a step at the end of the interval.
-func (r *Replica) again(last *time.Duration, every time.Duration) bool {
+func (r *Replica) everyInterval(last *time.Duration, every time.Duration) bool {
 	if !r.due(*last, every) {
 		return false
 	}
@@ -352,7 +352,7 @@ func (r *Replica) admits(from hashring.SID, m *Message) bool {
 		r.wantRing(m.Epoch)
 		return false
 	case m.Epoch > r.hard.Promised && r.lends() && !plant.Is(plant.StrongLeaseUnheld):
-		r.hold(from, m)
+		r.deferSeal(from, m)
 		return false
 	case m.Epoch > r.hard.Promised:
 		r.promise(m.Epoch)

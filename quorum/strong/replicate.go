@@ -78,10 +78,10 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 	p.full = m.Full
 	p.round = max(p.round, m.Round)
 	r.lent(p, m)
-	r.weigh(p, m)
-	r.showClock(p, m.WallMS)
+	r.compareFollower(p, m)
+	r.recordClock(p, m.WallMS)
 	if m.Reject {
-		if !p.probing && p.flying > overtaken && r.now.Mono < p.ackAt+r.patience(p) {
+		if !p.probing && p.flying > overtaken && r.now.Mono < p.ackAt+r.ackTimeout(p) {
 			return // the missing entries are still in flight
 		}
 		if m.Prev.Index > p.match && m.Prev.Index == p.next-1 || !p.probing && m.Prev.Index > p.match {
@@ -127,7 +127,7 @@ func (r *Replica) flush() {
 
 func (r *Replica) flushPeer(p *peer) {
 	sent := false
-	if !p.probing && p.match+1 < p.next && r.due(p.ackAt, r.patience(p)) {
+	if !p.probing && p.match+1 < p.next && r.due(p.ackAt, r.ackTimeout(p)) {
 		// Presumed lost. Probe again from the earliest point that needs no snapshot.
 		p.next, p.probing, p.probeNow = max(p.match, r.log.base.Index)+1, true, true
 	}
@@ -138,10 +138,10 @@ func (r *Replica) flushPeer(p *peer) {
 	case p.behind:
 		if sent = r.due(p.askedAt, r.opts.Retry); sent {
 			p.askedAt = r.now.Mono
-			r.tell(p, &Message{Kind: MsgSnapOffer, Prev: r.log.base, Commit: r.hard.Commit})
+			r.sendToPeer(p, &Message{Kind: MsgSnapOffer, Prev: r.log.base, Commit: r.hard.Commit})
 		}
 	case p.probing:
-		if sent = p.probeNow || r.due(p.askedAt, r.patience(p)); sent {
+		if sent = p.probeNow || r.due(p.askedAt, r.ackTimeout(p)); sent {
 			n := r.appendTo(p)
 			p.askedAt, p.asked = r.now.Mono, r.bytesOf(p.next, p.next+uint64(n)-1)
 		}
@@ -153,8 +153,8 @@ func (r *Replica) flushPeer(p *peer) {
 		r.remind(p)
 	}
 	if p.behind || p.probing { // probes and offers double as heartbeats
-		r.wake(p.askedAt + r.patience(p))
-		if !r.patient(p) {
+		r.wake(p.askedAt + r.ackTimeout(p))
+		if !r.needsKeepalive(p) {
 			return
 		}
 	}
@@ -193,7 +193,7 @@ func (r *Replica) stream(p *peer) (sent bool) {
 		p.flying += r.bytesOf(p.next, p.next+uint64(n)-1)
 		p.next += uint64(n)
 		sent = true
-		r.wake(p.ackAt + r.patience(p))
+		r.wake(p.ackAt + r.ackTimeout(p))
 	}
 	return sent
 }
@@ -203,12 +203,12 @@ const (
 	// they use separate connections.
 	overtaken = 32 << 10
 	// maxTimeoutFactor bounds the ack timeout, as a multiple of Options.Retry.
-	patienceMost = 8
+	maxTimeoutFactor = 8
 )
 
 // ackTimeout returns how long to wait for an ack. It grows with the bytes in flight, because resending a
 // large value to a busy disk or network only adds to the load.
-func (r *Replica) patience(p *peer) time.Duration {
+func (r *Replica) ackTimeout(p *peer) time.Duration {
 	bytes := p.flying
 	switch {
 	case p.behind:
@@ -216,11 +216,11 @@ func (r *Replica) patience(p *peer) time.Duration {
 	case p.probing:
 		bytes = p.asked
 	}
-	return r.opts.Retry * time.Duration(min(1+bytes/r.opts.AppendBytes, patienceMost))
+	return r.opts.Retry * time.Duration(min(1+bytes/r.opts.AppendBytes, maxTimeoutFactor))
 }
 
 // needsKeepalive reports whether probes to p are too rare to double as heartbeats.
-func (r *Replica) patient(p *peer) bool { return r.patience(p) > r.opts.Retry }
+func (r *Replica) needsKeepalive(p *peer) bool { return r.ackTimeout(p) > r.opts.Retry }
 
 // bytesOf returns the size of the entries from..to that are still in the log.
 func (r *Replica) bytesOf(from, to uint64) (n int) {
@@ -238,34 +238,34 @@ func (r *Replica) remind(p *peer) {
 	switch {
 	case !p.behind && !p.probing && (commit || r.due(r.nextBeat(p), 0)):
 		r.heartbeat(p)
-	case p.member && p.roundSent < l.round, p.probing && r.patient(p) && r.due(r.nextBeat(p), 0):
-		r.tell(p, &Message{Kind: MsgConfirm})
+	case p.member && p.roundSent < l.round, p.probing && r.needsKeepalive(p) && r.due(r.nextBeat(p), 0):
+		r.sendToPeer(p, &Message{Kind: MsgConfirm})
 	}
 }
 
 // heartbeat sends an Append without entries.
 func (r *Replica) heartbeat(p *peer) {
 	prev := Position{r.log.epochAt(p.next - 1), p.next - 1}
-	r.tell(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Calm: r.calm(p)})
+	r.sendToPeer(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Calm: r.calm(p)})
 }
 
 // appendTo sends entries from p.next on.
 func (r *Replica) appendTo(p *peer) int {
 	prev := Position{r.log.epochAt(p.next - 1), p.next - 1}
 	entries := r.slice(p.next, r.log.lastIndex())
-	r.tell(p, &Message{Kind: MsgAppend, Prev: prev, Entries: entries, Commit: r.hard.Commit, Safe: r.safe})
+	r.sendToPeer(p, &Message{Kind: MsgAppend, Prev: prev, Entries: entries, Commit: r.hard.Commit, Safe: r.safe})
 	return len(entries)
 }
 
 // sendToPeer sends a message as the primary and piggybacks the current confirmation round on it.
-func (r *Replica) tell(p *peer, m *Message) {
+func (r *Replica) sendToPeer(p *peer, m *Message) {
 	l := r.lead
 	m.Epoch, m.Round = l.epoch, l.round
 	p.sentAt, p.roundSent = r.now.Mono, l.round
 	if m.Kind == MsgAppend {
 		m.SumAt, m.Sum = r.hard.Applied, r.hard.Sum
 		m.Asked = r.leaseAsked()
-		m.Differs = p.differs && r.condemns(p)
+		m.Differs = p.differs && r.followerIsWrong(p)
 		p.sentCommit = min(r.hard.Commit, m.Prev.Index+uint64(len(m.Entries)))
 	}
 	r.send(p.sid, m)

@@ -49,8 +49,8 @@ func (r *Replica) hurryScrub() {
 
 // scrubApplied updates the sum when an entry changes a key that the scrub has passed.
 func (r *Replica) scrubApplied(e *Entry) {
-	var room [keyRoom]byte
-	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(room[:0], e.Bucket, e.Key), s.cursor) <= 0 {
+	var buf [keyBufSize]byte
+	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(buf[:0], e.Bucket, e.Key), s.cursor) <= 0 {
 		s.sum += SumOf(e.Bucket, e.Key, e.Value) - e.Old
 	}
 }
@@ -86,7 +86,7 @@ func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	}
 	s.after, s.cursor = next, upto
 	if !more {
-		r.judgeScrub()
+		r.finishScrub()
 	}
 }
 
@@ -122,10 +122,10 @@ func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 }
 
 // finishScrub ends a pass.
-func (r *Replica) judgeScrub() {
+func (r *Replica) finishScrub() {
 	s := &r.scrub
 	if off := s.sum - r.hard.Sum; !plant.Is(plant.StrongScrubBlind) {
-		r.scrubEnds(off)
+		r.correctSum(off)
 	}
 	s.rounds++
 	s.hurry = false

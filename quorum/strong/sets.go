@@ -51,9 +51,9 @@ func (c *Config) majorityOfOne(has func(hashring.SID) bool) bool {
 // agreed returns the highest index that a majority of every set has reached.
 func (c *Config) agreed(reached func(hashring.SID) uint64) uint64 {
 	least := ^uint64(0)
-	var room [16]uint64
+	var buf [16]uint64
 	for _, set := range c.Sets {
-		all := room[:0]
+		all := buf[:0]
 		for _, s := range set {
 			all = append(all, reached(s))
 		}

@@ -54,7 +54,7 @@ func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
 	if m.Part == PartValues && m.After == nil && !plant.Is(plant.StrongSnapshotUnproven) {
 		r.prove(p)
 	}
-	if m.Part != PartValues && (r.scrub.rounds < p.proof || r.strays()) {
+	if m.Part != PartValues && (r.scrub.rounds < p.proof || r.correctionPending()) {
 		return // the receiver will retry
 	}
 	if m.Part == PartLog {
@@ -253,13 +253,13 @@ func (r *Replica) switchOver() {
 	} else {
 		assert.That(in.at.Index > r.hard.Commit, "S8", "a snapshot at %v does not fit, commit %d", in.at, r.hard.Commit)
 		r.log, r.durable = newLog(in.at), 0
-		for i := range r.marks {
-			r.marks[i].last = 0
+		for i := range r.unsynced {
+			r.unsynced[i].last = 0
 		}
 		r.write(Write{Kind: CutTail, Index: 0})
 	}
 	r.logSeq = r.seq
-	r.pulledAnew(in)
+	r.valuesRebuilt(in)
 	r.hard.Sum = in.sum
 	r.hard.Base, r.hard.Applied, r.hard.Generation, r.hardDirty = r.log.base, in.at.Index, in.generation, true
 	r.hard.Commit, r.hard.LogTimeMS = max(r.hard.Commit, in.at.Index), max(r.hard.LogTimeMS, in.logTimeMS)

@@ -30,7 +30,7 @@ func (r *Replica) Submit(op *Op) {
 		r.reply(reply)
 		return
 	}
-	r.log.find(r.hard.Applied)
+	r.log.buildIndex(r.hard.Applied)
 	// Check for retries first: a write that was applied must never be answered with "no".
 	if !op.ID.IsZero() && r.repeat(op, reply) {
 		return
@@ -209,7 +209,7 @@ func (r *Replica) settle() {
 		})
 		r.settleWaits()
 	}
-	r.lastWords()
+	r.settleOrphans()
 	r.settleValidated()
 }
 
@@ -238,7 +238,7 @@ func (r *Replica) stepDown() {
 	l := r.lead
 	r.release()
 	r.lead = nil
-	r.log.forget()
+	r.log.dropIndex()
 	for _, p := range l.pend {
 		r.giveUp(p.reply, PrimaryChanged, true)
 	}

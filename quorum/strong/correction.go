@@ -8,29 +8,29 @@ import "github.com/quoratedb/quorate/internal/plant"
 // values are rebuilt. A follower that still has the uncorrected sum after its own scrub is right.
 
 // noteCorrection records that a scrub changed the sum by off.
-func (t *trust) stray(off uint64) {
+func (t *trust) noteCorrection(off uint64) {
 	if !plant.Is(plant.StrongStrayForgotten) {
-		t.strayed += off
+		t.correction += off
 	}
 }
 
 // correctionPending reports whether snapshots must wait for the followers to confirm a correction. The
 // wait is bounded because they may be dead.
-func (r *Replica) strays() bool {
-	return r.trust.strayed != 0 && r.now.Mono < r.lead.began+2*r.opts.Doubt
+func (r *Replica) correctionPending() bool {
+	return r.trust.correction != 0 && r.now.Mono < r.lead.began+2*r.opts.Doubt
 }
 
 // checkCorrection checks an unconfirmed correction against a follower's offset.
-func (r *Replica) weighStray(p *peer) {
+func (r *Replica) checkCorrection(p *peer) {
 	t, l := &r.trust, r.lead
 	switch {
-	case t.strayed == 0 || !p.compared:
+	case t.correction == 0 || !p.compared:
 	case r.cfg.majority(r.offBy(0)):
-		t.strayed = 0 // the sum was wrong, not the values
-	case p.off != -t.strayed:
-	case l.strayAt == 0:
-		l.strayAt = max(r.now.Mono, 1)
-	case r.now.Mono >= l.strayAt+r.opts.Doubt: // the follower has had time to scrub
+		t.correction = 0 // the sum was wrong, not the values
+	case p.off != -t.correction:
+	case l.disputedAt == 0:
+		l.disputedAt = max(r.now.Mono, 1)
+	case r.now.Mono >= l.disputedAt+r.opts.Doubt: // the follower has had time to scrub
 		t.broken = true
 	}
 }

@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"math/rand/v2"
@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // busy is a cluster in which every store lives and is starved: each is not scheduled for
 // 2 to 4 seconds now and then, takes a while to take a role, and is called silent when the
 // others have not heard it for two seconds.
 type busy struct {
-	*bench
+	*fixture
 	rng     *rand.Rand
 	asleep  map[string]time.Duration // until
 	active  []time.Duration          // when a partition's primary will have taken its role
@@ -22,9 +23,9 @@ type busy struct {
 const busyStep = 100 * time.Millisecond
 
 func newBusy(t *testing.T, seed uint64, partitions int) *busy {
-	w := &busy{bench: newBench(t, partitions, 3, "abc"), rng: rand.New(rand.NewPCG(seed, 1)), asleep: map[string]time.Duration{}, active: make([]time.Duration, partitions)}
+	w := &busy{fixture: newFixture(t, partitions, 3, "abc"), rng: rand.New(rand.NewPCG(seed, 1)), asleep: map[string]time.Duration{}, active: make([]time.Duration, partitions)}
 	w.wait(time.Minute)
-	w.bench.changes()
+	w.fixture.changes()
 	return w
 }
 
@@ -54,10 +55,10 @@ func (w *busy) speak(p int, part *hashring.Partition) {
 		case w.now <= w.asleep[s]:
 		case s == lead:
 			if !part.Strong.Activated && w.now >= w.active[p] && w.rng.IntN(3) == 0 {
-				w.say(uint32(p), Activate, s, "")
+				w.say(uint32(p), strong.Activate, s, "")
 			}
 		case left > 0 && left < 1900*time.Millisecond && w.rng.IntN(10) == 0: // silent for two seconds
-			w.say(uint32(p), Silent, s, "")
+			w.say(uint32(p), strong.Silent, s, "")
 		}
 	}
 }
@@ -65,7 +66,7 @@ func (w *busy) speak(p int, part *hashring.Partition) {
 // Stores that are slow and alive must not be deposed again and again: each change costs
 // more work than it saves, so that all of them get slower still. It was six changes of
 // every partition in 80 s.
-func TestJudgeDoesNotThrash(t *testing.T) {
+func TestControllerDoesNotThrash(t *testing.T) {
 	for seed := range uint64(5) {
 		w := newBusy(t, seed, 64)
 		for range 80 * time.Second / busyStep {
@@ -79,7 +80,7 @@ func TestJudgeDoesNotThrash(t *testing.T) {
 }
 
 // A primary that is really gone is replaced while the others are as slow as that.
-func TestJudgeReplacesTheDeadUnderLoad(t *testing.T) {
+func TestControllerReplacesTheDeadUnderLoad(t *testing.T) {
 	w := newBusy(t, 1, 64)
 	for range 40 * time.Second / busyStep {
 		w.step()
@@ -91,7 +92,7 @@ func TestJudgeReplacesTheDeadUnderLoad(t *testing.T) {
 			if part := &w.st.Partitions[p]; part.Primary == sidOf("a") {
 				for _, s := range []string{"b", "c"} {
 					if w.now > w.asleep[s] && w.rng.IntN(10) == 0 {
-						w.say(uint32(p), Silent, s, "")
+						w.say(uint32(p), strong.Silent, s, "")
 					}
 				}
 			}
@@ -106,18 +107,18 @@ func TestJudgeReplacesTheDeadUnderLoad(t *testing.T) {
 
 // A store that was deposed and had lived all the time is waited for the next time, twice
 // as long after each false alarm; not one that had died, and has restarted since.
-func TestJudgeDoubts(t *testing.T) {
+func TestControllerDoubts(t *testing.T) {
 	for name, c := range map[string]struct {
-		since func(b *bench) // what is heard of a, deposed
+		since func(b *fixture) // what is heard of a, deposed
 		want  time.Duration
 	}{
-		"it is not heard of":       {func(b *bench) { b.dead["a"] = true }, 0},
-		"it speaks":                {func(b *bench) { b.say(1, Silent, "a", "") }, 2 * time.Second},
-		"gossip has it alive":      {func(b *bench) {}, 2 * time.Second},
-		"it has started since":     {func(b *bench) { b.restart("a"); b.say(1, Silent, "a", "") }, 0},
-		"it speaks, and is forgot": {func(b *bench) { b.say(1, Silent, "a", ""); b.changes(); b.wait(alarmCalm) }, 0},
+		"it is not heard of":       {func(b *fixture) { b.dead["a"] = true }, 0},
+		"it speaks":                {func(b *fixture) { b.say(1, strong.Silent, "a", "") }, 2 * time.Second},
+		"gossip has it alive":      {func(b *fixture) {}, 2 * time.Second},
+		"it has started since":     {func(b *fixture) { b.restart("a"); b.say(1, strong.Silent, "a", "") }, 0},
+		"it speaks, and is forgot": {func(b *fixture) { b.say(1, strong.Silent, "a", ""); b.changes(); b.wait(alarmDecay) }, 0},
 	} {
-		b := newBench(t, 2, 3, "abc")
+		b := newFixture(t, 2, 3, "abc")
 		b.lead("ab")
 		if took := b.silenced("bc"); took != 0 {
 			t.Fatalf("%s: at first %v", name, took)
@@ -141,10 +142,10 @@ func TestJudgeDoubts(t *testing.T) {
 
 // silenced has stores call the primary of partition 0 silent until another one is named,
 // and gives how long that took.
-func (b *bench) silenced(by string) time.Duration {
+func (b *fixture) silenced(by string) time.Duration {
 	for began := b.now; ; b.wait(100 * time.Millisecond) {
 		for _, s := range by {
-			b.say(0, Silent, string(s), "")
+			b.say(0, strong.Silent, string(s), "")
 		}
 		for _, c := range b.commit() {
 			if c.Partition == 0 && c.Kind == hashring.StrongPrimary {
@@ -158,7 +159,7 @@ func (b *bench) silenced(by string) time.Duration {
 }
 
 // restart registers another start of a store.
-func (b *bench) restart(name string) {
+func (b *fixture) restart(name string) {
 	st := storeOf(name)
 	for i := range b.st.Stores {
 		if b.st.Stores[i].SID == st.SID {

@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"fmt"
@@ -9,20 +9,21 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Two judges at once, as while the leadership of the Raft group changes (F16): each knows
-// a ring state that is late by as much as it likes, hears some of the words, and commits.
+// Two controllers at once, as while the leadership of the Raft group changes (F16): each knows
+// a ring state that is late by as much as it likes, hears some of the reports, and commits.
 // Stores die, come back, are wiped and replaced; operators move primaries. What must hold:
 //
 //  1. a strong epoch of a partition has one primary and one configuration (S1), whatever
 //     the two have said: the ring state takes the first one;
 //  2. nobody is named who is in no set, or whose store is suspect or retired;
-//  3. once all is quiet, one judge brings every partition to a live, active primary and
+//  3. once all is quiet, one controller brings every partition to a live, active primary and
 //     to the stores of its list, within a time that is bounded.
-func TestTwoJudges(t *testing.T) {
+func TestTwoControllers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newCourtroom(t)
+		w := newCluster(t)
 		for range rapid.IntRange(1, 150).Draw(t, "steps") {
 			w.disturb()
 			w.step()
@@ -41,30 +42,30 @@ func TestTwoJudges(t *testing.T) {
 // tick is the length of one step.
 const tick = 50 * time.Millisecond
 
-type courtroom struct {
-	t       *rapid.T
-	b       *bench // the ring state; its judge is the first one
-	judges  [2]*Judge
-	knows   [2]*hashring.State
-	two     bool
-	lossy   bool
-	heard   map[string]time.Duration // when a member last heard the primary of a partition
-	said    map[string]time.Duration // Silent, Activate or AskOut
-	born    map[string]time.Duration // when a store started
-	seen    map[string]string        // what an epoch has fixed
-	since   []time.Duration          // when the present epoch of a partition began
-	replace int
+type cluster struct {
+	t           *rapid.T
+	b           *fixture // the ring state; its controller is the first one
+	controllers [2]*Controller
+	knows       [2]*hashring.State
+	two         bool
+	lossy       bool
+	heard       map[string]time.Duration // when a member last heard the primary of a partition
+	said        map[string]time.Duration // strong.Silent, strong.Activate or strong.AskOut
+	born        map[string]time.Duration // when a store started
+	seen        map[string]string        // what an epoch has fixed
+	since       []time.Duration          // when the present epoch of a partition began
+	replace     int
 }
 
-func newCourtroom(t *rapid.T) *courtroom {
+func newCluster(t *rapid.T) *cluster {
 	replicas := rapid.IntRange(1, 5).Draw(t, "replicas")
 	stores := "abcdefg"[:rapid.IntRange(replicas, 7).Draw(t, "stores")]
 	partitions := rapid.IntRange(1, 5).Draw(t, "partitions")
-	w := &courtroom{t: t, two: rapid.Bool().Draw(t, "two judges"), lossy: rapid.Bool().Draw(t, "words get lost"),
+	w := &cluster{t: t, two: rapid.Bool().Draw(t, "two controllers"), lossy: rapid.Bool().Draw(t, "reports get lost"),
 		heard: map[string]time.Duration{}, said: map[string]time.Duration{}, born: map[string]time.Duration{}, seen: map[string]string{}}
-	w.b = newBench(t, partitions, replicas, stores)
-	w.b.j = NewJudge(JudgeOptions{})
-	w.judges = [2]*Judge{w.b.j, NewJudge(JudgeOptions{})}
+	w.b = newFixture(t, partitions, replicas, stores)
+	w.b.ctl = New(Options{})
+	w.controllers = [2]*Controller{w.b.ctl, New(Options{})}
 	w.knows = [2]*hashring.State{w.b.st, w.b.st}
 	w.since = make([]time.Duration, partitions)
 	for p := range w.since {
@@ -73,12 +74,12 @@ func newCourtroom(t *rapid.T) *courtroom {
 	return w
 }
 
-func (w *courtroom) chance(percent int, what string) bool {
+func (w *cluster) chance(percent int, what string) bool {
 	return rapid.IntRange(0, 99).Draw(w.t, what) < percent
 }
 
 // disturb does something to the world, now and then.
-func (w *courtroom) disturb() {
+func (w *cluster) disturb() {
 	if !w.chance(25, "disturb") {
 		return
 	}
@@ -91,16 +92,16 @@ func (w *courtroom) disturb() {
 	case 1, 2:
 		w.start(name)
 	case 3:
-		w.judges[rapid.IntRange(0, 1).Draw(w.t, "judge")].Move(w.b.now, p, store.SID)
+		w.controllers[rapid.IntRange(0, 1).Draw(w.t, "controller")].Move(w.b.now, p, store.SID)
 	case 4: // a new leader
-		i := rapid.IntRange(0, 1).Draw(w.t, "judge")
-		w.judges[i] = NewJudge(JudgeOptions{})
+		i := rapid.IntRange(0, 1).Draw(w.t, "controller")
+		w.controllers[i] = New(Options{})
 	default:
 		w.wipe(store)
 	}
 }
 
-func (w *courtroom) start(name string) {
+func (w *cluster) start(name string) {
 	if w.b.dead[name] {
 		delete(w.b.dead, name)
 		w.born[name] = w.b.now
@@ -108,7 +109,7 @@ func (w *courtroom) start(name string) {
 }
 
 // wipe has a store lose its disk and come back as another one, if the ring allows it.
-func (w *courtroom) wipe(old hashring.Store) {
+func (w *cluster) wipe(old hashring.Store) {
 	w.replace++
 	st := storeOf(fmt.Sprintf("%s%d", old.Node, w.replace))
 	st.Node = old.Node
@@ -120,25 +121,25 @@ func (w *courtroom) wipe(old hashring.Store) {
 	w.b.dead[nameOf(old.SID)] = true
 }
 
-// step lets the stores speak and the judges decide.
-func (w *courtroom) step() {
+// step lets the stores speak and the controllers decide.
+func (w *cluster) step() {
 	w.b.wait(tick)
 	for p := range w.b.st.Partitions {
 		w.speak(uint32(p), &w.b.st.Partitions[p])
 	}
-	for i := range w.judges {
+	for i := range w.controllers {
 		if i == 1 && !w.two {
 			continue
 		}
 		if !w.lossy || w.chance(60, "the news arrive") {
 			w.knows[i] = w.b.st
 		}
-		w.commit(w.judges[i].Changes(w.b.now, w.knows[i], w.b.alive))
+		w.commit(w.controllers[i].Changes(w.b.now, w.knows[i], w.b.alive))
 	}
 }
 
 // due tells whether a store may say something again.
-func (w *courtroom) due(key string, every time.Duration) bool {
+func (w *cluster) due(key string, every time.Duration) bool {
 	at, ok := w.said[key]
 	if ok && w.b.now < at+every {
 		return false
@@ -147,19 +148,19 @@ func (w *courtroom) due(key string, every time.Duration) bool {
 	return true
 }
 
-// tell brings a word to the judges.
-func (w *courtroom) tell(word Word) {
-	word.Last, word.Full = Position{1, uint64(word.From[0])}, true
-	for _, j := range w.judges {
-		if !w.lossy || w.chance(80, "the word arrives") {
-			j.Take(w.b.now, word)
+// tell brings a report to the controllers.
+func (w *cluster) tell(report strong.Report) {
+	report.Last, report.Full = strong.Position{Epoch: 1, Index: uint64(report.From[0])}, true
+	for _, ctl := range w.controllers {
+		if !w.lossy || w.chance(80, "the report arrives") {
+			ctl.Take(w.b.now, report)
 		}
 	}
 }
 
 // speak is what the stores of a partition do in a step: a primary that lives leads once
 // majorities live and it did not start in this epoch; the others listen.
-func (w *courtroom) speak(p uint32, part *hashring.Partition) {
+func (w *cluster) speak(p uint32, part *hashring.Partition) {
 	cfg, lead := part.Strong, nameOf(part.Primary)
 	lives := !w.b.dead[lead]
 	lost := lives && w.born[lead] > w.since[p] // it restarted in its epoch
@@ -172,34 +173,34 @@ func (w *courtroom) speak(p uint32, part *hashring.Partition) {
 		case w.heard[key] == 0 || lives && !lost:
 			w.heard[key] = w.b.now
 		case s != part.Primary && w.b.now >= w.heard[key]+2*time.Second && w.due("silent"+key, time.Second):
-			w.tell(Word{Partition: p, From: s, Kind: Silent, Epoch: cfg.Epoch})
+			w.tell(strong.Report{Partition: p, From: s, Kind: strong.Silent, Epoch: cfg.Epoch})
 		}
 	}
 	key := fmt.Sprint(p, lead, cfg.Epoch)
 	if lost && w.due("out"+key, time.Second) {
-		w.tell(Word{Partition: p, From: part.Primary, Kind: AskOut, Epoch: cfg.Epoch})
+		w.tell(strong.Report{Partition: p, From: part.Primary, Kind: strong.AskOut, Epoch: cfg.Epoch})
 	}
 	if !leads || w.b.now < w.since[p]+4*tick {
 		return
 	}
 	if !cfg.Activated && w.due("active"+key, 300*time.Millisecond) {
-		w.tell(Word{Partition: p, From: part.Primary, Kind: Activate, Epoch: cfg.Epoch})
+		w.tell(strong.Report{Partition: p, From: part.Primary, Kind: strong.Activate, Epoch: cfg.Epoch})
 	}
 	for _, s := range cfg.Learners {
 		if cfg.Activated && w.b.alive(s) && w.due(fmt.Sprint("ready", key, s), 250*time.Millisecond) {
-			w.tell(Word{Partition: p, From: part.Primary, Kind: LearnerReady, Prefer: s, Epoch: cfg.Epoch})
+			w.tell(strong.Report{Partition: p, From: part.Primary, Kind: strong.LearnerReady, Prefer: s, Epoch: cfg.Epoch})
 		}
 	}
 }
 
 // commit is the Raft group: what it takes is the truth, and that is looked at.
-func (w *courtroom) commit(changes []hashring.StrongChange) {
+func (w *cluster) commit(changes []hashring.StrongChange) {
 	if len(changes) == 0 {
 		return
 	}
 	next, err := w.b.st.Apply(w.b.st.Version+1, hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
 	if err != nil {
-		return // another judge was faster
+		return // another controller was faster
 	}
 	for p := range next.Partitions {
 		part := &next.Partitions[p]
@@ -225,8 +226,8 @@ func (w *courtroom) commit(changes []hashring.StrongChange) {
 	w.b.st = next
 }
 
-// heal starts every store that is in service, and leaves one judge.
-func (w *courtroom) heal() {
+// heal starts every store that is in service, and leaves one controller.
+func (w *cluster) heal() {
 	w.two, w.lossy = false, false
 	for _, s := range w.b.st.Stores {
 		if s.State != hashring.StoreRetired {
@@ -236,7 +237,7 @@ func (w *courtroom) heal() {
 }
 
 // served tells whether every partition has a live, active primary.
-func (w *courtroom) served() bool {
+func (w *cluster) served() bool {
 	return !slices.ContainsFunc(w.b.st.Partitions, func(p hashring.Partition) bool {
 		return !p.Strong.Activated || !w.b.alive(p.Primary)
 	})

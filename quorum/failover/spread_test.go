@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"strings"
@@ -8,22 +8,23 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // spares has every primary say what shards say: that a member leads at least two fewer.
-func (b *bench) spares(led map[hashring.SID]int) {
+func (b *fixture) spares(led map[hashring.SID]int) {
 	for p := range b.st.Partitions {
 		part := &b.st.Partitions[p]
 		for _, s := range part.Strong.Members() {
 			if part.Strong.Activated && led[part.Primary] >= led[s]+spreadGap {
-				b.say(uint32(p), Spare, nameOf(part.Primary), nameOf(s))
+				b.say(uint32(p), strong.Spare, nameOf(part.Primary), nameOf(s))
 				break
 			}
 		}
 	}
 }
 
-func (b *bench) led() map[hashring.SID]int {
+func (b *fixture) led() map[hashring.SID]int {
 	led := map[hashring.SID]int{}
 	for p := range b.st.Partitions {
 		led[b.st.Partitions[p].Primary]++
@@ -33,17 +34,17 @@ func (b *bench) led() map[hashring.SID]int {
 
 // Any distribution of primaries is spread, after a quiet period, at a bounded rate and without useless
 // moves. In the end no store leads two partitions more than another member of its sets.
-func TestJudgeSpreads(t *testing.T) {
+func TestControllerSpreads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := "abcde"[:rapid.IntRange(2, 5).Draw(t, "stores")]
 		partitions := rapid.IntRange(1, 40).Draw(t, "partitions")
-		b := newBench(t, partitions, 3, stores)
+		b := newFixture(t, partitions, 3, stores)
 		var lead strings.Builder
 		for p := range partitions {
 			lead.WriteString(nameOf(rapid.SampledFrom(b.st.Partitions[p].Strong.Members()).Draw(t, "primary")))
 		}
 		b.lead(lead.String())
-		b.j = NewJudge(JudgeOptions{})
+		b.ctl = New(Options{})
 		began, moves := b.now, 0
 		for b.now < began+90*time.Second {
 			led := b.led()
@@ -77,26 +78,28 @@ func TestJudgeSpreads(t *testing.T) {
 }
 
 // What keeps primaries where they are.
-func TestJudgeSpreadsInQuietOnly(t *testing.T) {
+func TestControllerSpreadsInQuietOnly(t *testing.T) {
 	for name, c := range map[string]struct {
-		then func(b *bench)
+		then func(b *fixture)
 		want string
 	}{
-		"all is quiet":           {func(*bench) {}, "0:primary b"},
-		"said of another epoch":  {func(b *bench) { b.word(Word{Kind: Spare, From: sidOf("a"), Prefer: sidOf("b"), Epoch: 99}) }, ""},
-		"said by another":        {func(b *bench) { b.say(0, Spare, "c", "b") }, ""},
-		"the store leads as few": {func(b *bench) { b.say(0, Spare, "a", "d") }, ""},
-		"it drains":              {func(b *bench) { b.state("b", hashring.StoreDraining) }, ""},
-		"its disk hung":          {func(b *bench) { b.say(3, Stalled, "b", "") }, ""},
-		"it is dead":             {func(b *bench) { b.dead["b"] = true }, ""},
-		"it is suspect":          {func(b *bench) { b.state("b", hashring.StoreSuspect) }, ""},
-		"something failed":       {func(b *bench) { b.say(3, AskOut, "c", "a"); b.commit(); b.activate(); b.changes() }, ""},
-		"the words are old":      {func(b *bench) { b.wait(3 * time.Second) }, ""},
+		"all is quiet": {func(*fixture) {}, "0:primary b"},
+		"said of another epoch": {func(b *fixture) {
+			b.report(strong.Report{Kind: strong.Spare, From: sidOf("a"), Prefer: sidOf("b"), Epoch: 99})
+		}, ""},
+		"said by another":        {func(b *fixture) { b.say(0, strong.Spare, "c", "b") }, ""},
+		"the store leads as few": {func(b *fixture) { b.say(0, strong.Spare, "a", "d") }, ""},
+		"it drains":              {func(b *fixture) { b.state("b", hashring.StoreDraining) }, ""},
+		"its disk hung":          {func(b *fixture) { b.say(3, strong.Stalled, "b", "") }, ""},
+		"it is dead":             {func(b *fixture) { b.dead["b"] = true }, ""},
+		"it is suspect":          {func(b *fixture) { b.state("b", hashring.StoreSuspect) }, ""},
+		"something failed":       {func(b *fixture) { b.say(3, strong.AskOut, "c", "a"); b.commit(); b.activate(); b.changes() }, ""},
+		"the reports are old":    {func(b *fixture) { b.wait(3 * time.Second) }, ""},
 	} {
-		b := newBench(t, 4, 3, "abc")
+		b := newFixture(t, 4, 3, "abc")
 		b.register("d")
 		b.lead("aaac")
-		b.say(0, Spare, "a", "b")
+		b.say(0, strong.Spare, "a", "b")
 		c.then(b)
 		if got := b.changes(); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
@@ -105,13 +108,13 @@ func TestJudgeSpreadsInQuietOnly(t *testing.T) {
 }
 
 // A restarted store gets its third of 256 primaries back in a few ring changes, a second apart.
-func TestJudgeSpreadsInBatches(t *testing.T) {
-	b := newBench(t, 256, 3, "abc")
+func TestControllerSpreadsInBatches(t *testing.T) {
+	b := newFixture(t, 256, 3, "abc")
 	b.lead(strings.Repeat("ab", 128))
 	commands, last := 0, time.Duration(0)
 	for end := b.now + 40*time.Second; b.now < end; b.wait(250 * time.Millisecond) {
 		for p := range b.st.Partitions {
-			b.say(uint32(p), Spare, nameOf(b.st.Partitions[p].Primary), "c")
+			b.say(uint32(p), strong.Spare, nameOf(b.st.Partitions[p].Primary), "c")
 		}
 		if n := len(b.commit()); n > 0 {
 			if n > 16 || b.now < last+time.Second {

@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"fmt"
@@ -8,12 +8,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // fixture is a Controller over a real ring state. Store names are single letters.
-type bench struct {
+type fixture struct {
 	tb   rapid.TB
-	j    *Judge
+	ctl  *Controller
 	st   *hashring.State
 	now  time.Duration
 	dead map[string]bool // according to gossip
@@ -36,9 +37,9 @@ func namesOf(sids []hashring.SID) string {
 
 // newFixture builds a ring with one store per letter of stores, a strong bucket, and all partitions
 // active.
-func newBench(tb rapid.TB, partitions, replicas int, stores string) *bench {
+func newFixture(tb rapid.TB, partitions, replicas int, stores string) *fixture {
 	tb.Helper()
-	b := &bench{tb: tb, j: NewJudge(JudgeOptions{}), dead: map[string]bool{}, now: time.Hour}
+	b := &fixture{tb: tb, ctl: New(Options{}), dead: map[string]bool{}, now: time.Hour}
 	b.apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: sidOf("cluster"), Replicas: replicas, Feature: hashring.FeatureStrong}})
 	first := &hashring.FirstRing{Partitions: partitions}
 	for _, name := range strings.Split(stores, "") {
@@ -51,7 +52,7 @@ func newBench(tb rapid.TB, partitions, replicas int, stores string) *bench {
 	return b
 }
 
-func (b *bench) apply(c hashring.Command) {
+func (b *fixture) apply(c hashring.Command) {
 	b.tb.Helper()
 	version := uint64(1)
 	if b.st != nil {
@@ -68,25 +69,25 @@ func storeOf(name string) hashring.Store {
 	return hashring.Store{SID: sidOf(name), Node: name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureStrong}
 }
 
-func (b *bench) register(name string) {
+func (b *fixture) register(name string) {
 	b.apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: storeOf(name)}})
 }
 
-func (b *bench) replace(old, fresh string) {
+func (b *fixture) replace(old, fresh string) {
 	st := storeOf(fresh)
 	st.Node = old
 	b.apply(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: sidOf(old), Boot: 1, Store: st}})
 }
 
-func (b *bench) state(name string, to hashring.StoreState) {
+func (b *fixture) state(name string, to hashring.StoreState) {
 	b.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf(name), State: to}})
 }
 
-// activate has every inactive primary report Activate, and commits the result.
-func (b *bench) activate() {
+// activate has every inactive primary report strong.Activate, and commits the result.
+func (b *fixture) activate() {
 	for p := range b.st.Partitions {
 		if part := &b.st.Partitions[p]; !part.Strong.Activated {
-			b.say(uint32(p), Activate, nameOf(part.Primary), "")
+			b.say(uint32(p), strong.Activate, nameOf(part.Primary), "")
 		}
 	}
 	for range len(b.st.Partitions)/hashring.MaxPlaces + 1 {
@@ -95,23 +96,23 @@ func (b *bench) activate() {
 }
 
 // say sends a report about the current epoch from a store whose log ends at 1.10.
-func (b *bench) say(p uint32, kind ProposalKind, from, prefer string) {
-	b.word(Word{Partition: p, Kind: kind, From: sidOf(from), Prefer: sidOf(prefer)})
+func (b *fixture) say(p uint32, kind strong.ProposalKind, from, prefer string) {
+	b.report(strong.Report{Partition: p, Kind: kind, From: sidOf(from), Prefer: sidOf(prefer)})
 }
 
 // report sends w. By default it is about the current epoch, from a full store whose log ends at 1.10.
-func (b *bench) word(w Word) {
+func (b *fixture) report(w strong.Report) {
 	if w.Epoch == 0 {
 		w.Epoch = b.st.Partitions[w.Partition].Strong.Epoch
 	}
 	if w.Last.Index == 0 {
-		w.Last, w.Full = Position{1, 10}, true
+		w.Last, w.Full = strong.Position{Epoch: 1, Index: 10}, true
 	}
-	b.j.Take(b.now, w)
+	b.ctl.Take(b.now, w)
 }
 
 // lead sets the primaries, one letter per partition, without involving the Controller.
-func (b *bench) lead(primaries string) {
+func (b *fixture) lead(primaries string) {
 	b.tb.Helper()
 	var changes []hashring.StrongChange
 	for p := range primaries {
@@ -127,21 +128,21 @@ func (b *bench) lead(primaries string) {
 	b.changes()
 }
 
-func (b *bench) alive(s hashring.SID) bool { return !b.dead[nameOf(s)] }
+func (b *fixture) alive(s hashring.SID) bool { return !b.dead[nameOf(s)] }
 
 // changes returns the Controller's changes as text: "0:primary b".
-func (b *bench) changes() string {
+func (b *fixture) changes() string {
 	var out []string
-	for _, c := range b.j.Changes(b.now, b.st, b.alive) {
+	for _, c := range b.ctl.Changes(b.now, b.st, b.alive) {
 		out = append(out, strings.TrimSpace(fmt.Sprintf("%d:%s %s %s", c.Partition, c.Kind, nameOf(c.Primary), namesOf(c.Stores))))
 	}
 	return strings.Join(out, ", ")
 }
 
 // commit applies and returns the Controller's changes.
-func (b *bench) commit() []hashring.StrongChange {
+func (b *fixture) commit() []hashring.StrongChange {
 	b.tb.Helper()
-	changes := b.j.Changes(b.now, b.st, b.alive)
+	changes := b.ctl.Changes(b.now, b.st, b.alive)
 	if len(changes) > 0 {
 		b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
 	}
@@ -149,9 +150,9 @@ func (b *bench) commit() []hashring.StrongChange {
 }
 
 // wait lets time pass.
-func (b *bench) wait(d time.Duration) { b.now += d }
+func (b *fixture) wait(d time.Duration) { b.now += d }
 
-func (b *bench) want(what, want string) {
+func (b *fixture) want(what, want string) {
 	b.tb.Helper()
 	if got := b.changes(); got != want {
 		b.tb.Errorf("%s: %q, want %q\n%s", what, got, want, b.st.Picture())
@@ -159,7 +160,7 @@ func (b *bench) want(what, want string) {
 }
 
 // config returns a partition's configuration as text.
-func (b *bench) config(p int) string {
+func (b *fixture) config(p int) string {
 	part := &b.st.Partitions[p]
 	var sets []string
 	for _, set := range part.Strong.Sets {

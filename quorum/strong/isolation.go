@@ -13,10 +13,10 @@ import (
 
 // isolationFactor lets the followers report first when the network fails in both directions. Their reports
 // show which of them has the best log.
-const earFactor = 2
+const isolationFactor = 2
 
 // contact records when the primary last heard from a store in this epoch.
-type hearing struct {
+type contact struct {
 	from hashring.SID
 	at   time.Duration
 }
@@ -29,20 +29,20 @@ func (l *lead) hear(from hashring.SID, now time.Duration) {
 		}
 	}
 	if len(l.heard) < 2*hashring.MaxReplicas {
-		l.heard = append(l.heard, hearing{from, now})
+		l.heard = append(l.heard, contact{from, now})
 	}
 }
 
-func (r *Replica) watchEars() {
+func (r *Replica) checkIsolation() {
 	l := r.lead
-	if l == nil || len(r.members) == 1 || !r.again(&l.listenAt, r.opts.Silence/2) {
+	if l == nil || len(r.members) == 1 || !r.everyInterval(&l.checkedAt, r.opts.Silence/2) {
 		return
 	}
-	since := r.now.Mono - earFactor*r.opts.Silence
+	since := r.now.Mono - isolationFactor*r.opts.Silence
 	if l.began > since || r.hears(since) {
 		return
 	}
-	if r.again(&r.saidAt, r.opts.Silence/2) {
+	if r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
 		r.propose(AskOut, hashring.SID{})
 	}
 }

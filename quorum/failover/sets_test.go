@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"slices"
@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// follow plays the stores: primaries activate, live learners are ready, until the Judge
+// follow plays the stores: primaries activate, live learners are ready, until the Controller
 // wants nothing more of partition 0. It gives the configurations that came about.
-func (b *bench) follow(ready string) string {
+func (b *fixture) follow(ready string) string {
 	b.tb.Helper()
 	var out []string
 	for range 200 {
@@ -19,11 +20,11 @@ func (b *bench) follow(ready string) string {
 			part := &b.st.Partitions[p]
 			if lead := nameOf(part.Primary); !b.dead[lead] {
 				if !part.Strong.Activated {
-					b.say(uint32(p), Activate, lead, "")
+					b.say(uint32(p), strong.Activate, lead, "")
 				}
 				for _, s := range part.Strong.Learners {
 					if strings.Contains(ready, nameOf(s)) {
-						b.say(uint32(p), LearnerReady, lead, nameOf(s))
+						b.say(uint32(p), strong.LearnerReady, lead, nameOf(s))
 					}
 				}
 			}
@@ -37,22 +38,22 @@ func (b *bench) follow(ready string) string {
 	return strings.Join(out, ", ")
 }
 
-func TestJudgeReplacesMembers(t *testing.T) {
+func TestControllerReplacesMembers(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		setup func(b *bench)
+		setup func(b *fixture)
 		ready string
 		want  string
 	}{
-		{"nothing to do", func(*bench) {}, "", "a of abc"},
-		{"a wiped member", func(b *bench) { b.dead["c"] = true; b.replace("c", "C") }, "C",
+		{"nothing to do", func(*fixture) {}, "", "a of abc"},
+		{"a wiped member", func(b *fixture) { b.dead["c"] = true; b.replace("c", "C") }, "C",
 			"a of abc+C, a of abc-abC, a of abC"},
-		{"a wiped member that is not caught up", func(b *bench) { b.dead["c"] = true; b.replace("c", "C") }, "", "a of abc+C"},
-		{"the wiped primary", func(b *bench) { b.dead["a"] = true; b.replace("a", "A") }, "A",
+		{"a wiped member that is not caught up", func(b *fixture) { b.dead["c"] = true; b.replace("c", "C") }, "", "a of abc+C"},
+		{"the wiped primary", func(b *fixture) { b.dead["a"] = true; b.replace("a", "A") }, "A",
 			"b of abc, b of abc+A, b of abc-Abc, b of Abc"},
-		{"a new store that dies while it learns stays a learner", func(b *bench) { b.replace("c", "C"); b.dead["C"] = true }, "", "a of abc+C"},
+		{"a new store that dies while it learns stays a learner", func(b *fixture) { b.replace("c", "C"); b.dead["C"] = true }, "", "a of abc+C"},
 	} {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		list := b.st.Partitions[0].Replicas
 		c.setup(b)
@@ -81,15 +82,15 @@ func TestJudgeReplacesMembers(t *testing.T) {
 
 // A joint configuration that nobody activates, whoever is named, or whose new store is
 // gone, is given up; the store learns again.
-func TestJudgeAborts(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerAborts(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
 	b.replace("c", "C")
 	b.commit()
 	b.wait(time.Second)
-	b.say(0, LearnerReady, "a", "C")
+	b.say(0, strong.LearnerReady, "a", "C")
 	b.want("ready", "0:joint  "+namesOf(b.st.Partitions[0].Replicas))
-	b.wait(sayAgain)
+	b.wait(repeatAfter)
 	b.commit()
 	began, kinds := b.now, ""
 	for len(b.st.Partitions[0].Strong.Sets) == 2 && b.now < began+time.Minute {
@@ -106,10 +107,10 @@ func TestJudgeAborts(t *testing.T) {
 	if b.commit(); b.config(0)[5:] != "abc+C" {
 		t.Error(b.config(0))
 	}
-	b.say(0, LearnerReady, b.config(0)[:1], "C")
+	b.say(0, strong.LearnerReady, b.config(0)[:1], "C")
 	b.commit()
 	b.wait(time.Second)
-	b.say(0, LearnerReady, b.config(0)[:1], "C")
+	b.say(0, strong.LearnerReady, b.config(0)[:1], "C")
 	b.commit()
 	b.state("C", hashring.StoreSuspect)
 	b.wait(time.Second)
@@ -118,8 +119,8 @@ func TestJudgeAborts(t *testing.T) {
 
 // A cluster of one that grows to three goes there in one step; one that stays two takes
 // the second in.
-func TestJudgeFollowsAListThatGrows(t *testing.T) {
-	b := newBench(t, 1, 3, "a")
+func TestControllerFollowsAListThatGrows(t *testing.T) {
+	b := newFixture(t, 1, 3, "a")
 	b.register("b")
 	b.grow("b")
 	b.filled("b")
@@ -132,7 +133,7 @@ func TestJudgeFollowsAListThatGrows(t *testing.T) {
 	if got := b.follow("c"); got != "a of ab+c, a of ab-abc, a of abc" {
 		t.Errorf("then three: %s", got)
 	}
-	b = newBench(t, 1, 3, "a")
+	b = newFixture(t, 1, 3, "a")
 	b.register("b")
 	b.register("c")
 	b.grow("b")
@@ -144,12 +145,12 @@ func TestJudgeFollowsAListThatGrows(t *testing.T) {
 	}
 }
 
-func (b *bench) grow(name string) {
+func (b *fixture) grow(name string) {
 	b.tb.Helper()
 	b.apply(hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: []hashring.Place{{Epoch: b.st.Partitions[0].PlanEpoch(), SID: sidOf(name)}}}})
 }
 
-func (b *bench) filled(name string) {
+func (b *fixture) filled(name string) {
 	b.tb.Helper()
 	part := &b.st.Partitions[0]
 	b.apply(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}}})
@@ -157,8 +158,8 @@ func (b *bench) filled(name string) {
 
 // After a forced recovery the other owners become learners, except those that may hold entries that are no
 // longer committed.
-func TestJudgeLeavesLostStoresOut(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerLeavesLostStoresOut(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
 	b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: []hashring.StrongChange{
 		{Epoch: b.st.Partitions[0].Strong.Epoch, Kind: hashring.StrongRecover, Primary: sidOf("b"), Stores: []hashring.SID{sidOf("b")}}}}})
@@ -169,15 +170,15 @@ func TestJudgeLeavesLostStoresOut(t *testing.T) {
 }
 
 // The settled set may not have the primary: another is named with it, one that lives.
-func TestJudgeSettlesOnALivePrimary(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerSettlesOnALivePrimary(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("c")
 	for _, s := range []string{"d", "e"} {
 		b.register(s)
 	}
 	b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: []hashring.StrongChange{
 		{Epoch: b.st.Partitions[0].Strong.Epoch, Kind: hashring.StrongJoint, Stores: []hashring.SID{sidOf("a"), sidOf("d"), sidOf("e")}}}}})
-	b.say(0, Activate, "c", "")
+	b.say(0, strong.Activate, "c", "")
 	b.commit()
 	b.dead["a"], b.dead["d"] = true, true
 	b.wait(time.Second)
@@ -185,8 +186,8 @@ func TestJudgeSettlesOnALivePrimary(t *testing.T) {
 }
 
 // Many partitions that need a new member take turns: each learner pulls a snapshot.
-func TestJudgeBoundsLearning(t *testing.T) {
-	b := newBench(t, 200, 3, "abc")
+func TestControllerBoundsLearning(t *testing.T) {
+	b := newFixture(t, 200, 3, "abc")
 	b.replace("c", "C")
 	most, rounds := 0, 0
 	for !settled(b.st) && rounds < 400 {
@@ -197,15 +198,15 @@ func TestJudgeBoundsLearning(t *testing.T) {
 			lead := nameOf(part.Primary)
 			if lead == "c" { // it is gone, and nobody hears of it
 				for _, s := range "ab" {
-					b.say(uint32(p), Silent, string(s), "")
+					b.say(uint32(p), strong.Silent, string(s), "")
 				}
 				continue
 			}
 			if !part.Strong.Activated {
-				b.say(uint32(p), Activate, lead, "")
+				b.say(uint32(p), strong.Activate, lead, "")
 			}
 			for _, s := range part.Strong.Learners {
-				b.say(uint32(p), LearnerReady, lead, nameOf(s))
+				b.say(uint32(p), strong.LearnerReady, lead, nameOf(s))
 			}
 			if len(part.Strong.Learners) > 0 || len(part.Strong.Sets) == 2 {
 				busy++
@@ -238,8 +239,8 @@ func settled(st *hashring.State) bool {
 
 // Sets never get shorter than the list on the way: a store that leaves stays until its
 // place is taken.
-func TestJudgeKeepsSetsLong(t *testing.T) {
-	b := newBench(t, 1, 5, "abcde")
+func TestControllerKeepsSetsLong(t *testing.T) {
+	b := newFixture(t, 1, 5, "abcde")
 	b.lead("a")
 	b.replace("d", "D")
 	b.replace("e", "E")

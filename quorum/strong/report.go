@@ -3,7 +3,7 @@ package strong
 import "github.com/quoratedb/quorate/hashring"
 
 // Report is what a store tells the failover controller about one partition.
-type Word struct {
+type Report struct {
 	Partition uint32       `json:"partition"`
 	From      hashring.SID `json:"from"`
 	Kind      ProposalKind `json:"kind"`
@@ -12,3 +12,7 @@ type Word struct {
 	Last      Position     `json:"last"` // end of the sender's durable log
 	Full      bool         `json:"full"` // the sender has lost no data, so it may lead
 }
+
+// SpreadBatch returns how many Spare reports are acted on at once. A handover pauses its partition, so a
+// batch is limited to about a sixteenth of the keys.
+func SpreadBatch(partitions int) int { return max(4, partitions/16) }

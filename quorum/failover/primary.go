@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"cmp"
@@ -7,82 +7,83 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // primary returns a T1 if the partition needs a new primary and there is a candidate.
-func (c *court) primary(d *docket, p uint32, part *hashring.Partition) (finding, bool) {
+func (e *evaluation) primary(h *partitionHistory, p uint32, part *hashring.Partition) (decision, bool) {
 	cfg := part.Strong
-	if to, ok := c.ordered(d, p, part); ok {
-		c.name(to)
-		return finding{hashring.StrongChange{Kind: hashring.StrongPrimary, Primary: to}, toLead}, true
+	if to, ok := e.operatorMove(h, p, part); ok {
+		e.countPrimary(to)
+		return decision{hashring.StrongChange{Kind: hashring.StrongPrimary, Primary: to}, toLead}, true
 	}
-	why := c.complaint(d, part)
-	if why == none || !c.spaced(c.now, d) {
-		return finding{}, false
+	why := e.failoverReason(h, part)
+	if why == none || !e.spaced(e.now, h) {
+		return decision{}, false
 	}
-	if !everySet(cfg, func(s hashring.SID) bool { return c.lives(d, s) }) {
-		c.wake(c.now + again) // no primary could seal, so a commit would be wasted
-		return finding{}, false
+	if !everySet(cfg, func(s hashring.SID) bool { return e.lives(h, s) }) {
+		e.wake(e.now + retryAfter) // no primary could seal, so a commit would be wasted
+		return decision{}, false
 	}
 	var prefer hashring.SID
 	if why == asked {
-		prefer = d.out.to
+		prefer = h.out.to
 	}
-	to, ok := c.choose(d, cfg.Members(), part.Primary, prefer)
+	to, ok := e.choose(h, cfg.Members(), part.Primary, prefer)
 	if !ok || to == part.Primary && why != asked {
-		c.wake(c.now + again) // a candidate may come back
-		return finding{}, false
+		e.wake(e.now + retryAfter) // a candidate may come back
+		return decision{}, false
 	}
 	if why == silent {
-		c.depose(part.Primary)
+		e.depose(part.Primary)
 	}
-	c.name(to)
-	return finding{hashring.StrongChange{Kind: hashring.StrongPrimary, Primary: to}, toLead}, true
+	e.countPrimary(to)
+	return decision{hashring.StrongChange{Kind: hashring.StrongPrimary, Primary: to}, toLead}, true
 }
 
 // failoverReason says why a partition needs a new primary.
-type why uint8
+type failoverReason uint8
 
 const (
-	none   why = iota
-	asked      // the primary resigned, as after a restart; it is chosen again if no other store can lead
-	hung       // its disk is stalled
-	gone       // its store is out of service
-	silent     // a majority of every set reports it silent
-	stuck      // it has not activated its epoch in time
+	none   failoverReason = iota
+	asked                 // the primary resigned, as after a restart; it is chosen again if no other store can lead
+	hung                  // its disk is stalled
+	gone                  // its store is out of service
+	silent                // a majority of every set reports it silent
+	stuck                 // it has not activated its epoch in time
 )
 
-func (c *court) complaint(d *docket, part *hashring.Partition) why {
+func (e *evaluation) failoverReason(h *partitionHistory, part *hashring.Partition) failoverReason {
 	cfg := part.Strong
-	at, stalls := c.stalled[part.Primary]
+	at, stalls := e.stalled[part.Primary]
 	switch {
-	case d.out.epoch == cfg.Epoch && d.out.by == part.Primary && c.fresh(c.now, d.out.at):
+	case h.out.epoch == cfg.Epoch && h.out.by == part.Primary && e.fresh(e.now, h.out.at):
 		return asked
-	case stalls && c.fresh(c.now, at):
+	case stalls && e.fresh(e.now, at):
 		return hung
-	case !c.serves(part.Primary):
+	case !e.serves(part.Primary):
 		return gone
-	case c.silenced(d, part):
+	case e.silenced(h, part):
 		return silent
 	case cfg.Activated:
 		return none
-	case c.now < d.since+c.stuckFor(d):
-		c.wake(d.since + c.stuckFor(d))
+	case e.now < h.since+e.stuckFor(h):
+		e.wake(h.since + e.stuckFor(h))
 		return none
 	}
 	return stuck
 }
 
 // lives reports whether a store is alive according to gossip or has reported recently.
-func (c *court) lives(d *docket, s hashring.SID) bool {
-	heard, _ := d.speaks(c, s)
-	return heard != nil || c.alive(s)
+func (e *evaluation) lives(h *partitionHistory, s hashring.SID) bool {
+	heard, _ := h.recentReport(e, s)
+	return heard != nil || e.alive(s)
 }
 
-func (c *court) callsSilent(d *docket, s hashring.SID, epoch uint64) bool {
-	for i := range d.heard {
-		if v := &d.heard[i]; v.from == s {
-			return v.silent == epoch && c.fresh(c.now, v.said)
+func (e *evaluation) callsSilent(h *partitionHistory, s hashring.SID, epoch uint64) bool {
+	for i := range h.reports {
+		if sr := &h.reports[i]; sr.from == s {
+			return sr.silent == epoch && e.fresh(e.now, sr.silentAt)
 		}
 	}
 	return false
@@ -105,7 +106,7 @@ func everySet(cfg *hashring.StrongConfig, is func(hashring.SID) bool) bool {
 type candidate struct {
 	sid                       hashring.SID
 	stalled, deposed, leaving int // 0 or 1
-	last                      Position
+	last                      strong.Position
 	led                       int
 }
 
@@ -113,25 +114,25 @@ type candidate struct {
 // not stalled recently, is not the deposed one, is not draining, reported the most advanced log, and leads
 // the fewest partitions. prefer is assumed to have the best log unless it reported otherwise. A store that
 // may have lost data cannot lead (S6) and is never chosen.
-func (c *court) choose(d *docket, from []hashring.SID, deposed, prefer hashring.SID) (hashring.SID, bool) {
+func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, prefer hashring.SID) (hashring.SID, bool) {
 	var best candidate
 	found := false
 	for _, sid := range from {
-		state, known := c.state(sid)
+		state, known := e.state(sid)
 		if !known || state != hashring.StoreUp && state != hashring.StoreDraining {
 			continue
 		}
-		n := candidate{sid: sid, led: c.leads(sid)}
-		heard, full := d.speaks(c, sid)
-		if !full || heard == nil && !c.alive(sid) {
+		n := candidate{sid: sid, led: e.leads(sid)}
+		heard, full := h.recentReport(e, sid)
+		if !full || heard == nil && !e.alive(sid) {
 			continue
 		}
 		if heard != nil {
 			n.last = heard.last
 		} else if sid == prefer {
-			n.last = Position{^uint64(0), ^uint64(0)}
+			n.last = strong.Position{Epoch: ^uint64(0), Index: ^uint64(0)}
 		}
-		_, stalls := c.stalled[sid]
+		_, stalls := e.stalled[sid]
 		if plant.Is(plant.JudgeNoCoolOff) {
 			stalls = false
 		}
@@ -162,57 +163,57 @@ func bit(is bool) int {
 }
 
 // recentReport returns a store's valid report, if any, and whether the store may be full.
-func (d *docket) speaks(c *court, sid hashring.SID) (heard *voice, full bool) {
-	for i := range d.heard {
-		if v := &d.heard[i]; v.from == sid && c.fresh(c.now, v.at) {
-			return v, v.full
+func (h *partitionHistory) recentReport(e *evaluation, sid hashring.SID) (heard *storeReport, full bool) {
+	for i := range h.reports {
+		if sr := &h.reports[i]; sr.from == sid && e.fresh(e.now, sr.at) {
+			return sr, sr.full
 		}
 	}
 	return nil, true
 }
 
-func (c *court) state(sid hashring.SID) (hashring.StoreState, bool) {
-	i, ok := slices.BinarySearchFunc(c.st.Stores, sid, func(s hashring.Store, sid hashring.SID) int { return s.SID.Compare(sid) })
+func (e *evaluation) state(sid hashring.SID) (hashring.StoreState, bool) {
+	i, ok := slices.BinarySearchFunc(e.st.Stores, sid, func(s hashring.Store, sid hashring.SID) int { return s.SID.Compare(sid) })
 	if !ok {
 		return "", false
 	}
-	return c.st.Stores[i].State, true
+	return e.st.Stores[i].State, true
 }
 
-func (c *court) serves(sid hashring.SID) bool {
-	state, known := c.state(sid)
+func (e *evaluation) serves(sid hashring.SID) bool {
+	state, known := e.state(sid)
 	return known && state != hashring.StoreSuspect && state != hashring.StoreRetired
 }
 
 // leads counts the partitions that a store leads.
-func (c *court) leads(sid hashring.SID) int {
-	if c.led == nil {
-		c.led = make(map[hashring.SID]int, len(c.st.Stores))
-		for p := range c.st.Partitions {
-			if c.st.Partitions[p].Strong != nil {
-				c.led[c.st.Partitions[p].Primary]++
+func (e *evaluation) leads(sid hashring.SID) int {
+	if e.led == nil {
+		e.led = make(map[hashring.SID]int, len(e.st.Stores))
+		for p := range e.st.Partitions {
+			if e.st.Partitions[p].Strong != nil {
+				e.led[e.st.Partitions[p].Primary]++
 			}
 		}
 	}
-	return c.led[sid]
+	return e.led[sid]
 }
 
-func (c *court) name(sid hashring.SID) {
-	c.leads(sid)
-	c.led[sid]++
+func (e *evaluation) countPrimary(sid hashring.SID) {
+	e.leads(sid)
+	e.led[sid]++
 }
 
 // operatorMove returns the target of an operator's move, if the move can be made now.
-func (c *court) ordered(d *docket, p uint32, part *hashring.Partition) (hashring.SID, bool) {
-	o := &d.move
+func (e *evaluation) operatorMove(h *partitionHistory, p uint32, part *hashring.Partition) (hashring.SID, bool) {
+	o := &h.move
 	switch {
 	case o.to.IsZero():
 		return hashring.SID{}, false
-	case o.to == part.Primary || c.now >= o.at+moveFor:
-		d.move = order{}
+	case o.to == part.Primary || e.now >= o.at+moveFor:
+		h.move = request{}
 		return hashring.SID{}, false
-	case CheckMove(c.st, p, o.to) != nil || !c.alive(o.to) || !part.Strong.Activated:
-		c.wake(c.now + again)
+	case CheckMove(e.st, p, o.to) != nil || !e.alive(o.to) || !part.Strong.Activated:
+		e.wake(e.now + retryAfter)
 		return hashring.SID{}, false
 	}
 	return o.to, true
@@ -227,8 +228,8 @@ func CheckMove(st *hashring.State, p uint32, to hashring.SID) error {
 	if !st.Partitions[p].Strong.IsMember(to) {
 		return fmt.Errorf("%w: store %s is in no set of partition %d", hashring.ErrInvalid, to.Short(), p)
 	}
-	c := &court{st: st}
-	if state, known := c.state(to); !known || state != hashring.StoreUp && state != hashring.StoreDraining {
+	e := &evaluation{st: st}
+	if state, known := e.state(to); !known || state != hashring.StoreUp && state != hashring.StoreDraining {
 		return fmt.Errorf("%w: store %s is %s", hashring.ErrInvalid, to.Short(), state)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"fmt"
@@ -8,34 +8,35 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-func TestJudgeActivates(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerActivates(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
 	b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: []hashring.StrongChange{
 		{Partition: 0, Epoch: b.st.Partitions[0].Strong.Epoch, Kind: hashring.StrongPrimary, Primary: sidOf("b")}}}})
-	b.say(0, Activate, "a", "")
+	b.say(0, strong.Activate, "a", "")
 	b.want("said by another", "")
-	b.word(Word{Kind: Activate, From: sidOf("b"), Epoch: b.st.Partitions[0].Strong.Epoch - 1})
+	b.report(strong.Report{Kind: strong.Activate, From: sidOf("b"), Epoch: b.st.Partitions[0].Strong.Epoch - 1})
 	b.want("said of another epoch", "")
-	b.say(0, Activate, "b", "")
+	b.say(0, strong.Activate, "b", "")
 	b.want("said by the primary", "0:activate")
 	b.want("said once", "")
-	if b.j.Next() != b.now+sayAgain {
-		t.Errorf("next at %v", b.j.Next()-b.now)
+	if b.ctl.Next() != b.now+repeatAfter {
+		t.Errorf("next at %v", b.ctl.Next()-b.now)
 	}
-	b.wait(sayAgain)
+	b.wait(repeatAfter)
 	b.want("not committed", "0:activate")
-	b.wait(sayAgain)
+	b.wait(repeatAfter)
 	b.commit()
 	b.want("committed", "")
-	b.say(0, Activate, "b", "")
+	b.say(0, strong.Activate, "b", "")
 	b.want("active already", "")
 }
 
 // T1 needs recent reports about the current epoch from a majority of every set.
-func TestJudgeCountsSilence(t *testing.T) {
+func TestControllerCountsSilence(t *testing.T) {
 	for name, c := range map[string]struct {
 		said  string // who calls the primary, a, silent
 		joint string // V' beside abc
@@ -46,7 +47,7 @@ func TestJudgeCountsSilence(t *testing.T) {
 		"nobody":                    {},
 		"one of three":              {said: "b"},
 		"one of three, twice":       {said: "bb"},
-		"one and a stranger":        {said: "bx"},
+		"one and an unknown store":  {said: "bx"},
 		"one and a store outside":   {said: "bd"},
 		"a majority":                {said: "bc", want: "0:primary b"},
 		"a majority, long ago":      {said: "bc", late: 2 * time.Second},
@@ -58,7 +59,7 @@ func TestJudgeCountsSilence(t *testing.T) {
 		"joint, of both":            {said: "bcde", joint: "ade", want: "0:primary b"},
 		"joint, one counts in both": {said: "bce", joint: "ace", want: "0:primary b"},
 	} {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.register("d")
 		b.register("e")
@@ -72,7 +73,7 @@ func TestJudgeCountsSilence(t *testing.T) {
 		b.changes() // it has seen this epoch
 		b.wait(time.Second)
 		for _, s := range strings.Split(c.said, "") {
-			b.word(Word{From: sidOf(s), Kind: Silent, Epoch: c.epoch})
+			b.report(strong.Report{From: sidOf(s), Kind: strong.Silent, Epoch: c.epoch})
 		}
 		b.wait(c.late)
 		b.want(name, c.want)
@@ -81,10 +82,10 @@ func TestJudgeCountsSilence(t *testing.T) {
 
 // Store a leads partition 0. In heard, "b7" means that b's log ends at 1.7, "b2.7" that it ends at 2.7,
 // and "b7!" that b has also lost data.
-func TestJudgeChooses(t *testing.T) {
+func TestControllerChooses(t *testing.T) {
 	for name, c := range map[string]struct {
 		heard, dead string
-		kind        ProposalKind // of a's own word, if any
+		kind        strong.ProposalKind // of a's own report, if any
 		prefer      string
 		states      map[string]hashring.StoreState
 		want        string
@@ -97,20 +98,20 @@ func TestJudgeChooses(t *testing.T) {
 		"not one that is suspect":                {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreSuspect}, want: "d"},
 		"not one that is down":                   {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreDown}, want: "d"},
 		"one that leaves only without others":    {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreDraining}, want: "d"},
-		"asked out: a live one that leads least": {kind: AskOut, want: "d"},
-		"asked out: not a dead one":              {kind: AskOut, dead: "d", want: "b"},
-		"asked out for one":                      {kind: AskOut, prefer: "c", want: "c"},
-		"asked out for one that is dead":         {kind: AskOut, prefer: "c", dead: "c", want: "d"},
-		"asked out for one that is behind":       {kind: AskOut, prefer: "c", heard: "b9 c7", want: "b"},
-		"asked out for one that is as far":       {kind: AskOut, prefer: "c", heard: "b9 c9 d9", want: "c"},
-		"asked out, nobody alive":                {kind: AskOut, dead: "bcde", want: ""},
-		"asked out, nobody else":                 {kind: AskOut, dead: "de", heard: "b9! c9!", want: "a"},
-		"its disk hangs":                         {kind: Stalled, want: "d"},
-		"its disk hangs, nobody else":            {kind: Stalled, dead: "de", heard: "b9! c9!", want: ""},
+		"asked out: a live one that leads least": {kind: strong.AskOut, want: "d"},
+		"asked out: not a dead one":              {kind: strong.AskOut, dead: "d", want: "b"},
+		"asked out for one":                      {kind: strong.AskOut, prefer: "c", want: "c"},
+		"asked out for one that is dead":         {kind: strong.AskOut, prefer: "c", dead: "c", want: "d"},
+		"asked out for one that is behind":       {kind: strong.AskOut, prefer: "c", heard: "b9 c7", want: "b"},
+		"asked out for one that is as far":       {kind: strong.AskOut, prefer: "c", heard: "b9 c9 d9", want: "c"},
+		"asked out, nobody alive":                {kind: strong.AskOut, dead: "bcde", want: ""},
+		"asked out, nobody else":                 {kind: strong.AskOut, dead: "de", heard: "b9! c9!", want: "a"},
+		"its disk hangs":                         {kind: strong.Stalled, want: "d"},
+		"its disk hangs, nobody else":            {kind: strong.Stalled, dead: "de", heard: "b9! c9!", want: ""},
 		"out of service":                         {states: map[string]hashring.StoreState{"a": hashring.StoreSuspect}, want: "d"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, 3, 5, "abcde")
+			b := newFixture(t, 3, 5, "abcde")
 			b.lead("abc") // partition 1 is led by b, 2 by c
 			b.dead["e"] = true
 			for _, s := range strings.Split(c.dead, "") {
@@ -119,15 +120,15 @@ func TestJudgeChooses(t *testing.T) {
 			for s, state := range c.states {
 				b.state(s, state)
 			}
-			for _, word := range strings.Fields(c.heard) {
-				w := Word{From: sidOf(word[:1]), Kind: Silent, Full: true}
-				text, forgot := strings.CutSuffix(word[1:], "!")
+			for _, report := range strings.Fields(c.heard) {
+				w := strong.Report{From: sidOf(report[:1]), Kind: strong.Silent, Full: true}
+				text, forgot := strings.CutSuffix(report[1:], "!")
 				w.Full = !forgot
 				if _, err := fmt.Sscanf(text, "%d.%d", &w.Last.Epoch, &w.Last.Index); err != nil {
 					w.Last.Epoch = 1
 					_, _ = fmt.Sscanf(text, "%d", &w.Last.Index)
 				}
-				b.word(w)
+				b.report(w)
 			}
 			if c.kind != 0 {
 				b.say(0, c.kind, "a", c.prefer)
@@ -147,9 +148,9 @@ func TestJudgeChooses(t *testing.T) {
 
 // F27, F28: a store whose disk hangs gives up all that it leads at once, and is not
 // named again until it has been well for a while, unless there is nobody else.
-func TestJudgeLeavesHangingDisksOut(t *testing.T) {
-	b := newBench(t, 6, 3, "abc")
-	b.say(0, Stalled, "a", "")
+func TestControllerLeavesHangingDisksOut(t *testing.T) {
+	b := newFixture(t, 6, 3, "abc")
+	b.say(0, strong.Stalled, "a", "")
 	for _, c := range b.commit() {
 		if c.Kind != hashring.StrongPrimary || c.Primary == sidOf("a") {
 			t.Errorf("%+v", c)
@@ -165,11 +166,11 @@ func TestJudgeLeavesHangingDisksOut(t *testing.T) {
 	p := slices.IndexFunc(b.st.Partitions, func(p hashring.Partition) bool { return p.Primary == sidOf("b") })
 	fail := func() {
 		for _, s := range []string{"a", "c"} {
-			last := Position{1, 10}
+			last := strong.Position{Epoch: 1, Index: 10}
 			if s == "a" {
 				last.Index = 99
 			}
-			b.word(Word{Partition: uint32(p), Kind: Silent, From: sidOf(s), Last: last, Full: true})
+			b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf(s), Last: last, Full: true})
 		}
 		b.changes()
 		b.wait(othersWait) // b leads others, of which nobody complains
@@ -177,23 +178,23 @@ func TestJudgeLeavesHangingDisksOut(t *testing.T) {
 	fail()
 	b.want("within the cool-off the longer log does not count", fmt.Sprintf("%d:primary c", p))
 	b.wait(20 * time.Second)
-	clear(b.j.suspects) // b has lived all the time, and was called silent
+	clear(b.ctl.deposals) // b has lived all the time, and was called silent
 	fail()
 	b.want("after it", fmt.Sprintf("%d:primary a", p))
 	// There is no other candidate: c reports that it has lost data.
-	b.say(0, Stalled, "a", "")
-	b.wait(sayAgain)
-	b.word(Word{Partition: uint32(p), Kind: Silent, From: sidOf("a"), Last: Position{1, 10}, Full: true})
-	b.word(Word{Partition: uint32(p), Kind: Silent, From: sidOf("c"), Last: Position{1, 9}})
+	b.say(0, strong.Stalled, "a", "")
+	b.wait(repeatAfter)
+	b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf("a"), Last: strong.Position{Epoch: 1, Index: 10}, Full: true})
+	b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 9}})
 	b.dead["b"] = true
-	clear(b.j.suspects)
+	clear(b.ctl.deposals)
 	b.want("nobody else", fmt.Sprintf("%d:primary a", p))
 }
 
 // F41: a node with 1,000 primaries dies. All are replaced within a second, within the limits on command
 // size and rate.
-func TestJudgeBoundsFailovers(t *testing.T) {
-	b := newBench(t, 4000, 3, "abcd")
+func TestControllerBoundsFailovers(t *testing.T) {
+	b := newFixture(t, 4000, 3, "abcd")
 	var lost []uint32
 	for p := range b.st.Partitions {
 		if b.st.Partitions[p].Primary == sidOf("a") {
@@ -212,7 +213,7 @@ func TestJudgeBoundsFailovers(t *testing.T) {
 			if part := &b.st.Partitions[p]; part.Primary == sidOf("a") {
 				for _, s := range part.Strong.Sets[0] {
 					if s != part.Primary {
-						b.say(p, Silent, nameOf(s), "")
+						b.say(p, strong.Silent, nameOf(s), "")
 					}
 				}
 			}
@@ -244,15 +245,15 @@ func TestJudgeBoundsFailovers(t *testing.T) {
 
 // The first failover never waits; a partition that fails again and again waits longer and
 // longer, and no longer once it has been quiet.
-func TestJudgeSpacesChanges(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerSpacesChanges(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	fail := func() {
 		for _, s := range "abc" {
 			if sidOf(string(s)) != b.st.Partitions[0].Primary {
-				b.say(0, Silent, string(s), "")
+				b.say(0, strong.Silent, string(s), "")
 			}
 		}
-		clear(b.j.suspects) // the next one is dead
+		clear(b.ctl.deposals) // the next one is dead
 	}
 	// waited is how long the next change takes, asked every 10 ms.
 	waited := func() time.Duration {
@@ -299,10 +300,10 @@ func TestJudgeSpacesChanges(t *testing.T) {
 }
 
 // An epoch that nobody activates goes to another store, as long as a majority lives.
-func TestJudgeEndsWhatIsStuck(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerEndsWhatIsStuck(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
-	b.say(0, AskOut, "a", "b")
+	b.say(0, strong.AskOut, "a", "b")
 	b.commit()
 	b.want("just named", "")
 	b.wait(4900 * time.Millisecond)
@@ -312,24 +313,24 @@ func TestJudgeEndsWhatIsStuck(t *testing.T) {
 	b.want("no majority lives", "")
 	delete(b.dead, "c")
 	b.want("stuck", "0:primary c")
-	b.wait(sayAgain)
-	b.say(0, Activate, "b", "")
+	b.wait(repeatAfter)
+	b.say(0, strong.Activate, "b", "")
 	b.want("it has come after all", "0:activate")
 }
 
-func TestJudgeMoves(t *testing.T) {
-	b := newBench(t, 1, 3, "abc")
+func TestControllerMoves(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
 	b.register("d")
-	b.j.Move(b.now, 0, sidOf("c"))
+	b.ctl.Move(b.now, 0, sidOf("c"))
 	b.want("by hand", "0:primary c")
-	b.wait(sayAgain)
+	b.wait(repeatAfter)
 	b.commit()
 	b.activate()
 	b.want("done", "")
-	b.j.Move(b.now, 0, sidOf("d"))
+	b.ctl.Move(b.now, 0, sidOf("d"))
 	b.want("not a member", "")
-	b.j.Move(b.now, 0, sidOf("b"))
+	b.ctl.Move(b.now, 0, sidOf("b"))
 	b.dead["b"] = true
 	b.want("dead", "")
 	b.wait(moveFor)
@@ -353,32 +354,32 @@ func TestJudgeMoves(t *testing.T) {
 }
 
 // Garbage reports use bounded memory, and the changes always fit in a command.
-func TestJudgeIsBounded(t *testing.T) {
-	b := newBench(t, 4, 3, "abc")
+func TestControllerIsBounded(t *testing.T) {
+	b := newFixture(t, 4, 3, "abc")
 	for i := range 5000 {
-		b.word(Word{Partition: uint32(i), Kind: ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: uint64(i)})
-		b.word(Word{Partition: 0, Kind: ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: 99})
-		b.j.Move(b.now, uint32(i), sidOf("x"))
+		b.report(strong.Report{Partition: uint32(i), Kind: strong.ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: uint64(i)})
+		b.report(strong.Report{Partition: 0, Kind: strong.ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: 99})
+		b.ctl.Move(b.now, uint32(i), sidOf("x"))
 	}
-	if len(b.j.dockets) > hashring.MaxPartitions || len(b.j.stalled) > hashring.MaxStores {
-		t.Errorf("%d dockets, %d stalls", len(b.j.dockets), len(b.j.stalled))
+	if len(b.ctl.histories) > hashring.MaxPartitions || len(b.ctl.stalled) > hashring.MaxStores {
+		t.Errorf("%d histories, %d stalls", len(b.ctl.histories), len(b.ctl.stalled))
 	}
-	if d := b.j.dockets[0]; len(d.heard) > maxVoices || len(d.ready) > hashring.MaxReplicas {
-		t.Errorf("%d voices, %d ready", len(d.heard), len(d.ready))
+	if d := b.ctl.histories[0]; len(d.reports) > maxReporters || len(d.ready) > hashring.MaxReplicas {
+		t.Errorf("%d reports, %d ready", len(d.reports), len(d.ready))
 	}
 	b.wait(time.Minute)
 	b.changes()
-	if len(b.j.stalled) != 0 {
-		t.Errorf("%d stalls after a minute", len(b.j.stalled))
+	if len(b.ctl.stalled) != 0 {
+		t.Errorf("%d stalls after a minute", len(b.ctl.stalled))
 	}
-	c := &court{Judge: b.j, now: b.now}
-	var all []finding
+	c := &evaluation{Controller: b.ctl, now: b.now}
+	var all []decision
 	for p := range uint32(hashring.MaxPartitions) {
-		f := finding{hashring.StrongChange{Partition: p, Epoch: 1<<64 - 1, Kind: hashring.StrongLearners}, toLearn}
+		f := decision{hashring.StrongChange{Partition: p, Epoch: 1<<64 - 1, Kind: hashring.StrongLearners}, toLearn}
 		for i := range hashring.MaxReplicas {
 			f.Stores = append(f.Stores, sidOf(fmt.Sprintf("%016d", i)))
 		}
-		b.j.docket(p)
+		b.ctl.history(p)
 		all = append(all, f)
 	}
 	changes := c.fit(all)
@@ -389,8 +390,8 @@ func TestJudgeIsBounded(t *testing.T) {
 }
 
 // A cluster of one: its store restarts, and is named again for all that it leads.
-func TestJudgeNamesTheOnlyStoreAgain(t *testing.T) {
-	b := newBench(t, 2, 3, "a")
-	b.say(1, AskOut, "a", "")
+func TestControllerNamesTheOnlyStoreAgain(t *testing.T) {
+	b := newFixture(t, 2, 3, "a")
+	b.say(1, strong.AskOut, "a", "")
 	b.want("restarted", "1:primary a")
 }

@@ -1,6 +1,6 @@
 //go:build planted
 
-package strong
+package failover
 
 import (
 	"slices"
@@ -10,12 +10,13 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // trials has one small case per planted bug, which fails only with that bug.
 var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 	plant.JudgeOneSet: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.register("d")
 		b.register("e")
@@ -27,34 +28,34 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		return b.changes() != ""
 	},
 	plant.JudgeOldWords: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.silent("bc")
 		b.wait(3 * time.Second)
 		return b.changes() != ""
 	},
 	plant.JudgeLongestLog: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
-		b.word(Word{Kind: Silent, From: sidOf("b"), Last: Position{1, 9}, Full: true})
-		b.word(Word{Kind: Silent, From: sidOf("c"), Last: Position{2, 3}, Full: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, Full: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 2, Index: 3}, Full: true})
 		return b.changes() != "0:primary c"
 	},
 	plant.JudgeNoCoolOff: func(t *testing.T) bool {
-		b := newBench(t, 2, 3, "abc")
+		b := newFixture(t, 2, 3, "abc")
 		b.lead("aa")
-		b.say(1, Stalled, "b", "")
-		b.word(Word{Kind: Silent, From: sidOf("b"), Last: Position{1, 9}, Full: true})
-		b.word(Word{Kind: Silent, From: sidOf("c"), Last: Position{1, 3}, Full: true})
+		b.say(1, strong.Stalled, "b", "")
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, Full: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 3}, Full: true})
 		return b.late() != "0:primary c"
 	},
 	plant.JudgeUnspaced: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		return b.fails() != 0 || b.fails() < 250*time.Millisecond
 	},
 	plant.JudgeCalmAlways: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		for range 5 { // nobody takes the role
 			b.fails()
@@ -71,7 +72,7 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		return w.changes > 150
 	},
 	plant.JudgeUnready: func(t *testing.T) bool {
-		b := newBench(t, 1, 3, "abc")
+		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.replace("c", "d")
 		b.commit()
@@ -79,37 +80,37 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		return strings.Contains(b.changes(), string(hashring.StrongJoint))
 	},
 	plant.JudgeSpreadsEven: func(t *testing.T) bool {
-		b := newBench(t, 3, 3, "abc")
+		b := newFixture(t, 3, 3, "abc")
 		b.lead("aab")
 		b.changes()
 		b.wait(time.Minute)
-		b.say(0, Spare, "a", "b")
+		b.say(0, strong.Spare, "a", "b")
 		return b.changes() != ""
 	},
 }
 
 // silent has stores call the primary of partition 0 silent.
-func (b *bench) silent(by string) {
+func (b *fixture) silent(by string) {
 	for _, s := range by {
-		b.say(0, Silent, string(s), "")
+		b.say(0, strong.Silent, string(s), "")
 	}
 }
 
 // late returns the changes after othersWait has passed.
-func (b *bench) late() string {
+func (b *fixture) late() string {
 	b.changes()
 	b.wait(othersWait)
 	return b.changes()
 }
 
 // fails kills the primary of partition 0 and returns how long it takes to name a new one.
-func (b *bench) fails() time.Duration {
-	clear(b.j.suspects)
+func (b *fixture) fails() time.Duration {
+	clear(b.ctl.deposals)
 	return b.silenced(strings.Trim("abc", nameOf(b.st.Partitions[0].Primary)))
 }
 
 // Each trial fails with its planted bug and passes without it.
-func TestPlantedJudge(t *testing.T) {
+func TestPlanted(t *testing.T) {
 	defer plant.Set(plant.None)
 	for _, bug := range plant.Judge() {
 		wrong := trials[bug]

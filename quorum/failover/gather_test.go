@@ -1,4 +1,4 @@
-package strong
+package failover
 
 import (
 	"slices"
@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // Each command costs every node a new ring, so activations are batched until all partitions have reported,
 // or for a time that grows with the number of inactive ones.
-func TestJudgeGathersActivations(t *testing.T) {
+func TestControllerGathersActivations(t *testing.T) {
 	const partitions = 200
-	b := newBench(t, partitions, 3, "abc")
+	b := newFixture(t, partitions, 3, "abc")
 	var moves []hashring.StrongChange
 	for p := range b.st.Partitions {
 		part := &b.st.Partitions[p]
@@ -22,7 +23,7 @@ func TestJudgeGathersActivations(t *testing.T) {
 	b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: moves}})
 	say := func(from, to int) {
 		for p := from; p < to; p++ {
-			b.say(uint32(p), Activate, nameOf(b.st.Partitions[p].Primary), "")
+			b.say(uint32(p), strong.Activate, nameOf(b.st.Partitions[p].Primary), "")
 		}
 	}
 	say(0, 50)
@@ -43,8 +44,8 @@ func TestJudgeGathersActivations(t *testing.T) {
 }
 
 // All partitions of a dead store fail over in one command, even if their reports arrive a little apart.
-func TestJudgeGathersTheDead(t *testing.T) {
-	b := newBench(t, 120, 3, "abcd")
+func TestControllerGathersTheDead(t *testing.T) {
+	b := newFixture(t, 120, 3, "abcd")
 	b.wait(time.Minute)
 	b.changes()
 	var led []uint32
@@ -57,7 +58,7 @@ func TestJudgeGathersTheDead(t *testing.T) {
 		for _, p := range led {
 			for _, s := range b.st.Partitions[p].Strong.Sets[0] {
 				if s != sidOf("a") {
-					b.say(p, Silent, nameOf(s), "")
+					b.say(p, strong.Silent, nameOf(s), "")
 				}
 			}
 		}
