@@ -74,7 +74,7 @@ type Exchange struct {
 	level  int
 	nodes  []uint16          // tree nodes in the current request
 	theirs map[uint16]Digest // of the leaves that differ
-	ripe   Duration          // when the second look is due
+	lookAt Duration          // when the second look is due
 	settle bool              // second looks are under way
 	comp   leafSet           // leaves to compare
 	at     uint16
@@ -287,11 +287,11 @@ func (x *Exchange) next(now Duration) Do {
 		}
 	}
 	if len(x.pairs) > 0 || len(x.direct) > 0 {
-		if now >= x.ripe {
+		if now >= x.lookAt {
 			x.settle = true
 			return x.next(now)
 		}
-		x.wake = x.ripe
+		x.wake = x.lookAt
 		return Do{Wake: x.wake}
 	}
 	return x.end(ReasonNone)
@@ -357,7 +357,7 @@ func (x *Exchange) descend(now Duration, digests []Digest) Do {
 		return x.ask(now, Message{Kind: MsgDigests, Level: uint8(x.level), Nodes: x.nodes})
 	}
 	x.nodes = nil
-	x.ripen(now)
+	x.scheduleLook(now)
 	return x.next(now)
 }
 

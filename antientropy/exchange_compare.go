@@ -93,7 +93,7 @@ func (x *Exchange) compared(now Duration, asked, m *Message) Do {
 			x.note(r, mine, r.Version)
 		}
 	}
-	x.ripen(now)
+	x.scheduleLook(now)
 	b.rows, b.after = b.rows[n:], m.Upto
 	switch {
 	case m.Upto.Compare(b.upto) < 0 && len(x.pairs) < MaxPairs:
@@ -115,7 +115,7 @@ func (x *Exchange) note(r *Row, mine, theirs uint64) {
 }
 
 // diffRows walks two sorted lists and calls differ for each key whose versions differ.
-func diffRows(mine, theirs []Row, tell func(r *Row, mine, theirs uint64)) {
+func diffRows(mine, theirs []Row, differ func(r *Row, mine, theirs uint64)) {
 	i, j := 0, 0
 	for i < len(mine) || j < len(theirs) {
 		c := 0
@@ -129,14 +129,14 @@ func diffRows(mine, theirs []Row, tell func(r *Row, mine, theirs uint64)) {
 		}
 		switch {
 		case c < 0:
-			tell(&mine[i], mine[i].Version, 0)
+			differ(&mine[i], mine[i].Version, 0)
 			i++
 		case c > 0:
-			tell(&theirs[j], 0, theirs[j].Version)
+			differ(&theirs[j], 0, theirs[j].Version)
 			j++
 		default:
 			if mine[i].Version != theirs[j].Version {
-				tell(&mine[i], mine[i].Version, theirs[j].Version)
+				differ(&mine[i], mine[i].Version, theirs[j].Version)
 			}
 			i, j = i+1, j+1
 		}

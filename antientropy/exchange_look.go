@@ -14,9 +14,9 @@ type looked struct {
 }
 
 // scheduleLook schedules the second look at the differences just found.
-func (x *Exchange) ripen(now Duration) {
-	if x.ripe = now + x.cfg.SecondLook; plant.Is(plant.ExchangeLooksOnce) {
-		x.ripe = now
+func (x *Exchange) scheduleLook(now Duration) {
+	if x.lookAt = now + x.cfg.SecondLook; plant.Is(plant.ExchangeLooksOnce) {
+		x.lookAt = now
 	}
 }
 

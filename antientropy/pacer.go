@@ -59,16 +59,16 @@ type PaceConfig struct {
 // window over the target, and rises by a step after a busy window below it. An unused rate decays, so new
 // work starts at the floor.
 type Pacer struct {
-	cfg     PaceConfig
-	rate    int64
-	credit  int64 // in bytes times 1e9; may be negative by one ticket
-	last    Duration
-	queues  [classCount][]ticket
-	deficit [classCount]int64
-	turn    Class
-	visited bool     // this turn's quantum has been added
-	spent   int64    // bytes granted since the last sample
-	alone   Duration // the foreground's p99 without background work; 0: not known
+	cfg      PaceConfig
+	rate     int64
+	credit   int64 // in bytes times 1e9; may be negative by one ticket
+	last     Duration
+	queues   [classCount][]ticket
+	deficit  [classCount]int64
+	turn     Class
+	visited  bool     // this turn's quantum has been added
+	spent    int64    // bytes granted since the last sample
+	baseline Duration // the foreground's p99 without background work; 0: not known
 	// Granted counts the bytes of each class.
 	Granted [classCount]int64
 }
@@ -109,10 +109,10 @@ func (p *Pacer) Sample(now, p99 Duration, n uint64) {
 // Target returns the limit on the foreground's p99: the operator's, or a third above the baseline if that
 // is lower.
 func (p *Pacer) Target() Duration {
-	if p.alone == 0 {
+	if p.baseline == 0 {
 		return p.cfg.Target
 	}
-	return min(p.cfg.Target, p.alone*addsNum/addsDen)
+	return min(p.cfg.Target, p.baseline*addsNum/addsDen)
 }
 
 // learn updates the baseline. Under continuous background work it slowly learns from windows at the floor.
@@ -120,12 +120,12 @@ func (p *Pacer) Target() Duration {
 func (p *Pacer) learn(p99 Duration, n uint64, spent int64) {
 	switch {
 	case n < learnFrom:
-	case spent <= p.cfg.Floor/quietPart && p.alone == 0:
-		p.alone = p99
+	case spent <= p.cfg.Floor/quietPart && p.baseline == 0:
+		p.baseline = p99
 	case spent <= p.cfg.Floor/quietPart:
-		p.alone += (p99 - p.alone) / learnOver
-	case p.rate == p.cfg.Floor && p.alone != 0:
-		p.alone += (p99 - p.alone) / learnSlow
+		p.baseline += (p99 - p.baseline) / learnOver
+	case p.rate == p.cfg.Floor && p.baseline != 0:
+		p.baseline += (p99 - p.baseline) / learnSlow
 	}
 }
 

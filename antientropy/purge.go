@@ -131,20 +131,20 @@ type Block struct {
 type Why uint8
 
 const (
-	NotBlocked    Why = iota
-	NoReport          // a store has not answered
-	HintsWait         // a store has undelivered hints
-	MarksStand        // a store has a dirty mark
-	PassUnfinish      // an exchange has not completed
-	NoConfirm         // an owner has not confirmed
-	NoCommit          // Raft has not answered
-	MembersMoved      // owners, incarnations, epoch or generation changed
-	StoreDown         // a store went down
-	CommitRefused     // the ring state had changed
-	GaveUp            // too many retries
-	StoreUnfit        // an owner is building, down or retired, or some store suspect
-	ClockFull         // the purge clock cannot hold this round's actors
-	WhyCount          // the number of reasons
+	NotBlocked     Why = iota
+	NoReport           // a store has not answered
+	HintsWait          // a store has undelivered hints
+	MarksStand         // a store has a dirty mark
+	PassUnfinished     // an exchange has not completed
+	NoConfirm          // an owner has not confirmed
+	NoCommit           // Raft has not answered
+	MembersMoved       // owners, incarnations, epoch or generation changed
+	StoreDown          // a store went down
+	CommitRefused      // the ring state had changed
+	GaveUp             // too many retries
+	StoreUnfit         // an owner is building, down or retired, or some store suspect
+	ClockFull          // the purge clock cannot hold this round's actors
+	WhyCount           // the number of reasons
 )
 
 var whyNames = [WhyCount]string{"not blocked", "no report", "hints undelivered", "dirty mark", "exchange unfinished", "no confirmation",

@@ -77,20 +77,20 @@ func (r *Round) abort(now Duration, why Why, store hashring.SID) RoundDo {
 	return RoundDo{Done: true}
 }
 
-func (r *Round) still() RoundDo { return RoundDo{Wake: r.wake} }
+func (r *Round) noAction() RoundDo { return RoundDo{Wake: r.wake} }
 
 // Changed aborts the round unless the given state equals the one that it started with.
 func (r *Round) Changed(now Duration, epoch, generation uint64, owners, stores []Member) RoundDo {
 	if epoch != r.cfg.Epoch || generation != r.cfg.Generation || !slices.Equal(owners, r.cfg.Owners) || !slices.Equal(stores, r.cfg.Stores) {
 		return r.abort(now, MembersMoved, hashring.SID{})
 	}
-	return r.still()
+	return r.noAction()
 }
 
 // Down aborts the round if the unreachable store takes part in it.
 func (r *Round) Down(now Duration, store hashring.SID) RoundDo {
 	if !slices.Contains(sidsOf(r.cfg.Stores), store) {
-		return r.still()
+		return r.noAction()
 	}
 	return r.abort(now, StoreDown, store)
 }
@@ -111,7 +111,7 @@ func memberOf(members []Member, store hashring.SID) (Member, bool) {
 func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 	m, ok := memberOf(r.cfg.Stores, from)
 	if r.phase != Gathering || !ok || rep.Ask != r.token() || r.block.Why == HintsWait || r.block.Why == MarksStand {
-		return r.still()
+		return r.noAction()
 	}
 	if !r.fits(m, rep.Boot, rep.Epoch, rep.Generation) {
 		return r.abort(now, MembersMoved, from)
@@ -123,7 +123,7 @@ func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 	for _, m := range r.cfg.Stores {
 		if _, ok := r.reports[m.Store]; !ok {
 			r.waits(now, NoReport, m.Store, 0)
-			return r.still()
+			return r.noAction()
 		}
 	}
 	r.gathers = 0
@@ -142,7 +142,7 @@ func (r *Round) unclean(now Duration, from hashring.SID, rep Report) RoundDo {
 		r.waits(now, MarksStand, from, rep.Marks)
 	}
 	r.wake = now + reportAgain
-	return r.still()
+	return r.noAction()
 }
 
 // pass begins the exchanges of a phase.
@@ -153,7 +153,7 @@ func (r *Round) pass(now Duration, phase Phase) RoundDo {
 	if len(others) == 0 {
 		return r.confirm(now, Confirming)
 	}
-	r.waits(now, PassUnfinish, others[0], 0)
+	r.waits(now, PassUnfinished, others[0], 0)
 	r.wake = 0
 	return RoundDo{Ask: r.token(), Exchange: others}
 }
@@ -171,20 +171,20 @@ func (r *Round) others() (out []hashring.SID) {
 // all of them were Complete.
 func (r *Round) Passed(now Duration, ask uint64, with hashring.SID, complete bool) RoundDo {
 	if r.phase != Pulling && r.phase != Spreading || ask != r.token() || !slices.Contains(r.others(), with) || r.passed[with] {
-		return r.still()
+		return r.noAction()
 	}
 	if !complete {
 		if r.asks++; r.asks > maxPurgeAsks {
 			return r.abort(now, GaveUp, with)
 		}
-		r.waits(now, PassUnfinish, with, 0)
+		r.waits(now, PassUnfinished, with, 0)
 		return RoundDo{Ask: ask, Exchange: []hashring.SID{with}}
 	}
 	r.passed[with] = true
 	for _, o := range r.others() {
 		if !r.passed[o] {
-			r.waits(now, PassUnfinish, o, 0)
-			return r.still()
+			r.waits(now, PassUnfinished, o, 0)
+			return r.noAction()
 		}
 	}
 	if r.phase == Pulling {
@@ -204,7 +204,7 @@ func (r *Round) confirm(now Duration, phase Phase) RoundDo {
 func (r *Round) Confirmed(now Duration, from hashring.SID, c Confirmation) RoundDo {
 	m, ok := memberOf(r.cfg.Owners, from)
 	if r.phase != Surveying && r.phase != Confirming || !ok || c.Ask != r.token() {
-		return r.still()
+		return r.noAction()
 	}
 	if !r.fits(m, c.Boot, c.Epoch, c.Generation) {
 		return r.abort(now, MembersMoved, from)
@@ -213,7 +213,7 @@ func (r *Round) Confirmed(now Duration, from hashring.SID, c Confirmation) Round
 	for _, m := range r.cfg.Owners {
 		if _, ok := r.confirms[m.Store]; !ok {
 			r.waits(now, NoConfirm, m.Store, 0)
-			return r.still()
+			return r.noAction()
 		}
 	}
 	if r.phase == Surveying {
@@ -256,7 +256,7 @@ func (r *Round) Bar(now Duration, why Why) RoundDo { return r.abort(now, why, ha
 // Committed records whether Raft applied or refused the command.
 func (r *Round) Committed(now Duration, applied bool) RoundDo {
 	if r.phase != Committing {
-		return r.still()
+		return r.noAction()
 	}
 	if !applied {
 		return r.abort(now, CommitRefused, hashring.SID{})
@@ -268,7 +268,7 @@ func (r *Round) Committed(now Duration, applied bool) RoundDo {
 // Wake repeats unanswered requests. Call it at RoundDo.Wake.
 func (r *Round) Wake(now Duration) RoundDo {
 	if r.wake == 0 || now < r.wake || r.over() {
-		return r.still()
+		return r.noAction()
 	}
 	if r.phase == Gathering && r.block.Why != NoReport {
 		return r.gather(now)
@@ -277,7 +277,7 @@ func (r *Round) Wake(now Duration) RoundDo {
 		return r.abort(now, GaveUp, r.block.Store)
 	}
 	r.wake = now + purgeAnswer
-	do := r.still()
+	do := r.noAction()
 	do.Ask = r.token()
 	switch r.phase {
 	case Gathering:

@@ -25,15 +25,15 @@ const (
 )
 
 type scan struct {
-	from    uint16 // leaves below it are done
-	after   Pos    // the last row received
-	held    []Row  // rows of leaf from that came in earlier slices
-	flying  bool
-	spoiled bool   // the slice in flight must be discarded
-	floor   uint64 // request no slice until this batch is durable
-	notes   map[uint16][]fresh
-	count   int
-	drift   []uint16
+	from     uint16 // leaves below it are done
+	after    Pos    // the last row received
+	held     []Row  // rows of leaf from that came in earlier slices
+	inFlight bool
+	spoiled  bool   // the slice in flight must be discarded
+	floor    uint64 // request no slice until this batch is durable
+	notes    map[uint16][]fresh
+	count    int
+	drift    []uint16
 }
 
 // fresh is a note: the newest version of a key that was written before its leaf was scanned.
@@ -57,7 +57,7 @@ func (s *scan) note(leaf uint16, f fresh) {
 	if s.count >= MaxNotes {
 		clear(s.notes)
 		s.count, row = 0, nil
-		s.spoiled, s.floor = s.flying, f.seq // the discarded notes are durable by then
+		s.spoiled, s.floor = s.inFlight, f.seq // the discarded notes are durable by then
 		s.held, s.after = nil, Pos{Leaf: s.from}
 	}
 	s.notes[leaf] = append(row, f)
@@ -104,19 +104,19 @@ func (t *Tree) Scanning() (from uint16, yes bool) {
 // flight, or a later batch must be synced first.
 func (t *Tree) Next(durable uint64) (after Pos, yes bool) {
 	s := t.scan
-	if s == nil || s.flying || durable < s.floor {
+	if s == nil || s.inFlight || durable < s.floor {
 		return Pos{}, false
 	}
 	s.floor = 0
 	s.settle(durable)
-	s.flying = true
+	s.inFlight = true
 	return s.after, true
 }
 
 // Failed records that the slice could not be read. Next will ask for it again.
 func (t *Tree) Failed() {
 	if t.scan != nil {
-		t.scan.flying = false
+		t.scan.inFlight = false
 		t.scan.spoiled = false
 	}
 }
@@ -126,10 +126,10 @@ func (t *Tree) Failed() {
 // drift lists the leaves in which tree and rows differ.
 func (t *Tree) Absorb(rows []Row, last Pos, more bool) (drift []uint16, done bool) {
 	s := t.scan
-	if s == nil || !s.flying {
+	if s == nil || !s.inFlight {
 		return nil, false
 	}
-	s.flying = false
+	s.inFlight = false
 	if s.spoiled {
 		s.spoiled = false
 		return nil, false

@@ -86,7 +86,7 @@ type stage struct {
 	round  *Round
 	cfg    RoundConfig
 	now    Duration
-	book   *HintBook
+	book   *HintIndex
 	gen    uint64
 	nowMS  int64
 	purged *Commit
@@ -357,7 +357,7 @@ func (st *stage) strip(w []string) {
 }
 
 func (st *stage) newBook(w []string) {
-	st.book, st.nowMS = NewHintBook(HintBudget{Bytes: number(w[0]), Age: duration(w[1])}), 1_000_000
+	st.book, st.nowMS = NewHintIndex(HintBudget{Bytes: number(w[0]), Age: duration(w[1])}), 1_000_000
 }
 
 func (st *stage) line(target string) {

@@ -10,13 +10,13 @@ import (
 
 // Limits and intervals of a schedule.
 const (
-	MaxLeading  = 16               // exchanges that a shard leads at a time; most of them wait for a second look
-	MaxServing  = 16               // exchanges that it serves at a time
-	maxPerPeer  = 8                // led with one peer
-	idleFor     = 10 * time.Second // between two exchanges of a pair that is in sync
-	againAfter  = time.Second      // after an incomplete exchange
-	staggerMost = 3 * againAfter   // maximum extra delay after finding the peer busy
-	backOffMost = time.Minute      // after failures, doubled from againAfter
+	MaxLeading = 16               // exchanges that a shard leads at a time; most of them wait for a second look
+	MaxServing = 16               // exchanges that it serves at a time
+	maxPerPeer = 8                // led with one peer
+	idleFor    = 10 * time.Second // between two exchanges of a pair that is in sync
+	againAfter = time.Second      // after an incomplete exchange
+	staggerMax = 3 * againAfter   // maximum extra delay after finding the peer busy
+	backOffMax = time.Minute      // after failures, doubled from againAfter
 	// servedFor is how long a silent peer's exchange stays admitted. A live peer resends after
 	// answerWithin.
 	servedFor = answerWithin + 2*time.Second
@@ -29,7 +29,7 @@ const (
 	returnedWeight = 5 * time.Minute  // the peer is back, and was not compared since
 	openWeight     = time.Minute      // the last exchange was incomplete
 	// MaxWeight caps the total bonus, so that no pair starves.
-	MostWeight = 30 * time.Minute
+	MaxWeight = 30 * time.Minute
 )
 
 // Pair is a partition's tree of one n, shared with one peer.
@@ -45,23 +45,23 @@ func (p Pair) compare(o Pair) int {
 
 type pairState struct {
 	Pair
-	since    Duration // when it was last compared, or added
-	equal    Duration // beginning of the last complete exchange
-	everSame bool
-	began    Duration
-	ready    Duration // earliest time for the next exchange
-	failures int
-	busy     int // times postponed because one end was busy
-	running  bool
-	urgent   uint64 // newest ticket issued by Want
-	serves   uint64 // newest ticket that the running exchange covers
-	met      uint64 // newest ticket met
-	returned bool
-	open     bool
-	retry    bool // the last exchange was refused or cut off
-	differed uint64
-	resume   uint16
-	turns    uint32 // routine turns so far
+	since     Duration // when it was last compared, or added
+	equal     Duration // beginning of the last complete exchange
+	everEqual bool
+	began     Duration
+	ready     Duration // earliest time for the next exchange
+	failures  int
+	busy      int // times postponed because one end was busy
+	running   bool
+	urgent    uint64 // newest ticket issued by Want
+	serves    uint64 // newest ticket that the running exchange covers
+	met       uint64 // newest ticket met
+	returned  bool
+	open      bool
+	retry     bool // the last exchange was refused or cut off
+	differed  uint64
+	resume    uint16
+	turns     uint32 // routine turns so far
 }
 
 // Schedule chooses the next pair to compare. It runs continuously, prefers partitions at risk and peers
@@ -197,7 +197,7 @@ func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 	if p == nil || !p.running {
 		return false
 	}
-	wasEqual := p.everSame && !p.retry && !p.open
+	wasEqual := p.everEqual && !p.retry && !p.open
 	if !wasEqual || p.returned || p.urgent > p.met {
 		return false
 	}
@@ -227,7 +227,7 @@ func (s *Schedule) weight(now Duration, p *pairState) Duration {
 	if p.open {
 		w += openWeight
 	}
-	return now - p.since + min(w, MostWeight)
+	return now - p.since + min(w, MaxWeight)
 }
 
 // may reports whether the pair can start an exchange now. A store takes part in one exchange per partition
@@ -281,7 +281,7 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 			p.ready = now + againAfter
 		}
 		if r.Complete {
-			p.equal, p.everSame, p.returned = p.began, true, false
+			p.equal, p.everEqual, p.returned = p.began, true, false
 			p.met = max(p.met, p.serves)
 		}
 	case r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding:
@@ -293,7 +293,7 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	default:
 		p.open, p.resume = true, r.Resume
 		p.differed = max(p.differed, r.Differed) - min(max(p.differed, r.Differed), r.Sent+r.Received)
-		p.ready = now + min(againAfter<<min(p.failures, 10), backOffMost)
+		p.ready = now + min(againAfter<<min(p.failures, 10), backOffMax)
 		p.failures++
 	}
 	if p.urgent > p.met && r.Reason == ReasonNone {
@@ -310,7 +310,7 @@ func (s *Schedule) stagger(p *pairState) Duration {
 	for _, b := range append(append(append([]byte(nil), s.self[:]...), p.Peer[:]...), byte(p.Partition), byte(p.N), byte(p.busy), byte(p.busy>>8)) {
 		h = (h ^ uint64(b)) * 1099511628211
 	}
-	return Duration(h % uint64(staggerMost))
+	return Duration(h % uint64(staggerMax))
 }
 
 // Admit decides whether to serve the exchange that a peer opens. If both ends lead one for the same pair,
@@ -395,7 +395,7 @@ func (s *Schedule) Debts(now Duration) (out []Debt) {
 		d := &out[len(out)-1]
 		d.Keys = max(d.Keys, p.differed)
 		d.Behind = max(d.Behind, now-p.equal)
-		d.Never = d.Never || !p.everSame
+		d.Never = d.Never || !p.everEqual
 		d.Running = d.Running || p.running
 		d.Dirty = d.Dirty || p.urgent > p.met
 	}
@@ -418,7 +418,7 @@ type PairDebt struct {
 func (s *Schedule) Pairs(now Duration) []PairDebt {
 	out := make([]PairDebt, len(s.pairs))
 	for i, p := range s.pairs {
-		out[i] = PairDebt{Pair: p.Pair, Keys: p.differed, Behind: now - p.equal, Never: !p.everSame,
+		out[i] = PairDebt{Pair: p.Pair, Keys: p.differed, Behind: now - p.equal, Never: !p.everEqual,
 			Running: p.running, Dirty: p.urgent > p.met, Unreachable: s.down[p.Peer], Failures: p.failures}
 	}
 	return out

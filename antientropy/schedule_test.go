@@ -145,7 +145,7 @@ func TestScheduleIsFair(t *testing.T) {
 		worst = max(worst, 4*time.Hour-began[p])
 	}
 	t.Logf("the longest wait was %v", worst)
-	if worst > MostWeight+10*time.Minute {
+	if worst > MaxWeight+10*time.Minute {
 		t.Errorf("a pair waited %v", worst)
 	}
 }

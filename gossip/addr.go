@@ -44,16 +44,16 @@ func OwnHost(ctx context.Context, join []string) (host, how string, err error) {
 		}
 	}
 	if ip, ok := sourceOf(to, route); ok {
-		return ip.String(), "the join addresses are reached from it", nil
+		return ip.String(), "it is the source address of the route to the join addresses", nil
 	}
 	if ip, ok := sourceOf(anywhere, route); ok {
-		return ip.String(), "the default route begins at it", nil
+		return ip.String(), "it is the source address of the default route", nil
 	}
 	ip, err := ownAddr()
 	if err != nil {
-		return "", "", fmt.Errorf("which address others reach this machine at: %w", err)
+		return "", "", fmt.Errorf("finding an address to advertise: %w", err)
 	}
-	return ip.String(), "it is the first of this machine's", nil
+	return ip.String(), "it is the first usable interface address", nil
 }
 
 // anywhere holds addresses reserved for documentation (RFC 5737, RFC 3849). No machine has them, so they

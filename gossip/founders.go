@@ -11,8 +11,8 @@ import (
 
 // seed is one --join address and what was found there.
 type seed struct {
-	addr string
-	led  bool // a member or this node answered; used only by joinRound
+	addr    string
+	reached bool // a member or this node answered; used only by joinRound
 
 	mu  sync.Mutex
 	at  []netip.AddrPort // what addr last resolved to

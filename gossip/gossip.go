@@ -48,7 +48,7 @@ type Config struct {
 type Gossip struct {
 	cfg        Config
 	log        *slog.Logger
-	pace       pace
+	intervals  intervals
 	list       *memberlist.Memberlist
 	table      *table
 	seeds      []*seed // Config.Join
@@ -69,10 +69,10 @@ type Gossip struct {
 }
 
 // intervals holds the timing of the background loops.
-type pace struct {
+type intervals struct {
 	updateEvery time.Duration // minimum time between two metadata updates
 	joinFirst   time.Duration // back-off of the join loop
-	joinMost    time.Duration
+	joinMax     time.Duration
 	rejoinEvery time.Duration
 }
 
@@ -124,12 +124,12 @@ func Start(cfg Config) (*Gossip, error) {
 	g := &Gossip{
 		cfg: cfg, log: cfg.Log, ctx: ctx, cancel: cancel, changed: changed, refresh: make(chan struct{}, 1),
 		tried: make(chan struct{}), seeds: newSeeds(cfg.Join),
-		pace: pace{200 * time.Millisecond, 250 * time.Millisecond, 5 * time.Second, 10 * time.Second},
+		intervals: intervals{200 * time.Millisecond, 250 * time.Millisecond, 5 * time.Second, 10 * time.Second},
 		table: &table{self: meta.SID, log: limitlog.New(cfg.Log), changed: changed, members: map[hashring.SID]Member{},
 			foreign: cfg.Foreign, copies: map[string]time.Time{}},
 	}
 	if cfg.Fast {
-		g.pace = pace{20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
+		g.intervals = intervals{20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
 	}
 	if _, err := g.table.setOwn(meta); err != nil {
 		cancel()
@@ -226,11 +226,11 @@ func (g *Gossip) Port() int { return int(g.bound.Port()) }
 func (g *Gossip) Refresh() {
 	changed, err := g.table.setOwn(g.cfg.Meta())
 	if err != nil {
-		g.log.Error("gossip keeps the old metadata", "error", err)
+		g.log.Error("gossip: invalid metadata, keeping the previous version", "error", err)
 		return
 	}
 	if changed {
-		g.table.poke() // a new cluster id may hide members
+		g.table.notify() // a new cluster id may hide members
 		select {
 		case g.refresh <- struct{}{}:
 		default:
@@ -269,10 +269,10 @@ func (g *Gossip) update() {
 			return
 		case <-g.refresh:
 		}
-		if err := g.list.UpdateNode(g.pace.updateEvery); err != nil {
-			g.log.Debug("gossip: own metadata is still on its way", "error", err)
+		if err := g.list.UpdateNode(g.intervals.updateEvery); err != nil {
+			g.log.Debug("gossip: metadata broadcast has not finished", "error", err)
 		}
-		if !g.wait(g.pace.updateEvery) {
+		if !g.wait(g.intervals.updateEvery) {
 			return
 		}
 	}
@@ -303,7 +303,7 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 		return err
 	}
 	if err := g.list.UpdateNode(timeout / 2); err != nil {
-		g.log.Debug("gossip: leaving without every neighbour knowing", "error", err)
+		g.log.Debug("gossip: leaving before the announcement was fully broadcast", "error", err)
 	}
 	return g.list.Leave(timeout / 2)
 }

@@ -17,7 +17,7 @@ func (g *Gossip) join() {
 		close(g.tried)
 		return
 	}
-	wait := g.pace.joinFirst
+	wait := g.intervals.joinFirst
 	for round := 0; ; round++ {
 		tried, failed := g.joinRound()
 		if g.ctx.Err() != nil {
@@ -27,14 +27,14 @@ func (g *Gossip) join() {
 			g.rebuild()
 			close(g.tried)
 		}
-		if len(failed) > 0 && g.View().Others() == 0 && wait == g.pace.joinMost {
-			g.log.Warn("no other node is reached: check --join; its addresses are tried on", "failed", failed, "of", len(g.seeds))
+		if len(failed) > 0 && g.View().Others() == 0 && wait == g.intervals.joinMax {
+			g.log.Warn("cannot reach any other node, still retrying: check --join", "failed", failed, "of", len(g.seeds))
 		}
 		if !g.wait(jitter(wait)) {
 			return
 		}
-		if wait = min(2*wait, g.pace.joinMost); tried == 0 {
-			wait = g.pace.joinMost
+		if wait = min(2*wait, g.intervals.joinMax); tried == 0 {
+			wait = g.intervals.joinMax
 		}
 	}
 }
@@ -45,19 +45,19 @@ func (g *Gossip) joinRound() (tried int, failed []string) {
 	var mu sync.Mutex
 	v := g.View()
 	for _, s := range g.seeds {
-		if s.led && v.Others() > 0 && (g.table.hasCluster() || len(g.members(v, s)) > 0) {
+		if s.reached && v.Others() > 0 && (g.table.hasCluster() || len(g.members(v, s)) > 0) {
 			continue
 		}
 		wg.Go(func() {
 			done, err := g.joinSeed(s)
 			mu.Lock()
 			defer mu.Unlock()
-			if s.led = done; !done {
+			if s.reached = done; !done {
 				tried++
 			}
 			if err != nil {
 				failed = append(failed, s.addr+": "+err.Error())
-				g.log.Debug("gossip: join address not reached, will be tried again", "address", s.addr, "error", err)
+				g.log.Debug("gossip: join address unreachable, will retry", "address", s.addr, "error", err)
 			}
 		})
 	}
@@ -97,7 +97,7 @@ func (g *Gossip) joinAt(addr string, addrs []netip.AddrPort) (bool, error) {
 			return true, nil
 		}
 	}
-	err := errors.New("it has no address")
+	err := errors.New("the name resolves to no address")
 	for _, a := range addrs {
 		if _, err = g.list.Join([]string{a.String()}); err == nil {
 			g.log.Debug("gossip: joined", "address", addr)
@@ -117,8 +117,8 @@ func (g *Gossip) rejoin() {
 		return
 	}
 	// Start soon: a node restarted without --join has no other way to find the cluster.
-	for wait := g.pace.joinFirst; g.wait(jitter(wait)); wait = min(2*wait, g.pace.rejoinEvery) {
-		g.table.poke() // expire members that have been gone for long
+	for wait := g.intervals.joinFirst; g.wait(jitter(wait)); wait = min(2*wait, g.intervals.rejoinEvery) {
+		g.table.notify() // expire members that have been gone for long
 		var absent []string
 		for _, addr := range g.cfg.Ring() {
 			if ap, err := netip.ParseAddrPort(addr); err == nil && g.isOwn(ap) {
@@ -135,7 +135,7 @@ func (g *Gossip) rejoin() {
 		}
 		addr := absent[rand.IntN(len(absent))]
 		if _, err := g.joinOne(addr); err != nil {
-			g.log.Debug("gossip: ring member not reached", "address", addr, "error", err)
+			g.log.Debug("gossip: ring member unreachable", "address", addr, "error", err)
 		}
 	}
 }

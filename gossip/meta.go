@@ -136,13 +136,13 @@ func decodeMeta(b []byte) (m Meta, leaving bool, err error) {
 	b = b[metaFixed:]
 	for _, f := range m.texts() {
 		if len(b) == 0 || len(b)-1 < int(b[0]) {
-			return Meta{}, false, fmt.Errorf("%w: cut in the %s", ErrMeta, f.name)
+			return Meta{}, false, fmt.Errorf("%w: truncated in the %s", ErrMeta, f.name)
 		}
 		*f.text = string(b[1 : 1+int(b[0])])
 		b = b[1+int(b[0]):]
 	}
 	if len(b) != 0 {
-		return Meta{}, false, fmt.Errorf("%w: %d bytes too many", ErrMeta, len(b))
+		return Meta{}, false, fmt.Errorf("%w: %d trailing bytes", ErrMeta, len(b))
 	}
 	if err := m.Check(); err != nil {
 		return Meta{}, false, fmt.Errorf("%w: %w", ErrMeta, err)

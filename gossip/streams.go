@@ -36,7 +36,7 @@ const (
 	streamLabel    = 244
 )
 
-var errStream = errors.New("no message of a quorate node")
+var errStream = errors.New("not a quorate gossip message")
 
 // guarded is a stream whose header is checked before memberlist reads it. memberlist would trust the
 // header and allocate up to 100 MiB for members and 20 MiB for user data.
@@ -131,7 +131,7 @@ func newStreams(in <-chan net.Conn) *streams {
 		for {
 			select {
 			case c := <-in:
-				s.hand(c)
+				s.forward(c)
 			case <-s.done:
 				return
 			}
@@ -140,7 +140,7 @@ func newStreams(in <-chan net.Conn) *streams {
 	return s
 }
 
-func (s *streams) hand(c net.Conn) {
+func (s *streams) forward(c net.Conn) {
 	g := s.keep(c)
 	select {
 	case s.out <- g:

@@ -67,7 +67,7 @@ func (t *table) setLeaving() error {
 	return err
 }
 
-func (t *table) poke() {
+func (t *table) notify() {
 	select {
 	case t.changed <- struct{}{}:
 	default:
@@ -179,7 +179,7 @@ func (t *table) put(n *memberlist.Node, s State) {
 	t.mu.Lock()
 	t.members[m.SID] = e
 	t.mu.Unlock()
-	t.poke()
+	t.notify()
 }
 
 // NotifyConflict implements memberlist.ConflictDelegate. It handles one store id at two addresses.

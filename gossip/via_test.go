@@ -88,7 +88,7 @@ func TestStreamsWithoutDatagrams(t *testing.T) {
 		detours.Store(m.Addr(), l.Addr().String())
 	}
 	eventually(t, "asked by streams", func() bool { return strings.Contains(a.logs.String(), "over TCP but UDP probes failed") })
-	if !a.View().Alive(b.meta.SID) || strings.Contains(a.logs.String(), "no message of a quorate node") {
+	if !a.View().Alive(b.meta.SID) || strings.Contains(a.logs.String(), "not a quorate gossip message") {
 		t.Error(a.logs.String())
 	}
 }

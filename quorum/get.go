@@ -20,9 +20,9 @@ type Get struct {
 	object    *version.Object
 
 	// Inline storage for three owners: one allocation instead of seven.
-	ownerRoom [inline]hashring.SID
-	replyRoom [inline]getReply
-	askRoom   [inline]Ask
+	ownerBuf [inline]hashring.SID
+	replyBuf [inline]getReply
+	askBuf   [inline]Ask
 }
 
 type getReply struct {
@@ -37,7 +37,7 @@ type getReply struct {
 // a session's context, which may be nil. purged is the partition's purge clock; see includesAfter.
 func NewGet(policy Policy, owners, fallbacks []hashring.SID, reachable func(hashring.SID) bool, after, purged version.Vector) *Get {
 	g := &Get{policy: policy, after: after, purged: purged, fallbacks: fallbacks}
-	g.owners, g.replies, g.asks = g.ownerRoom[:0], g.replyRoom[:0], g.askRoom[:0]
+	g.owners, g.replies, g.asks = g.ownerBuf[:0], g.replyBuf[:0], g.askBuf[:0]
 	for _, o := range owners {
 		if o == policy.Joint.From && !o.IsZero() && !reachable(policy.Joint.To) {
 			o = policy.Joint.To // the place cannot answer
@@ -264,7 +264,7 @@ func (g *Get) Behind(object *version.Object) (out []hashring.SID) {
 }
 
 // UpToDate lists the owners that replied with exactly this version.
-func (g *Get) Abreast(object *version.Object) (out []hashring.SID) {
+func (g *Get) UpToDate(object *version.Object) (out []hashring.SID) {
 	for i := range g.replies {
 		if r := &g.replies[i]; r.state == acked && !r.fallback && version.Same(r.object, object) {
 			out = append(out, r.from)

@@ -150,7 +150,7 @@ func TestGetStories(t *testing.T) {
 			if got := drawStores(g.Behind(g.Object())); got != s.behind {
 				t.Errorf("behind %s", got)
 			}
-			if got := drawStores(g.Abreast(g.Object())); got != s.abreast {
+			if got := drawStores(g.UpToDate(g.Object())); got != s.abreast {
 				t.Errorf("abreast %s", got)
 			}
 		})

@@ -23,8 +23,8 @@ type Put struct {
 	joint  int // 1 + the index of the slot of policy.Joint.To; 0: none
 
 	// Inline storage for three owners: one allocation instead of five.
-	slotRoom [inline]putSlot
-	askRoom  [inline]Ask
+	slotBuf [inline]putSlot
+	askBuf  [inline]Ask
 }
 
 // inline is the number of owners that fit without a further allocation.
@@ -36,11 +36,11 @@ type putSlot struct {
 	own    answer
 	reason Reason
 
-	stand       hashring.SID
-	standAnswer answer
-	standReason Reason
+	fallback       hashring.SID
+	fallbackAnswer answer
+	fallbackReason Reason
 
-	forsaken bool // Unhinted has returned the owner
+	unhinted bool // Unhinted has returned the owner
 }
 
 // NewPut plans a write to the bucket's owners in a partition. roles may be nil if all are full; policy.N
@@ -48,8 +48,8 @@ type putSlot struct {
 // stores to ask.
 func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbacks []hashring.SID, reachable func(hashring.SID) bool) *Put {
 	p := &Put{policy: policy, spare: fallbacks}
-	p.asks = p.askRoom[:0]
-	if p.slots = p.slotRoom[:min(len(owners), inline)]; len(owners) > inline {
+	p.asks = p.askBuf[:0]
+	if p.slots = p.slotBuf[:min(len(owners), inline)]; len(owners) > inline {
 		p.slots = make([]putSlot, len(owners))
 	}
 	for i, o := range owners {
@@ -71,18 +71,18 @@ func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbac
 			s.own, s.reason = failed, ReasonUnreachable
 		}
 	}
-	p.standInAll(true) // slots that count choose first
+	p.assignFallbacks(true) // slots that count choose first
 	if roles != nil {
-		p.standInAll(false)
+		p.assignFallbacks(false)
 	}
 	return p
 }
 
 // assignFallbacks finds fallbacks for the owners that are unavailable from the start.
-func (p *Put) standInAll(full bool) {
+func (p *Put) assignFallbacks(full bool) {
 	for i := range p.slots {
 		if s := &p.slots[i]; s.own == failed && s.full() == full {
-			p.standIn(s)
+			p.assignFallback(s)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (p *Put) Ack(from, target hashring.SID) {
 		if target.IsZero() {
 			s.own = acked
 		} else {
-			s.standAnswer = acked
+			s.fallbackAnswer = acked
 		}
 	}
 }
@@ -121,20 +121,20 @@ func (p *Put) Fail(from, target hashring.SID, why Reason) {
 	case s == nil:
 	case target.IsZero() && s.own == asked:
 		s.own, s.reason = failed, why
-		if s.standAnswer != asked && s.standAnswer != acked {
-			p.standIn(s)
+		if s.fallbackAnswer != asked && s.fallbackAnswer != acked {
+			p.assignFallback(s)
 		}
-	case !target.IsZero() && s.standAnswer == asked:
-		s.standAnswer, s.standReason = failed, why
-		p.standIn(s)
+	case !target.IsZero() && s.fallbackAnswer == asked:
+		s.fallbackAnswer, s.fallbackReason = failed, why
+		p.assignFallback(s)
 	}
 }
 
 // Late asks a fallback in addition to an overdue owner. The owner's ack still counts if it arrives.
 func (p *Put) Late(from hashring.SID) {
-	if s := p.slot(from, hashring.SID{}); s != nil && s.own == asked && s.standAnswer == idle {
+	if s := p.slot(from, hashring.SID{}); s != nil && s.own == asked && s.fallbackAnswer == idle {
 		s.reason = ReasonTimeout
-		p.standIn(s)
+		p.assignFallback(s)
 	}
 }
 
@@ -150,13 +150,13 @@ func (p *Put) Waiting() (owners []hashring.SID) {
 
 // Unhinted returns the owners that failed and for which no fallback keeps a hint. If over is set, stores
 // that have not answered count as failed. Each owner is returned only once.
-func (p *Put) Forsaken(over bool) (owners []hashring.SID) {
+func (p *Put) Unhinted(over bool) (owners []hashring.SID) {
 	for i := range p.slots {
 		s := &p.slots[i]
 		gone := s.own == failed || over && s.own == asked
-		kept := s.standAnswer == acked || !over && s.standAnswer == asked
-		if gone && !kept && !s.forsaken {
-			s.forsaken = true
+		kept := s.fallbackAnswer == acked || !over && s.fallbackAnswer == asked
+		if gone && !kept && !s.unhinted {
+			s.unhinted = true
 			owners = append(owners, s.owner)
 		}
 	}
@@ -166,7 +166,7 @@ func (p *Put) Forsaken(over bool) (owners []hashring.SID) {
 // Done reports whether no request is outstanding.
 func (p *Put) Done() bool {
 	for i := range p.slots {
-		if p.slots[i].own == asked || p.slots[i].standAnswer == asked {
+		if p.slots[i].own == asked || p.slots[i].fallbackAnswer == asked {
 			return false
 		}
 	}
@@ -176,7 +176,7 @@ func (p *Put) Done() bool {
 func (p *Put) slot(from, target hashring.SID) *putSlot {
 	for i := range p.slots {
 		s := &p.slots[i]
-		if target.IsZero() && s.owner == from && s.role != hashring.Out || !target.IsZero() && s.owner == target && s.stand == from {
+		if target.IsZero() && s.owner == from && s.role != hashring.Out || !target.IsZero() && s.owner == target && s.fallback == from {
 			return s
 		}
 	}
@@ -185,25 +185,25 @@ func (p *Put) slot(from, target hashring.SID) *putSlot {
 
 // assignFallback gives the slot to the next fallback. If all are in use, one of them keeps a second hint,
 // which helps convergence but does not count (F47).
-func (p *Put) standIn(s *putSlot) {
+func (p *Put) assignFallback(s *putSlot) {
 	switch {
 	case len(p.spare) > 0:
-		s.stand, p.spare = p.spare[0], p.spare[1:]
-		p.used = append(p.used, s.stand)
-	case s.standAnswer == failed || len(p.used) == 0:
+		s.fallback, p.spare = p.spare[0], p.spare[1:]
+		p.used = append(p.used, s.fallback)
+	case s.fallbackAnswer == failed || len(p.used) == 0:
 		return // no fallback is left to try
 	default:
-		s.stand = p.again(s)
+		s.fallback = p.reuseFallback(s)
 	}
-	s.standAnswer = asked
-	p.asks = append(p.asks, Ask{To: s.stand, Target: s.owner})
+	s.fallbackAnswer = asked
+	p.asks = append(p.asks, Ask{To: s.fallback, Target: s.owner})
 }
 
 // reuseFallback picks a fallback that is already in use. For a slot that counts it prefers one that does
 // not count yet. Otherwise it goes round robin.
-func (p *Put) again(s *putSlot) hashring.SID {
+func (p *Put) reuseFallback(s *putSlot) hashring.SID {
 	for _, u := range p.used {
-		if s.full() && !slices.ContainsFunc(p.slots, func(t putSlot) bool { return t.full() && t.stand == u }) {
+		if s.full() && !slices.ContainsFunc(p.slots, func(t putSlot) bool { return t.full() && t.fallback == u }) {
 			return u
 		}
 	}
@@ -212,17 +212,17 @@ func (p *Put) again(s *putSlot) hashring.SID {
 }
 
 // count returns the number of distinct owners and fallbacks whose answers satisfy the predicates.
-func (p *Put) count(own, stand func(answer) bool) (owners, fallbacks int) {
+func (p *Put) count(own, fallback func(answer) bool) (owners, fallbacks int) {
 	for i := range p.slots {
 		s := &p.slots[i]
 		if !s.full() {
 			continue
 		}
-		has, by := p.has(i, own, stand)
+		has, by := p.has(i, own, fallback)
 		switch {
 		case has:
 			owners++
-		case !by.IsZero() && !p.counted(i, by, own, stand):
+		case !by.IsZero() && !p.counted(i, by, own, fallback):
 			fallbacks++
 		}
 	}
@@ -231,24 +231,24 @@ func (p *Put) count(own, stand func(answer) bool) (owners, fallbacks int) {
 
 // has reports whether the place of slot i has acked, and returns the fallback that acked for it, if any. A
 // fallback never completes half of a joint place; it counts as a fallback.
-func (p *Put) has(i int, own, stand func(answer) bool) (has bool, by hashring.SID) {
+func (p *Put) has(i int, own, fallback func(answer) bool) (has bool, by hashring.SID) {
 	s := &p.slots[i]
 	has = own(s.own)
-	if stand(s.standAnswer) {
-		by = s.stand
+	if fallback(s.fallbackAnswer) {
+		by = s.fallback
 	}
 	if p.joint == 0 || s.owner != p.policy.Joint.From || plant.Is(plant.JointHalfAcks) {
 		return has, by
 	}
 	to := &p.slots[p.joint-1]
-	if by.IsZero() && stand(to.standAnswer) {
-		by = to.stand
+	if by.IsZero() && fallback(to.fallbackAnswer) {
+		by = to.fallback
 	}
 	return has && own(to.own), by
 }
 
 // counted reports whether a fallback has already been counted for a slot before i.
-func (p *Put) counted(i int, by hashring.SID, own, stand func(answer) bool) bool {
+func (p *Put) counted(i int, by hashring.SID, own, fallback func(answer) bool) bool {
 	if plant.Is(plant.StandInTwice) {
 		return false
 	}
@@ -256,7 +256,7 @@ func (p *Put) counted(i int, by hashring.SID, own, stand func(answer) bool) bool
 		if !p.slots[j].full() {
 			continue
 		}
-		if has, other := p.has(j, own, stand); !has && other == by {
+		if has, other := p.has(j, own, fallback); !has && other == by {
 			return true
 		}
 	}
@@ -318,8 +318,8 @@ func (p *Put) Failures() (out []Failure) {
 		case s.own == asked:
 			out = append(out, Failure{s.owner, ReasonTimeout})
 		}
-		if s.standAnswer == failed {
-			out = append(out, Failure{s.stand, s.standReason})
+		if s.fallbackAnswer == failed {
+			out = append(out, Failure{s.fallback, s.fallbackReason})
 		}
 	}
 	return out

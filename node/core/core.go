@@ -117,7 +117,7 @@ type Core struct {
 	moveAfter  time.Duration
 	sweepAfter time.Duration         // no sweep before: there was none to begin
 	owing      map[pullKey]*owing    // marks that this store, as a target, is making up for
-	book       *antientropy.HintBook // what this store keeps for others, and owes them (E3)
+	book       *antientropy.HintIndex // what this store keeps for others, and owes them (E3)
 
 	purge  purge
 	fill   fills
@@ -181,7 +181,7 @@ func New(cfg Config, eng Engine) *Core {
 	return &Core{
 		cfg: cfg, eng: eng,
 		strong:   newStrongs(eng, &cfg),
-		book:     antientropy.NewHintBook(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
+		book:     antientropy.NewHintIndex(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
 		parts:    map[uint32]*part{},
 		overlay:  newOverlay(),
 		clock:    version.NewClock(cfg.HLCBound),

@@ -366,7 +366,7 @@ func (g *getOp) won(c *Core) {
 	n := len(g.plan.full)
 	policy := quorum.Policy{N: n, Need: min(n, max(g.plan.write, g.plan.bucket.W)), Joint: g.plan.joint, Leaving: g.plan.leaving}
 	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, c.askable(g.patient))
-	for _, s := range g.tally.Abreast(g.object) {
+	for _, s := range g.tally.UpToDate(g.object) {
 		g.repair.Ack(s, hashring.SID{})
 	}
 	for _, s := range g.repair.Waiting() {

@@ -241,7 +241,7 @@ func (o *putOp) pump(c *Core) {
 
 // owe marks, in this batch, the owners that will get neither the write nor a hint (E3).
 func (o *putOp) owe(c *Core, over bool) {
-	for _, owner := range o.tally.Forsaken(over) {
+	for _, owner := range o.tally.Unhinted(over) {
 		if owner != c.cfg.Self { // this store has the write; it is merely unconfirmed
 			c.missed(c.part(o.plan.partition), owner)
 		}

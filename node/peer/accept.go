@@ -67,7 +67,7 @@ func (t *Transport) acceptLoop() {
 			if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			t.log.Warn("accept", "peer port does not accept", "error", err)
+			t.log.Warn("accept", "accept failed on the peer port", "error", err)
 			select {
 			case <-time.After(acceptPause):
 				continue
@@ -80,12 +80,12 @@ func (t *Transport) acceptLoop() {
 			t.count.evicted.Add(1)
 			_ = evicted.Close()
 		}
-		t.wg.Go(func() { t.welcome(c) })
+		t.wg.Go(func() { t.serveConn(c) })
 	}
 }
 
 // serveConn reads a connection's hello and serves it.
-func (t *Transport) welcome(raw net.Conn) {
+func (t *Transport) serveConn(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer t.pending.remove(raw)
 	c, p, err := t.readHello(raw)
@@ -101,20 +101,20 @@ func (t *Transport) welcome(raw net.Conn) {
 		return
 	}
 	k, mine := kind(p.code), t.cfg.Self()
-	no, here := t.judge(k, mine, p.hello), mine.SID
-	if k == kindControl && no != nil && no.Code == RefusedCheck {
-		no = nil // a refused node may ask why; Config.Control decides what else it may call
+	refusal, here := t.checkHello(k, mine, p.hello), mine.SID
+	if k == kindControl && refusal != nil && refusal.Code == RefusedCheck {
+		refusal = nil // a refused node may ask why; Config.Control decides what else it may call
 	}
 	if k == kindRaft {
 		here = t.cfg.Voter()
 	}
 	// A replacement store that dials its predecessor reaches itself. That is not a cloned store.
 	_, self := t.dialling.Load(raw.RemoteAddr().String())
-	if (no == nil || self) && !p.target.IsZero() && p.target != here {
-		no = &RefusedError{Code: RefusedTarget, Remote: p.hello, Reason: "store " + p.target.String() + " was expected, " + mine.Node + " has " + mine.SID.String()}
+	if (refusal == nil || self) && !p.target.IsZero() && p.target != here {
+		refusal = &RefusedError{Code: RefusedTarget, Remote: p.hello, Reason: "store " + p.target.String() + " was expected, " + mine.Node + " has " + mine.SID.String()}
 	}
-	if no != nil {
-		t.refuse(c, mine, no)
+	if refusal != nil {
+		t.refuse(c, mine, refusal)
 		return
 	}
 	switch k {
@@ -141,12 +141,12 @@ func (t *Transport) readHello(raw net.Conn) (net.Conn, preface, error) {
 }
 
 // refuse sends a refusal, which both sides log, and closes the connection.
-func (t *Transport) refuse(c net.Conn, mine Hello, no *RefusedError) {
+func (t *Transport) refuse(c net.Conn, mine Hello, refusal *RefusedError) {
 	t.count.refused.Add(1)
-	t.meet(no, c.RemoteAddr().String())
-	t.log.Warn("refused "+no.Remote.SID.String(), "peer refused", "store", no.Remote.SID.Short(), "other", no.Remote.Node,
-		"from", c.RemoteAddr().String(), "reason", no.Reason)
-	answer := preface{code: byte(no.Code), hello: mine, reason: no.Reason}
+	t.reportForeign(refusal, c.RemoteAddr().String())
+	t.log.Warn("refused "+refusal.Remote.SID.String(), "peer refused", "store", refusal.Remote.SID.Short(), "other", refusal.Remote.Node,
+		"from", c.RemoteAddr().String(), "reason", refusal.Reason)
+	answer := preface{code: byte(refusal.Code), hello: mine, reason: refusal.Reason}
 	_, _ = c.Write(answer.append(nil))
 	_ = c.Close()
 }
@@ -166,7 +166,7 @@ func (t *Transport) accept(c net.Conn, mine Hello) bool {
 func (t *Transport) servePeer(nc net.Conn, k kind, mine, theirs Hello) {
 	p := t.peer(theirs.SID)
 	if p == nil {
-		t.refuse(nc, mine, &RefusedError{Code: RefusedBusy, Remote: theirs, Reason: mine.Node + " knows too many peers or stops"})
+		t.refuse(nc, mine, &RefusedError{Code: RefusedBusy, Remote: theirs, Reason: mine.Node + " has too many peers or is stopping"})
 		return
 	}
 	if !t.accept(nc, mine) {

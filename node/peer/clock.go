@@ -15,36 +15,36 @@ import (
 // follows after that many pings.
 
 const (
-	clockLooks = 4
+	clockSamples = 4
 	// clockTicks is the longest gap between pings, even on a busy connection.
 	clockTicks = 4
 )
 
 // peerClock estimates a peer's wall clock.
-type farClock struct {
-	mu    sync.Mutex
-	looks [clockLooks]int64 // milliseconds ahead of the transport's monotonic clock
-	n     int
+type peerClock struct {
+	mu      sync.Mutex
+	samples [clockSamples]int64 // milliseconds ahead of the transport's monotonic clock
+	n       int
 }
 
 // observe records a reading of the peer's clock. Older builds send none, and wallMS is 0.
-func (f *farClock) shows(wallMS int64, since time.Duration) {
+func (f *peerClock) observe(wallMS int64, since time.Duration) {
 	if wallMS <= 0 {
 		return
 	}
 	f.mu.Lock()
-	f.looks[f.n%clockLooks] = wallMS - since.Milliseconds()
+	f.samples[f.n%clockSamples] = wallMS - since.Milliseconds()
 	f.n++
 	f.mu.Unlock()
 }
 
-func (f *farClock) now(since time.Duration) (wallMS int64, known bool) {
+func (f *peerClock) now(since time.Duration) (wallMS int64, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.n == 0 {
 		return 0, false
 	}
-	return slices.Max(f.looks[:min(f.n, clockLooks)]) + since.Milliseconds(), true
+	return slices.Max(f.samples[:min(f.n, clockSamples)]) + since.Milliseconds(), true
 }
 
 // ClockMS estimates a store's current wall clock in Unix milliseconds. It returns false if the store has
@@ -66,6 +66,6 @@ func pingFrame(wallMS int64) []byte {
 
 func (c *conn) pinged(payload []byte) {
 	if len(payload) >= 8 {
-		c.link.p.clock.shows(int64(binary.BigEndian.Uint64(payload)), time.Since(c.link.p.t.began))
+		c.link.p.clock.observe(int64(binary.BigEndian.Uint64(payload)), time.Since(c.link.p.t.began))
 	}
 }

@@ -49,7 +49,7 @@ func TestPeersShowTheirClocks(t *testing.T) {
 		}
 		is("set forward, three seconds later", 60_000)
 		off.Store(0)
-		time.Sleep(clockLooks * clockTicks * tick)
+		time.Sleep(clockSamples * clockTicks * tick)
 		is("set back", 0)
 		_ = b.Close()
 		time.Sleep(time.Minute)

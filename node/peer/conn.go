@@ -83,8 +83,8 @@ func (c *conn) wrote(n int64, err error) bool {
 }
 
 var (
-	errLate    = errors.New("a large message does not go on")
-	errGaveWay = errors.New("its large message gave way to those that come in faster")
+	errLate    = errors.New("a large message is arriving too slowly")
+	errEvicted = errors.New("a slow large message was evicted to free memory")
 	longAgo    = time.Unix(1, 0)
 )
 
@@ -116,7 +116,7 @@ func (c *conn) read() {
 			return
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			err = errGaveWay
+			err = errEvicted
 		}
 		if err != nil {
 			c.fail(fmt.Errorf("read: %w", err))

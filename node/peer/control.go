@@ -48,7 +48,7 @@ func (e *RemoteError) Is(target error) bool {
 	return target == context.DeadlineExceeded && e.Code == CodeDeadline
 }
 
-var errCall = errors.New("broken control call")
+var errCall = errors.New("malformed control call")
 
 // A call is one block in each direction on a new connection. So cancelling is just closing, a large ring
 // state delays no other traffic, and there are no idle connections to go stale. The extra 0.1 ms does not
@@ -136,7 +136,7 @@ func parseBlock(body []byte, sum uint32) (b block, err error) {
 // call was executed.
 func (t *Transport) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
 	if len(method) > maxMethod || len(payload) > maxCall {
-		return nil, fmt.Errorf("call of %s with %d bytes: at most %d", method, len(payload), maxCall)
+		return nil, fmt.Errorf("call %s has %d bytes, the limit is %d", method, len(payload), maxCall)
 	}
 	t.count.calls.Add(1)
 	limit := callMax
@@ -190,26 +190,26 @@ func (t *Transport) serveCall(raw, c net.Conn, mine, from Hello) {
 	defer c.Close()
 	defer context.AfterFunc(t.ctx, func() { _ = c.Close() })()
 	if len(t.control) == maxCalls {
-		t.refuse(c, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: fmt.Sprintf("%s serves %d calls already", mine.Node, maxCalls)})
+		t.refuse(c, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: fmt.Sprintf("%s is already serving %d calls", mine.Node, maxCalls)})
 		return
 	}
 	if !t.accept(c, mine) {
 		return
 	}
 	_ = c.SetDeadline(time.Now().Add(callRead))
-	giveWay := func() { _ = c.SetDeadline(longAgo) }
-	request := t.cfg.Unfinished.Open(giveWay)
+	evict := func() { _ = c.SetDeadline(longAgo) }
+	request := t.cfg.Unfinished.Open(evict)
 	defer request.Close()
 	ask, err := readBlock(c, request)
 	if err != nil || !t.pending.remove(raw) || !request.Complete() {
-		t.log.Info("call "+from.SID.String(), "control call cut short", "other", from.Node, "error", err)
+		t.log.Info("call "+from.SID.String(), "incomplete control call", "other", from.Node, "error", err)
 		return
 	}
 	answer := t.serve(c, from, ask)
 	request.Close()
 	b := answer.append(nil)
 	_ = c.SetDeadline(time.Now().Add(callRead))
-	reply := t.cfg.Unfinished.Open(giveWay)
+	reply := t.cfg.Unfinished.Open(evict)
 	defer reply.Close()
 	if reply.Grow(len(b)) != nil {
 		return // the memory budget is taken by faster transfers
@@ -224,7 +224,7 @@ func (t *Transport) serve(c net.Conn, from Hello, ask block) block {
 	case t.control <- struct{}{}:
 		defer func() { <-t.control }()
 	default:
-		return toBlock(ask.id, nil, &RemoteError{CodeBusy, fmt.Sprintf("%d calls are being served already", maxCalls)})
+		return toBlock(ask.id, nil, &RemoteError{CodeBusy, fmt.Sprintf("already serving %d calls", maxCalls)})
 	}
 	_ = c.SetDeadline(time.Time{})
 	ctx, cancel := context.WithTimeout(t.ctx, min(ask.timeout, callMax))
@@ -254,7 +254,7 @@ func toBlock(id uint64, payload []byte, err error) block {
 	case err == nil && len(payload) <= maxCall:
 		return block{id: id, payload: payload}
 	case err == nil:
-		remote = &RemoteError{CodeTooLarge, fmt.Sprintf("the answer has %d bytes, at most %d", len(payload), maxCall)}
+		remote = &RemoteError{CodeTooLarge, fmt.Sprintf("the answer has %d bytes, the limit is %d", len(payload), maxCall)}
 	case errors.As(err, &remote):
 	case errors.Is(err, context.DeadlineExceeded):
 		remote = &RemoteError{CodeDeadline, err.Error()}

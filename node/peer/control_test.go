@@ -48,8 +48,8 @@ func TestCall(t *testing.T) {
 	}
 	foreign := hello(3)
 	foreign.Cluster = hashring.ClusterID{9}
-	var no *RefusedError
-	if _, err = start(t, 3, as(foreign)).Call(t.Context(), addr, "echo", nil); !errors.As(err, &no) || no.Code != RefusedCluster {
+	var refusal *RefusedError
+	if _, err = start(t, 3, as(foreign)).Call(t.Context(), addr, "echo", nil); !errors.As(err, &refusal) || refusal.Code != RefusedCluster {
 		t.Errorf("%v", err)
 	}
 }
@@ -134,8 +134,8 @@ func TestCallsAreBounded(t *testing.T) {
 	for range maxCalls {
 		<-entered
 	}
-	var no *RefusedError
-	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); !errors.As(err, &no) || no.Code != RefusedBusy {
+	var refusal *RefusedError
+	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); !errors.As(err, &refusal) || refusal.Code != RefusedBusy {
 		t.Errorf("%v", err)
 	}
 	close(release)
@@ -172,8 +172,8 @@ func TestRaftStreamsNameTheVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Close()
-	var no *RefusedError
-	if _, err := a.Raft().Dial(b.Addr().String(), b.sid, time.Second); !errors.As(err, &no) || no.Code != RefusedTarget {
+	var refusal *RefusedError
+	if _, err := a.Raft().Dial(b.Addr().String(), b.sid, time.Second); !errors.As(err, &refusal) || refusal.Code != RefusedTarget {
 		t.Errorf("the store that is no voter: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-var errNoAddress = errors.New("no address of the store is known")
+var errNoAddress = errors.New("the store's address is unknown")
 
 // dialPeer makes a connection for l.
 func (t *Transport) dialPeer(ctx context.Context, l *link) (*conn, error) {
@@ -39,7 +39,7 @@ func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashri
 		return nil, Hello{}, &UnreachedError{err}
 	}
 	unwatch := context.AfterFunc(ctx, func() { _ = raw.Close() }) // a cancel ends the handshake
-	c, theirs, err := t.greet(ctx, raw, k, target)
+	c, theirs, err := t.handshake(ctx, raw, k, target)
 	if !unwatch() && err == nil {
 		err = ctx.Err()
 	}
@@ -48,18 +48,18 @@ func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashri
 		if ctx.Err() != nil {
 			err = fmt.Errorf("hello with %s: %w", addr, ctx.Err())
 		}
-		var no *RefusedError
-		if errors.As(err, &no) {
+		var refusal *RefusedError
+		if errors.As(err, &refusal) {
 			t.count.refused.Add(1)
-			t.meet(no, addr)
-			t.log.Warn("refused by "+addr, "peer refused", "addr", addr, "store", no.Remote.SID.Short(), "other", no.Remote.Node, "reason", no.Reason)
+			t.reportForeign(refusal, addr)
+			t.log.Warn("refused by "+addr, "peer refused", "addr", addr, "store", refusal.Remote.SID.Short(), "other", refusal.Remote.Node, "reason", refusal.Reason)
 		}
 		return nil, Hello{}, err
 	}
 	return c, theirs, nil
 }
 
-func (t *Transport) greet(ctx context.Context, raw net.Conn, k kind, target hashring.SID) (net.Conn, Hello, error) {
+func (t *Transport) handshake(ctx context.Context, raw net.Conn, k kind, target hashring.SID) (net.Conn, Hello, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(handshakeTimeout)
@@ -89,8 +89,8 @@ func (t *Transport) greet(ctx context.Context, raw net.Conn, k kind, target hash
 	if answer.code != byte(Accepted) {
 		return nil, Hello{}, &RefusedError{Code: Refusal(answer.code), Reason: answer.reason, Remote: answer.hello}
 	}
-	if no := t.judge(k, mine, answer.hello); no != nil {
-		return nil, Hello{}, no
+	if refusal := t.checkHello(k, mine, answer.hello); refusal != nil {
+		return nil, Hello{}, refusal
 	}
 	if !target.IsZero() && answer.hello.SID != target && k != kindRaft { // for Raft the remote side checks this; see Config.Voter
 		return nil, Hello{}, &RefusedError{Code: RefusedTarget, Remote: answer.hello,

@@ -110,12 +110,12 @@ func await[T any](t testing.TB, what string, c <-chan T, ok func(T) bool) (x T) 
 // eventually polls until ok.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
+	poll := time.NewTicker(time.Millisecond)
+	defer poll.Stop()
 	deadline := time.After(patience)
 	for !ok() {
 		select {
-		case <-look.C:
+		case <-poll.C:
 		case <-deadline:
 			t.Fatalf("not in %s: %s", patience, what)
 		}

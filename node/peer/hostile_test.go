@@ -91,12 +91,12 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 			gone = append(gone, pingOn(c))
 		}
 		synctest.Wait()
-		if s, held := a.Stats(), budget.Stats(); len(s.Peers) != maxStrangers+1 || held.Used > maxStrangers*maxPayload {
+		if s, held := a.Stats(), budget.Stats(); len(s.Peers) != maxNonMembers+1 || held.Used > maxNonMembers*maxPayload {
 			t.Errorf("%d peers, %d bytes for %d that have come", len(s.Peers), held.Used, len(gone))
 		}
 		began := time.Now()
 		for _, g := range gone {
-			if at := <-g; at.Sub(began) > strangerTime+2*time.Second {
+			if at := <-g; at.Sub(began) > nonMemberTime+2*time.Second {
 				t.Fatalf("open for %s", at.Sub(began))
 			}
 		}
@@ -206,7 +206,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		if n := open(); n[true] != maxStreamsOf || n[false] != maxStreamsOf {
 			t.Errorf("%d streams of a member, %d of strangers", n[true], n[false])
 		}
-		time.Sleep(strangerTime + 2*tick)
+		time.Sleep(nonMemberTime + 2*tick)
 		synctest.Wait()
 		if n := open(); n[true] != maxStreamsOf || n[false] != 0 {
 			t.Errorf("later: %d streams of a member, %d of strangers", n[true], n[false])

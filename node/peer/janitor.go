@@ -23,7 +23,7 @@ const (
 
 var (
 	errSilent = errors.New("the peer is silent")
-	errStuck  = errors.New("the peer takes nothing")
+	errStuck  = errors.New("the peer has stopped reading")
 	errFull   = errors.New("the peer is too slow: its outbox stays full")
 )
 
@@ -57,12 +57,12 @@ func (t *Transport) janitor() {
 			for _, l := range p.links() {
 				l.inspect()
 			}
-			if p.isUnused() || time.Since(p.born) > strangerTime && !t.cfg.Member(p.sid) {
+			if p.isUnused() || time.Since(p.born) > nonMemberTime && !t.cfg.Member(p.sid) {
 				p.close()
 				t.forget(p)
 			}
 		}
-		t.raft.endStrangers()
+		t.raft.closeNonMembers()
 	}
 }
 

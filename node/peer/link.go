@@ -26,7 +26,7 @@ const (
 	steady = time.Second
 	// dialDelay is how long the store with the larger id waits for the other to dial, unless it has a
 	// message to send. This usually avoids a second connection.
-	courtesy = 250 * time.Millisecond
+	dialDelay = 250 * time.Millisecond
 )
 
 // link carries either the small or the large messages to a peer. It has an outbox, usually one connection,
@@ -62,27 +62,27 @@ type link struct {
 
 func (l *link) init(p *peer, k kind) {
 	l.p, l.kind, l.wake = p, k, make(chan struct{}, 1)
-	l.beCourteous()
+	l.delayDial()
 }
 
 // delayDial lets the store with the smaller id dial first.
-func (l *link) beCourteous() {
-	if t := time.Now().Add(courtesy); l.p.isSmaller && t.After(l.notBefore) {
+func (l *link) delayDial() {
+	if t := time.Now().Add(dialDelay); l.p.isSmaller && t.After(l.notBefore) {
 		l.notBefore = t
 	}
 }
 
 // putResult is the result of queueing a message.
-type verdict byte
+type putResult byte
 
 const (
-	done    verdict = iota // queued, or dropped and counted
-	tooLong                // for one frame
-	gone                   // the link is closed
+	done    putResult = iota // queued, or dropped and counted
+	tooLong                  // for one frame
+	gone                     // the link is closed
 )
 
 // put appends m to the outbox as a frame.
-func (l *link) put(m *core.Message) verdict {
+func (l *link) put(m *core.Message) putResult {
 	l.mu.Lock()
 	if v, ok := l.mayPut(len(l.buf) >= outboxBytes); !ok {
 		l.mu.Unlock()
@@ -108,7 +108,7 @@ func (l *link) put(m *core.Message) verdict {
 }
 
 // mayPut reports whether the outbox accepts a message, and counts overflows. l.mu must be held.
-func (l *link) mayPut(isFull bool) (verdict, bool) {
+func (l *link) mayPut(isFull bool) (putResult, bool) {
 	if l.closed {
 		return gone, false
 	}
@@ -120,7 +120,7 @@ func (l *link) mayPut(isFull bool) (verdict, bool) {
 
 // putLarge encodes m on the caller's goroutine, outside the lock, and queues it.
 // Its large values are not copied.
-func (l *link) putLarge(m *core.Message) verdict {
+func (l *link) putLarge(m *core.Message) putResult {
 	size := wire.SizeHint(m)
 	l.mu.Lock()
 	v, ok := l.mayPut(l.queued > 0 && l.queued+size > bulkBytes)
@@ -155,9 +155,9 @@ func (l *link) wakeUp() {
 func (l *link) run() {
 	had := false
 	for {
-		c, hasWork, closed := l.look()
+		c, hasWork, closed := l.poll()
 		if had && c == nil {
-			l.beCourteous()
+			l.delayDial()
 		}
 		had = c != nil
 		switch {
@@ -187,7 +187,7 @@ func (l *link) run() {
 }
 
 // poll marks the writer as awake and returns the link's state.
-func (l *link) look() (c *conn, hasWork, closed bool) {
+func (l *link) poll() (c *conn, hasWork, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.idle = false

@@ -27,15 +27,15 @@ type peer struct {
 	// isSmaller: the peer's store id is below this store's.
 	isSmaller bool
 	born      time.Time
-	clock     farClock
+	clock     peerClock
 
-	mu    sync.Mutex // acquired before link.mu; never held while blocking
-	addr  string     // empty: not dialled
-	boot  uint64     // of the newest hello
-	down  bool       // the current outage has been reported
-	gone  bool       // reaped or closed; must not be used
-	no    string     // why the peer refused the last dial, if it did
-	quiet int        // janitor ticks spent idle
+	mu      sync.Mutex // acquired before link.mu; never held while blocking
+	addr    string     // empty: not dialled
+	boot    uint64     // of the newest hello
+	down    bool       // the current outage has been reported
+	gone    bool       // reaped or closed; must not be used
+	refusal string     // why the peer refused the last dial, if it did
+	quiet   int        // janitor ticks spent idle
 }
 
 func newPeer(t *Transport, sid hashring.SID) *peer {
@@ -114,10 +114,10 @@ func (p *peer) add(c *conn) bool {
 		old = append(old, prev)
 	}
 	if c.link.kind == kindMessages {
-		p.clock.shows(c.hello.ClockMS, time.Since(p.t.began))
+		p.clock.observe(c.hello.ClockMS, time.Since(p.t.began))
 		p.down = false
 		if c.isDialled { // an inbound connection proves nothing, because the dialler checks the hello last
-			p.no = ""
+			p.refusal = ""
 		}
 		p.t.notes.push(note{sid: p.sid, up: true, hello: c.hello})
 	}
@@ -146,12 +146,12 @@ func (p *peer) lost(c *conn) {
 func (p *peer) unreachable(err error, hadSomething bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var no *RefusedError
+	var refusal *RefusedError
 	switch {
-	case errors.As(err, &no) && no.ByPeer():
-		p.no = no.Reason
+	case errors.As(err, &refusal) && refusal.ByPeer():
+		p.refusal = refusal.Reason
 	case !errors.Is(err, context.Canceled):
-		p.no = ""
+		p.refusal = ""
 	}
 	if !p.gone && !p.small.connected() && (hadSomething || !p.down) {
 		p.down = true

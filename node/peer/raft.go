@@ -20,7 +20,7 @@ const (
 	maxStreamsOf = 8
 	// nonMemberBytes bounds a stream from a store that is not a known member. It must fit a snapshot,
 	// because a node without a ring does not know the leader yet.
-	strangerBytes = hashring.MaxStateBytes + 1<<20
+	nonMemberBytes = hashring.MaxStateBytes + 1<<20
 )
 
 var errLongStream = errors.New("too many bytes from a store that is not a member")
@@ -48,7 +48,7 @@ type stream struct {
 
 // Read fails once a non-member has sent too much, because Raft does not limit message sizes.
 func (s *stream) Read(p []byte) (int, error) {
-	if s.read > strangerBytes && !s.l.t.cfg.Member(s.from) {
+	if s.read > nonMemberBytes && !s.l.t.cfg.Member(s.from) {
 		return 0, errLongStream
 	}
 	n, err := s.Conn.Read(p)
@@ -88,11 +88,11 @@ func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
 }
 
 // closeNonMembers closes the streams of stores that are still not known members after nonMemberTime.
-func (l *Layer) endStrangers() {
+func (l *Layer) closeNonMembers() {
 	var late []*stream
 	l.mu.Lock()
 	for _, s := range l.accepted {
-		if time.Since(s.born) > strangerTime && !l.t.cfg.Member(s.from) {
+		if time.Since(s.born) > nonMemberTime && !l.t.cfg.Member(s.from) {
 			late = append(late, s)
 		}
 	}
@@ -148,7 +148,7 @@ func (l *Layer) Dial(addr string, target hashring.SID, timeout time.Duration) (n
 func (t *Transport) serveRaft(nc net.Conn, mine, from Hello) {
 	select {
 	case <-t.raft.done:
-		t.refuse(nc, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: mine.Node + " takes no Raft streams now"})
+		t.refuse(nc, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: mine.Node + " is not accepting Raft streams"})
 		return
 	default:
 	}

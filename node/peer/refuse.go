@@ -37,7 +37,7 @@ func (e *RefusedError) ByPeer() bool {
 }
 
 // checkHello returns the reason to refuse the remote side's hello, or nil. Both ends run it.
-func (t *Transport) judge(k kind, mine, theirs Hello) *RefusedError {
+func (t *Transport) checkHello(k kind, mine, theirs Hello) *RefusedError {
 	refuse := func(code Refusal, format string, args ...any) *RefusedError {
 		return &RefusedError{Code: code, Reason: fmt.Sprintf(format, args...), Remote: theirs, own: true}
 	}
@@ -74,9 +74,9 @@ func foreign(k kind, a, b hashring.ClusterID) bool {
 }
 
 // reportForeign calls Config.Foreign if the refusal was due to another cluster.
-func (t *Transport) meet(no *RefusedError, addr string) {
-	if no.Code == RefusedCluster && !no.Remote.Cluster.IsZero() && t.cfg.Foreign != nil && !t.cfg.Self().Cluster.IsZero() {
-		t.cfg.Foreign(no.Remote, addr)
+func (t *Transport) reportForeign(refusal *RefusedError, addr string) {
+	if refusal.Code == RefusedCluster && !refusal.Remote.Cluster.IsZero() && t.cfg.Foreign != nil && !t.cfg.Self().Cluster.IsZero() {
+		t.cfg.Foreign(refusal.Remote, addr)
 	}
 }
 

@@ -47,8 +47,8 @@ func TestRefusals(t *testing.T) {
 				}
 			}
 			_, err := a.Raft().Dial(b.Addr().String(), hashring.SID{}, 0)
-			var no *RefusedError
-			if c.code != RefusedTarget && (!errors.As(err, &no) || no.Code != c.code) {
+			var refusal *RefusedError
+			if c.code != RefusedTarget && (!errors.As(err, &refusal) || refusal.Code != c.code) {
 				t.Errorf("raft dial: %v", err)
 			}
 			if len(b.ups)+len(a.ups) != 0 {
@@ -91,8 +91,8 @@ func TestCheckRefuses(t *testing.T) {
 	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
 	a.waitDown(b.sid)
 	_, err := a.Raft().Dial(b.Addr().String(), b.sid, 0)
-	var no *RefusedError
-	if !errors.As(err, &no) || no.Code != RefusedCheck || no.Reason != "boot 1 of node1 is below 4" || no.Remote.SID != b.sid {
+	var refusal *RefusedError
+	if !errors.As(err, &refusal) || refusal.Code != RefusedCheck || refusal.Reason != "boot 1 of node1 is below 4" || refusal.Remote.SID != b.sid {
 		t.Errorf("%v", err)
 	}
 	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); err != nil {

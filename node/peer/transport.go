@@ -41,10 +41,10 @@ const (
 	maxPeers = 1024
 	// maxNonMembers bounds the peers that are not known members: stores that have just joined, or forged
 	// ids. At the limit the oldest is closed.
-	maxStrangers = 64
+	maxNonMembers = 64
 	// nonMemberTime is how long a store may stay connected without being a known member. A new ring
 	// normally arrives within a second; otherwise the store dials again.
-	strangerTime = 10 * time.Second
+	nonMemberTime = 10 * time.Second
 	// defaultUnfinished is the default size of Config.Unfinished. It fits seven messages of the maximum
 	// size, or a typical one from each of a hundred peers.
 	defaultUnfinished = 256 << 20
@@ -178,10 +178,10 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 	p.small.mu.Lock()
 	defer p.small.mu.Unlock()
 	// A peer that refuses this store still dials it, and hangs up right after the hello.
-	if c := p.small.best(); c != nil && (p.no == "" || time.Since(c.born) >= steady) {
+	if c := p.small.best(); c != nil && (p.refusal == "" || time.Since(c.born) >= steady) {
 		return true, ""
 	}
-	return false, p.no
+	return false, p.refusal
 }
 
 // Send queues m for the store m.To and never blocks on the network. A message that does not fit or cannot
@@ -220,7 +220,7 @@ func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 	}
 	next := maps.Clone(old)
 	if !t.cfg.Member(sid) {
-		if evicted = t.oldestStranger(old); evicted != nil {
+		if evicted = t.oldestNonMember(old); evicted != nil {
 			evicted.retire()
 			delete(next, evicted.sid)
 		}
@@ -237,7 +237,7 @@ func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 }
 
 // oldestNonMember returns the non-member to evict, or nil if there are fewer than maxNonMembers.
-func (t *Transport) oldestStranger(peers map[hashring.SID]*peer) (oldest *peer) {
+func (t *Transport) oldestNonMember(peers map[hashring.SID]*peer) (oldest *peer) {
 	n := 0
 	for sid, p := range peers {
 		if t.cfg.Member(sid) {
@@ -247,7 +247,7 @@ func (t *Transport) oldestStranger(peers map[hashring.SID]*peer) (oldest *peer) 
 			oldest = p
 		}
 	}
-	if n < maxStrangers {
+	if n < maxNonMembers {
 		return nil
 	}
 	return oldest

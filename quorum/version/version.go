@@ -96,13 +96,13 @@ func (v Vector) Join(o Vector) Vector {
 func (v Vector) With(d Dot) Vector { return v.appendWith(nil, d) }
 
 // appendWith is like With but uses buf if it is large enough.
-func (v Vector) appendWith(room Vector, d Dot) Vector {
+func (v Vector) appendWith(buf Vector, d Dot) Vector {
 	i, ok := v.find(d.Actor)
 	if ok && v[i].Counter >= d.Counter {
 		return v
 	}
-	out := room
-	if cap(room) <= len(v) {
+	out := buf
+	if cap(buf) <= len(v) {
 		out = make(Vector, 0, len(v)+1)
 	}
 	out = append(append(out, v[:i]...), d)
@@ -242,9 +242,9 @@ type small struct {
 // Write returns o after a client with context seen has written s. Siblings that seen covers are replaced,
 // and concurrent ones stay.
 func Write(o *Object, seen Vector, s Sibling) *Object {
-	room := new(small)
-	out := &room.object
-	out.Siblings = room.sibling[:0]
+	buf := new(small)
+	out := &buf.object
+	out.Siblings = buf.sibling[:0]
 	if o != nil {
 		out.Context = o.Context
 		for i := range o.Siblings {
@@ -254,7 +254,7 @@ func Write(o *Object, seen Vector, s Sibling) *Object {
 			}
 		}
 	}
-	out.Context = out.Context.Join(seen).appendWith(room.context[:0], s.Dot)
+	out.Context = out.Context.Join(seen).appendWith(buf.context[:0], s.Dot)
 	at, _ := slices.BinarySearchFunc(out.Siblings, s.Dot, func(x Sibling, d Dot) int { return x.Dot.Compare(d) })
 	out.Siblings = slices.Insert(out.Siblings, at, s)
 	return out
@@ -262,9 +262,9 @@ func Write(o *Object, seen Vector, s Sibling) *Object {
 
 // Brief returns o without its values, for the reply to a write.
 func (o *Object) Brief() *Object {
-	room := new(small)
-	out := &room.object
-	out.Context, out.Siblings = o.Context, append(room.sibling[:0], o.Siblings...)
+	buf := new(small)
+	out := &buf.object
+	out.Context, out.Siblings = o.Context, append(buf.sibling[:0], o.Siblings...)
 	for i := range out.Siblings {
 		out.Siblings[i].Value = nil
 	}

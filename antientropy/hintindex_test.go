@@ -30,7 +30,7 @@ func TestNeverForgetsSilently(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
 		budget := HintBudget{Bytes: 800, Age: time.Minute}
-		book := NewHintBook(budget)
+		book := NewHintIndex(budget)
 		var held, lost []mhint
 		gen, nowMS := uint64(0), int64(1_000_000)
 		next := func() uint64 { gen++; return gen }
@@ -104,7 +104,7 @@ func TestNeverForgetsSilently(t *testing.T) {
 					lost = slices.DeleteFunc(lost, func(h mhint) bool { return h.place == p && h.lost <= mark })
 				}
 			case 8: // a restart
-				again := NewHintBook(budget)
+				again := NewHintIndex(budget)
 				for p := range uint32(3) {
 					for _, l := range book.Lines(p) {
 						again.Restore(p, l)
@@ -119,7 +119,7 @@ func TestNeverForgetsSilently(t *testing.T) {
 
 func anyLine(uint32, hashring.SID) bool { return true }
 
-func checkBook(t *rapid.T, book *HintBook, held, lost []mhint) {
+func checkBook(t *rapid.T, book *HintIndex, held, lost []mhint) {
 	var bytes uint64
 	for p := range uint32(3) {
 		pending, marks := uint64(0), uint64(0)
@@ -206,7 +206,7 @@ func TestPickerTakesTheOldest(t *testing.T) {
 // When a target leaves the ring its hints are named, and its mark goes to the owners
 // of now.
 func TestTargetLeaves(t *testing.T) {
-	book := NewHintBook(HintBudget{Bytes: 1000})
+	book := NewHintIndex(HintBudget{Bytes: 1000})
 	book.Kept(1, sid(1), 10, 0, 5)
 	book.Kept(2, sid(1), 10, 0, 5)
 	book.Missed(1, sid(1), 7)

@@ -39,9 +39,9 @@ func (b HintBudget) slack() uint64 { return b.Bytes / 8 }
 //
 // The caller supplies the generations. They must never repeat, even across restarts, or an old mark could
 // be mistaken for a new one. The store's durable clock is a suitable source.
-type HintBook struct {
+type HintIndex struct {
 	budget HintBudget
-	parts  map[uint32][]bookLine // by partition, each sorted by target
+	parts  map[uint32][]indexLine // by partition, each sorted by target
 	bytes  uint64
 }
 
@@ -51,25 +51,25 @@ type Place struct {
 	Target    hashring.SID
 }
 
-type bookLine struct {
+type indexLine struct {
 	HintLine
 	sweeping bool
 	told     bool // the target may have been told of the mark
 }
 
 // NewHintIndex returns an empty index. Restore adds the lines saved by the previous run.
-func NewHintBook(b HintBudget) *HintBook {
-	return &HintBook{budget: b, parts: make(map[uint32][]bookLine)}
+func NewHintIndex(b HintBudget) *HintIndex {
+	return &HintIndex{budget: b, parts: make(map[uint32][]indexLine)}
 }
 
 // Restore adds a saved line. The previous process may have announced its mark, so the next miss renews it.
-func (h *HintBook) Restore(p uint32, l HintLine) {
-	*h.line(p, l.Target) = bookLine{HintLine: l, told: true}
+func (h *HintIndex) Restore(p uint32, l HintLine) {
+	*h.line(p, l.Target) = indexLine{HintLine: l, told: true}
 	h.bytes += l.Bytes
 }
 
 // Lines returns a partition's lines, sorted by target.
-func (h *HintBook) Lines(p uint32) []HintLine {
+func (h *HintIndex) Lines(p uint32) []HintLine {
 	lines := h.parts[p]
 	if len(lines) == 0 {
 		return nil
@@ -82,7 +82,7 @@ func (h *HintBook) Lines(p uint32) []HintLine {
 }
 
 // Line returns the line for a partition and target, or the zero value if there is no hint or mark.
-func (h *HintBook) Line(p uint32, target hashring.SID) HintLine {
+func (h *HintIndex) Line(p uint32, target hashring.SID) HintLine {
 	if l := h.find(p, target); l != nil {
 		return l.HintLine
 	}
@@ -90,19 +90,19 @@ func (h *HintBook) Line(p uint32, target hashring.SID) HintLine {
 }
 
 // Bytes returns the total size of all hints.
-func (h *HintBook) Bytes() uint64 { return h.bytes }
+func (h *HintIndex) Bytes() uint64 { return h.bytes }
 
 // Partitions returns the partitions that have lines, in order.
-func (h *HintBook) Partitions() []uint32 {
+func (h *HintIndex) Partitions() []uint32 {
 	if len(h.parts) == 0 {
 		return nil
 	}
 	return slices.Sorted(maps.Keys(h.parts))
 }
 
-func byTarget(l bookLine, target hashring.SID) int { return slices.Compare(l.Target[:], target[:]) }
+func byTarget(l indexLine, target hashring.SID) int { return slices.Compare(l.Target[:], target[:]) }
 
-func (h *HintBook) find(p uint32, target hashring.SID) *bookLine {
+func (h *HintIndex) find(p uint32, target hashring.SID) *indexLine {
 	lines := h.parts[p]
 	if i, ok := slices.BinarySearchFunc(lines, target, byTarget); ok {
 		return &lines[i]
@@ -111,11 +111,11 @@ func (h *HintBook) find(p uint32, target hashring.SID) *bookLine {
 }
 
 // line finds or creates a line. The pointer is valid until a line is added or removed.
-func (h *HintBook) line(p uint32, target hashring.SID) *bookLine {
+func (h *HintIndex) line(p uint32, target hashring.SID) *indexLine {
 	lines := h.parts[p]
 	i, ok := slices.BinarySearchFunc(lines, target, byTarget)
 	if !ok {
-		lines = slices.Insert(lines, i, bookLine{HintLine: HintLine{Target: target}})
+		lines = slices.Insert(lines, i, indexLine{HintLine: HintLine{Target: target}})
 		h.parts[p] = lines
 	}
 	return &lines[i]
@@ -136,7 +136,7 @@ const (
 func (a Admission) String() string { return [...]string{"keep", "keep and sweep", "refuse"}[a] }
 
 // Admit checks whether size more bytes fit. The caller records the outcome with Kept or Missed.
-func (h *HintBook) Admit(size uint64) Admission {
+func (h *HintIndex) Admit(size uint64) Admission {
 	switch after := h.bytes + size; {
 	case after <= h.budget.Bytes:
 		return Keep
@@ -147,7 +147,7 @@ func (h *HintBook) Admit(size uint64) Admission {
 }
 
 // Kept records a staged hint of size bytes. was is the size of the hint that it replaces, or 0.
-func (h *HintBook) Kept(p uint32, target hashring.SID, size, was uint64, nowMS int64) {
+func (h *HintIndex) Kept(p uint32, target hashring.SID, size, was uint64, nowMS int64) {
 	l := h.line(p, target)
 	if l.Hints == 0 {
 		l.OldestMS = nowMS
@@ -161,28 +161,28 @@ func (h *HintBook) Kept(p uint32, target hashring.SID, size, was uint64, nowMS i
 	h.bytes += size
 }
 
-func (h *HintBook) take(l *bookLine, size uint64) {
+func (h *HintIndex) take(l *indexLine, size uint64) {
 	assert.That(l.Bytes >= size && h.bytes >= size, "E3", "hint bytes underflow: line has %d, total is %d, removing %d", l.Bytes, h.bytes, size)
 	l.Bytes -= size
 	h.bytes -= size
 }
 
 // Delivered removes a hint that its target has synced.
-func (h *HintBook) Delivered(p uint32, target hashring.SID, size uint64) {
+func (h *HintIndex) Delivered(p uint32, target hashring.SID, size uint64) {
 	h.remove(p, target, size)
-	h.tidy(p, target)
+	h.removeIfUnused(p, target)
 }
 
-func (h *HintBook) remove(p uint32, target hashring.SID, size uint64) {
+func (h *HintIndex) remove(p uint32, target hashring.SID, size uint64) {
 	l := h.line(p, target)
 	assert.That(l.Hints > 0, "E3", "hint count underflow")
 	l.Hints--
 	h.take(l, size)
-	h.rest(l)
+	h.resetIfEmpty(l)
 }
 
 // resetIfEmpty clears the bytes that damaged hints have left in an empty line.
-func (h *HintBook) rest(l *bookLine) {
+func (h *HintIndex) resetIfEmpty(l *indexLine) {
 	if l.Hints == 0 {
 		h.bytes -= l.Bytes
 		l.Bytes = 0
@@ -191,19 +191,19 @@ func (h *HintBook) rest(l *bookLine) {
 
 // Damaged removes an unreadable hint and sets a mark. The hint's size is unknown, so it keeps counting
 // until the line is empty.
-func (h *HintBook) Damaged(p uint32, target hashring.SID, gen uint64) {
+func (h *HintIndex) Damaged(p uint32, target hashring.SID, gen uint64) {
 	l := h.line(p, target)
 	assert.That(l.Hints > 0, "E3", "hint count underflow")
 	l.Hints--
-	h.rest(l)
+	h.resetIfEmpty(l)
 	h.Missed(p, target, gen)
 }
 
 // Dropped removes an undelivered hint and sets a mark, which must go into the same batch.
-func (h *HintBook) Dropped(p uint32, target hashring.SID, size, gen uint64) {
+func (h *HintIndex) Dropped(p uint32, target hashring.SID, size, gen uint64) {
 	h.remove(p, target, size)
 	if plant.Is(plant.DroppedUnmarked) {
-		h.tidy(p, target)
+		h.removeIfUnused(p, target)
 		return
 	}
 	h.Missed(p, target, gen)
@@ -211,7 +211,7 @@ func (h *HintBook) Dropped(p uint32, target hashring.SID, size, gen uint64) {
 
 // Missed sets a mark for a hint that was refused, or for which there is no fallback. A mark does not count
 // toward a quorum.
-func (h *HintBook) Missed(p uint32, target hashring.SID, gen uint64) {
+func (h *HintIndex) Missed(p uint32, target hashring.SID, gen uint64) {
 	assert.That(gen != 0, "E3", "a mark needs a generation")
 	l := h.line(p, target)
 	l.Dirty, l.told = max(l.Dirty, gen), false
@@ -220,45 +220,45 @@ func (h *HintBook) Missed(p uint32, target hashring.SID, gen uint64) {
 // Covered reports whether the existing mark also covers a write missed now. It does until the target is
 // told of the mark. After that an exchange may already have passed the key, so the caller must call Missed
 // with a new generation. A mark is thus written once per announcement, not once per write.
-func (h *HintBook) Covered(p uint32, target hashring.SID) bool {
+func (h *HintIndex) Covered(p uint32, target hashring.SID) bool {
 	l := h.find(p, target)
 	return l != nil && l.Dirty != 0 && !l.told
 }
 
 // Told records that the mark and its generation are being announced to the target.
-func (h *HintBook) Told(p uint32, target hashring.SID) {
+func (h *HintIndex) Told(p uint32, target hashring.SID) {
 	if l := h.find(p, target); l != nil {
 		l.told = true
 	}
 }
 
 // Dirty returns the generation of the mark, or 0 if there is none.
-func (h *HintBook) Dirty(p uint32, target hashring.SID) uint64 { return h.Line(p, target).Dirty }
+func (h *HintIndex) Dirty(p uint32, target hashring.SID) uint64 { return h.Line(p, target).Dirty }
 
 // Clear removes the mark if its generation is still gen, and reports whether it did. After hearing of gen,
 // the target must have run a complete, thorough exchange with every other owner.
-func (h *HintBook) Clear(p uint32, target hashring.SID, gen uint64) bool {
+func (h *HintIndex) Clear(p uint32, target hashring.SID, gen uint64) bool {
 	l := h.find(p, target)
 	if l == nil || l.Dirty == 0 || l.Dirty != gen && !plant.Is(plant.MarkOldGeneration) {
 		return false
 	}
 	l.Dirty = 0
-	h.tidy(p, target)
+	h.removeIfUnused(p, target)
 	return true
 }
 
-func (h *HintBook) tidy(p uint32, target hashring.SID) {
+func (h *HintIndex) removeIfUnused(p uint32, target hashring.SID) {
 	if l := h.find(p, target); l == nil || l.Hints != 0 || l.Dirty != 0 {
 		return
 	}
-	h.parts[p] = slices.DeleteFunc(h.parts[p], func(l bookLine) bool { return l.Target == target })
+	h.parts[p] = slices.DeleteFunc(h.parts[p], func(l indexLine) bool { return l.Target == target })
 	if len(h.parts[p]) == 0 {
 		delete(h.parts, p)
 	}
 }
 
 // Pending counts the undelivered hints and the marks that block a partition's purge round.
-func (h *HintBook) Pending(p uint32) (hints, marks uint64) {
+func (h *HintIndex) Pending(p uint32) (hints, marks uint64) {
 	for _, l := range h.parts[p] {
 		hints += l.Hints
 		if l.Dirty != 0 {
@@ -279,10 +279,10 @@ type Sweep struct {
 
 // Sweep returns the next sweep that the budget requires, if any. Of the lines that may allows, it picks
 // the one with the oldest hint. A line has one sweep at a time, which Swept ends.
-func (h *HintBook) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bool) (Sweep, bool) {
+func (h *HintIndex) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bool) (Sweep, bool) {
 	before := nowMS - int64(h.budget.Age/time.Millisecond)
-	aged := func(l *bookLine) bool { return h.budget.Age > 0 && l.OldestMS < before }
-	var best *bookLine
+	aged := func(l *indexLine) bool { return h.budget.Age > 0 && l.OldestMS < before }
+	var best *indexLine
 	var at uint32
 	for _, p := range h.Partitions() {
 		for i := range h.parts[p] {
@@ -306,7 +306,7 @@ func (h *HintBook) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bo
 }
 
 // Swept ends a sweep. oldestMS is the time of the oldest remaining hint, or 0 if the sweep did not finish.
-func (h *HintBook) Swept(p uint32, target hashring.SID, oldestMS int64) {
+func (h *HintIndex) Swept(p uint32, target hashring.SID, oldestMS int64) {
 	if l := h.find(p, target); l != nil {
 		l.sweeping = false
 		if l.Hints > 0 && oldestMS != 0 {
@@ -317,7 +317,7 @@ func (h *HintBook) Swept(p uint32, target hashring.SID, oldestMS int64) {
 
 // Orphans returns the lines whose target no longer owns the partition. The caller sends their hints to the
 // current owners, calls Delivered once those have synced, and moves the marks with Inherit.
-func (h *HintBook) Orphans(owns func(p uint32, target hashring.SID) bool) (out []Place) {
+func (h *HintIndex) Orphans(owns func(p uint32, target hashring.SID) bool) (out []Place) {
 	for _, p := range h.Partitions() {
 		for i := range h.parts[p] {
 			if t := h.parts[p][i].Target; !owns(p, t) {
@@ -330,7 +330,7 @@ func (h *HintBook) Orphans(owns func(p uint32, target hashring.SID) bool) (out [
 
 // Inherit moves a mark to the current owners, since any of them may lack the dropped writes. gen is a new
 // generation.
-func (h *HintBook) Inherit(p uint32, target hashring.SID, owners []hashring.SID, gen uint64) {
+func (h *HintIndex) Inherit(p uint32, target hashring.SID, owners []hashring.SID, gen uint64) {
 	if h.Dirty(p, target) == 0 || len(owners) == 0 {
 		return
 	}
@@ -340,5 +340,5 @@ func (h *HintBook) Inherit(p uint32, target hashring.SID, owners []hashring.SID,
 	if !slices.Contains(owners, target) {
 		h.find(p, target).Dirty = 0
 	}
-	h.tidy(p, target)
+	h.removeIfUnused(p, target)
 }
