@@ -38,11 +38,11 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 func (s *State) wrongTime(c Command) error {
 	switch {
 	case c.Kind != KindInit:
-		return refuse(ErrNoCluster, "%s before init", c.Kind)
+		return refuse(ErrNoCluster, "%s arrived before the cluster was initialised", c.Kind)
 	case *c.Init == Init{Cluster: s.Cluster, Replicas: s.Replicas, Feature: s.Feature}:
-		return refuse(ErrSame, "cluster %s is initialised", s.Cluster.Short())
+		return refuse(ErrSame, "cluster %s is already initialised", s.Cluster.Short())
 	default:
-		return refuse(ErrExists, "this is cluster %s already", s.Cluster.Short())
+		return refuse(ErrExists, "this is already cluster %s", s.Cluster.Short())
 	}
 }
 
@@ -77,7 +77,7 @@ func (s *State) init(c *Init) error {
 
 func (s *State) firstRing(c *FirstRing) error {
 	if len(s.Partitions) > 0 {
-		return refuse(ErrStaleEpoch, "the first ring is made: %d partitions", len(s.Partitions))
+		return refuse(ErrStaleEpoch, "the first ring already exists: %d partitions", len(s.Partitions))
 	}
 	stores := make([]Store, 0, len(c.Stores))
 	for _, sid := range c.Stores {
@@ -107,10 +107,10 @@ func (s *State) createBucket(b Bucket) error {
 		if b == old {
 			return refuse(ErrSame, "bucket %s", b.Name)
 		}
-		return refuse(ErrExists, "bucket %s has other properties", b.Name)
+		return refuse(ErrExists, "bucket %s exists with different properties", b.Name)
 	}
 	if len(s.Buckets) >= MaxBuckets {
-		return refuse(ErrTooMany, "%d buckets is the most that a cluster has: delete one, or keep what belongs to many users in one bucket, under keys that begin with the user", MaxBuckets)
+		return refuse(ErrTooMany, "a cluster can have at most %d buckets: delete one, or let users share a bucket and prefix each key with its user", MaxBuckets)
 	}
 	if b.Mode == Strong {
 		if s.Feature < FeatureStrong {

@@ -40,7 +40,7 @@ func (s *State) applyBuild(c Command) error {
 func (s *State) replaceStore(c *ReplaceStore) error {
 	i, ok := s.find(c.Old)
 	if !ok || s.Stores[i].Node != c.Store.Node {
-		return refuse(ErrUnknownStore, "store %s under node %s, to be replaced", c.Old.Short(), c.Store.Node)
+		return refuse(ErrUnknownStore, "cannot replace store %s: it is not registered for node %s", c.Old.Short(), c.Store.Node)
 	}
 	old := s.Stores[i]
 	switch {
@@ -49,7 +49,7 @@ func (s *State) replaceStore(c *ReplaceStore) error {
 	case !old.Successor.IsZero():
 		return refuse(ErrStaleEpoch, "store %s was replaced by %s", c.Old.Short(), old.Successor.Short())
 	case old.Boot != c.Boot:
-		return refuse(ErrStaleEpoch, "store %s is at boot %d, %d was taken for dead", c.Old.Short(), old.Boot, c.Boot).because(&old)
+		return refuse(ErrStaleEpoch, "store %s is at boot %d, but the replacement is for boot %d", c.Old.Short(), old.Boot, c.Boot).because(&old)
 	}
 	if err := s.LastFull(c.Old); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (s *State) grow(c *Grow) error {
 		case s.Stores[i].State != StoreUp:
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		case slices.Contains(part.Replicas, pl.SID):
-			return refuse(ErrSame, "partition %d has store %s", pl.Partition, pl.SID.Short())
+			return refuse(ErrSame, "partition %d already has store %s", pl.Partition, pl.SID.Short())
 		case len(part.Replicas) >= s.aim():
 			return refuse(ErrTooMany, "partition %d has %d replicas", pl.Partition, len(part.Replicas))
 		case len(part.Building) > 0:
@@ -165,7 +165,7 @@ func (s *State) filled(c *Filled) error {
 			return err
 		}
 		if !slices.Contains(part.Building, pl.SID) || part.Session != pl.Session && !plant.Is(plant.FilledOldSession) {
-			return refuse(ErrStaleEpoch, "store %s does not build partition %d in session %d", pl.SID.Short(), pl.Partition, pl.Session)
+			return refuse(ErrStaleEpoch, "store %s is not building partition %d in session %d", pl.SID.Short(), pl.Partition, pl.Session)
 		}
 		if i, _ := s.find(pl.SID); !s.Stores[i].State.serves() {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
@@ -200,20 +200,20 @@ func (s *State) purgeOne(c *PurgeRound) error {
 		was = *part.Purge
 	}
 	if was.Generation+1 != c.Generation {
-		return refuse(ErrStaleEpoch, "partition %d is at purge generation %d, a round made %d", c.Partition, was.Generation, c.Generation)
+		return refuse(ErrStaleEpoch, "partition %d is at purge generation %d, but the round is for generation %d", c.Partition, was.Generation, c.Generation)
 	}
 	if c.Stores != 0 && c.Stores != len(s.Stores) {
-		return refuse(ErrStaleEpoch, "partition %d: a purge round among %d stores, %d are registered", c.Partition, c.Stores, len(s.Stores))
+		return refuse(ErrStaleEpoch, "partition %d: the purge round covered %d stores, but %d are registered", c.Partition, c.Stores, len(s.Stores))
 	}
 	if sid, how := s.unsettled(part); how != "" {
 		return refuse(ErrUnsettled, "partition %d: store %s is %s", c.Partition, sid.Short(), how)
 	}
 	next := &Purge{Generation: c.Generation, Clock: was.Clock.Join(c.Clock), TimeMS: max(was.TimeMS, c.TimeMS)}
 	if n, most := next.Clock.Bytes(), clockShare(len(s.Partitions)); n > most {
-		return refuse(ErrTooMany, "the purge clock of partition %d would have %d actors in %d bytes, %d is the most", c.Partition, len(next.Clock), n, most)
+		return refuse(ErrTooMany, "the purge clock of partition %d would have %d actors in %d bytes, the limit is %d", c.Partition, len(next.Clock), n, most)
 	}
 	if next.TimeMS == was.TimeMS && slices.Equal(next.Clock, was.Clock) {
-		return refuse(ErrSame, "partition %d is purged as far", c.Partition)
+		return refuse(ErrSame, "partition %d is already purged up to that point", c.Partition)
 	}
 	part.Purge = next
 	return nil

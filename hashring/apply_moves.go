@@ -24,14 +24,14 @@ func (s *State) placeOne(c *PlaceChange) error {
 	switch c.Kind { // these stores count toward no quorum, so no new stage is needed
 	case PlaceReturned:
 		if !slices.Contains(part.Absent, c.From) {
-			return refuse(ErrSame, "partition %d misses nothing of store %s", c.Partition, c.From.Short())
+			return refuse(ErrSame, "partition %d is not waiting for data from store %s", c.Partition, c.From.Short())
 		}
 		part.forget(c.From)
 		part.Left = with(part.Left, c.From)
 		return nil
 	case PlaceDropped:
 		if !slices.Contains(part.Left, c.From) {
-			return refuse(ErrSame, "partition %d has nothing left at store %s", c.Partition, c.From.Short())
+			return refuse(ErrSame, "partition %d has no leftover data on store %s", c.Partition, c.From.Short())
 		}
 		part.Left = less(part.Left, c.From)
 		return nil
@@ -68,17 +68,17 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 	}
 	m := part.Moving
 	if m == nil || m.From != c.From || m.To != c.To {
-		return refuse(ErrStaleEpoch, "partition %d: no place moves from store %s to %s", c.Partition, c.From.Short(), c.To.Short())
+		return refuse(ErrStaleEpoch, "partition %d: no place is moving from store %s to %s", c.Partition, c.From.Short(), c.To.Short())
 	}
 	if c.Kind == PlaceAbort {
 		part.Moving, part.Left = nil, with(part.Left, m.To)
 		return nil
 	}
 	if c.Session != part.Session && !plant.Is(plant.MoveOldSession) {
-		return refuse(ErrStaleEpoch, "partition %d: a pass of session %d, this is %d", c.Partition, c.Session, part.Session)
+		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d", c.Partition, c.Session, part.Session)
 	}
 	if joint := c.Kind == PlaceGone; m.Joint != joint && !plant.Is(plant.MoveSkipsJoint) {
-		return refuse(ErrUnsettled, "partition %d: %s of a move with joint %v", c.Partition, c.Kind, m.Joint)
+		return refuse(ErrUnsettled, "partition %d: step %s is not allowed with joint=%v", c.Partition, c.Kind, m.Joint)
 	}
 	if c.Kind == PlaceJoint && !plant.Is(plant.MoveSkipsJoint) {
 		part.Moving = &Moving{From: m.From, To: m.To, Joint: true}
@@ -101,17 +101,17 @@ func (part *Partition) give(from, to SID) {
 // mayMove checks the preconditions of the copy stage.
 func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 	if part.Moving != nil {
-		return refuse(ErrUnsettled, "partition %d: a place moves from store %s to %s", c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
+		return refuse(ErrUnsettled, "partition %d: a place is already moving from store %s to %s", c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
 	}
 	if part.Leaving {
-		return refuse(ErrUnsettled, "partition %d gives up its last place", c.Partition)
+		return refuse(ErrUnsettled, "partition %d is already removing its last place", c.Partition)
 	}
 	i := slices.Index(part.Replicas, c.From)
 	if i < 0 {
 		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
 	}
 	if !s.full(part, i) {
-		return refuse(ErrUnsettled, "partition %d: store %s is not full: it is rebuilt, not moved", c.Partition, c.From.Short())
+		return refuse(ErrUnsettled, "partition %d: store %s is not full: its place can be rebuilt but not moved", c.Partition, c.From.Short())
 	}
 	return s.mayJoin(part, c)
 }
@@ -125,7 +125,7 @@ func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
 	case s.Stores[i].State != StoreUp:
 		return refuse(ErrInvalid, "store %s is %s", c.To.Short(), s.Stores[i].State)
 	case slices.Contains(part.Replicas, c.To):
-		return refuse(ErrSame, "partition %d has store %s", c.Partition, c.To.Short())
+		return refuse(ErrSame, "partition %d already has store %s", c.Partition, c.To.Short())
 	}
 	return part.mayReturn(c.Partition, c.To)
 }
@@ -134,9 +134,9 @@ func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
 func (part *Partition) mayReturn(p uint32, sid SID) error {
 	switch {
 	case slices.Contains(part.Absent, sid):
-		return refuse(ErrUnsettled, "partition %d: store %s was away and has not handed over yet what it holds", p, sid.Short())
+		return refuse(ErrUnsettled, "partition %d: store %s was absent and has not yet handed over its data", p, sid.Short())
 	case slices.Contains(part.Left, sid) && !plant.Is(plant.LeftoversKept):
-		return refuse(ErrUnsettled, "partition %d: store %s has not dropped yet what it held before", p, sid.Short())
+		return refuse(ErrUnsettled, "partition %d: store %s has not yet dropped its old data", p, sid.Short())
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 		}
 	}
 	if !retired && len(part.Replicas) < 3 {
-		return refuse(ErrUnsettled, "partition %d has %d replicas: a silent one is not replaced by itself", c.Partition, len(part.Replicas))
+		return refuse(ErrUnsettled, "partition %d has %d replicas: too few to replace a silent one automatically", c.Partition, len(part.Replicas))
 	}
 	if n, alone := s.alone(part, i, s.widths()); alone {
 		return refuse(ErrLastFull, "partition %d has no other full owner with n=%d", c.Partition, n)

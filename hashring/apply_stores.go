@@ -35,7 +35,7 @@ func (s *State) register(c *Register) error {
 // speaks checks that a store is compatible with the cluster's feature level.
 func (s *State) speaks(st *Store) error {
 	if st.FeatureMax < s.Feature {
-		return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+		return refuse(ErrInvalid, "store %s supports only feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
 	}
 	if st.Capacity != 0 && s.Feature < FeatureMoves {
 		return refuse(ErrNotSupported, "a capacity needs feature level %d, the cluster is at %d", FeatureMoves, s.Feature)
@@ -49,7 +49,7 @@ func (s *State) addStore(i int, st Store) error {
 		return err
 	}
 	if len(s.Stores) >= MaxStores {
-		return refuse(ErrTooMany, "%d stores is the most", MaxStores)
+		return refuse(ErrTooMany, "a cluster can have at most %d stores", MaxStores)
 	}
 	s.Stores = slices.Insert(slices.Clone(s.Stores), i, st)
 	s.Accepted = false // the accepted plan did not include this store
@@ -64,12 +64,12 @@ func (old *Store) reboot(st *Store, c *Register) error {
 	case c.Expects != 0 && c.Expects != old.Boot:
 		return refuse(ErrStaleEpoch, "store %s is at boot %d, %d was expected", old.SID.Short(), old.Boot, c.Expects).because(old)
 	case st.Boot <= old.Boot:
-		return refuse(ErrBootNotNewer, "boot %d of store %s is not above %d, the registered one: it was rolled back or cloned",
+		return refuse(ErrBootNotNewer, "boot %d of store %s is not above the registered boot %d: the store was rolled back or cloned",
 			st.Boot, old.SID.Short(), old.Boot).because(old)
 	case c.ExpectsNonce != old.Nonce:
-		return refuse(ErrStaleEpoch, "boot %d of store %s is registered under another nonce than was expected", old.Boot, old.SID.Short()).because(old)
+		return refuse(ErrStaleEpoch, "boot %d of store %s is registered with a different nonce", old.Boot, old.SID.Short()).because(old)
 	case old.Nonce != 0 && st.Nonce == 0:
-		return refuse(ErrInvalid, "boot %d of store %s comes without a nonce, boot %d had one", st.Boot, old.SID.Short(), old.Boot).because(old)
+		return refuse(ErrInvalid, "boot %d of store %s has no nonce, but boot %d had one", st.Boot, old.SID.Short(), old.Boot).because(old)
 	case old.State != StoreDown:
 		st.State = old.State
 	}
@@ -86,7 +86,7 @@ func (s *State) retire(st *Store, replaces SID) error {
 	}
 	i, ok := s.find(replaces)
 	if !ok || replaces == st.SID || s.Stores[i].Node != st.Node {
-		return refuse(ErrUnknownStore, "store %s under node %s, to be replaced", replaces.Short(), st.Node)
+		return refuse(ErrUnknownStore, "cannot replace store %s: it is not registered for node %s", replaces.Short(), st.Node)
 	}
 	old := s.Stores[i]
 	old.State = StoreRetired
@@ -152,7 +152,7 @@ func (s *State) setStoreState(c *SetStoreState) error {
 func (s *State) mayChange(st *Store, was StoreState) error {
 	switch {
 	case was == StoreSuspect && st.State != StoreRetired:
-		return refuse(ErrInvalid, "store %s is suspect: a new store takes its place", st.SID.Short()).because(st)
+		return refuse(ErrInvalid, "store %s is suspect and can only be replaced or retired", st.SID.Short()).because(st)
 	case st.State == StoreRetired:
 		return s.LastFull(st.SID)
 	case st.State == StoreDraining && s.Feature >= FeatureMoves:
@@ -187,7 +187,7 @@ func (s *State) setFeature(level uint16) error {
 	for i := range s.Stores {
 		st := &s.Stores[i]
 		if st.State != StoreRetired && st.FeatureMax < level {
-			return refuse(ErrInvalid, "node %s speaks feature level %d only", st.Node, st.FeatureMax).because(st)
+			return refuse(ErrInvalid, "node %s supports only feature level %d", st.Node, st.FeatureMax).because(st)
 		}
 	}
 	s.Feature = level

@@ -58,12 +58,12 @@ func (s *State) strongOne(c *StrongChange) error {
 	}
 	switch {
 	case !next.IsMember(primary):
-		return refuse(ErrInvalid, "partition %d: store %s cannot lead, it is in no set", c.Partition, primary.Short())
+		return refuse(ErrInvalid, "partition %d: store %s cannot be primary: it is not a member", c.Partition, primary.Short())
 	case !c.Primary.IsZero() && !s.mayLead(c.Primary):
-		return refuse(ErrInvalid, "partition %d: store %s cannot lead, it is not in service", c.Partition, primary.Short())
+		return refuse(ErrInvalid, "partition %d: store %s cannot be primary: it is not in service", c.Partition, primary.Short())
 	}
 	if next.Learners = without(next.Learners, &next); len(next.Lost) > MaxLost {
-		return refuse(ErrTooMany, "partition %d: %d stores lost by recoveries, %d is the most: wipe some", c.Partition, len(next.Lost), MaxLost)
+		return refuse(ErrTooMany, "partition %d: %d stores lost by recoveries, the limit is %d: wipe some", c.Partition, len(next.Lost), MaxLost)
 	}
 	part.reconfigure(primary, next)
 	return nil
@@ -71,7 +71,7 @@ func (s *State) strongOne(c *StrongChange) error {
 
 func (part *Partition) activate(c *StrongChange) error {
 	if part.Strong.Activated {
-		return refuse(ErrSame, "partition %d is active in epoch %d", c.Partition, c.Epoch)
+		return refuse(ErrSame, "partition %d is already active in epoch %d", c.Partition, c.Epoch)
 	}
 	next := *part.Strong
 	next.Activated = true
@@ -89,11 +89,11 @@ func (s *State) learners(part *Partition, c *StrongChange) error {
 	slices.SortFunc(next.Learners, SID.Compare)
 	for _, sid := range next.Learners {
 		if next.IsMember(sid) {
-			return refuse(ErrInvalid, "partition %d: store %s is a member", c.Partition, sid.Short())
+			return refuse(ErrInvalid, "partition %d: store %s is already a member", c.Partition, sid.Short())
 		}
 	}
 	if slices.Equal(next.Learners, part.Strong.Learners) {
-		return refuse(ErrSame, "partition %d has these learners", c.Partition)
+		return refuse(ErrSame, "partition %d already has these learners", c.Partition)
 	}
 	part.Strong = &next
 	return nil
@@ -111,7 +111,7 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 		case joint:
 			return next, refuse(ErrUnsettled, "partition %d is in a joint configuration", c.Partition)
 		case sameStores(next.Sets[0], c.Stores):
-			return next, refuse(ErrSame, "partition %d has this set", c.Partition)
+			return next, refuse(ErrSame, "partition %d already has this set", c.Partition)
 		}
 		err := s.inService(part.Strong, c)
 		next.Sets = [][]SID{next.Sets[0], slices.Clone(c.Stores)}
@@ -121,7 +121,7 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 		return next, err
 	case StrongRecover: // T5
 		if len(c.Stores) > 2 {
-			return next, refuse(ErrInvalid, "partition %d: %d stores, a recovery goes by the logs of one or two", c.Partition, len(c.Stores))
+			return next, refuse(ErrInvalid, "partition %d: %d stores, but a recovery uses the logs of one or two", c.Partition, len(c.Stores))
 		}
 		err := s.inService(part.Strong, c)
 		next = s.recovered(part.Strong, c.Stores)
@@ -130,7 +130,7 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 	}
 	switch { // T3, T4
 	case !joint:
-		return next, refuse(ErrUnsettled, "partition %d is in no joint configuration", c.Partition)
+		return next, refuse(ErrUnsettled, "partition %d is not in a joint configuration", c.Partition)
 	case c.Kind == StrongAbort && !plant.Is(plant.StrongAbortForward):
 		next.Sets = next.Sets[:1:1]
 	case !next.Activated && !plant.Is(plant.StrongJointUnactivated) && !plant.Is(plant.StrongAbortForward): // S7: the new set may lack writes that the old set acknowledged
@@ -172,7 +172,7 @@ func (s *State) recovered(old *StrongConfig, stores []SID) StrongConfig {
 // time.
 func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 	if len(c.Stores) > s.Replicas {
-		return refuse(ErrTooMany, "partition %d: %d stores, %d replicas is the most", c.Partition, len(c.Stores), s.Replicas)
+		return refuse(ErrTooMany, "partition %d: %d stores, the limit is %d", c.Partition, len(c.Stores), s.Replicas)
 	}
 	for _, sid := range c.Stores {
 		i, ok := s.find(sid)
@@ -183,7 +183,7 @@ func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 			return refuse(ErrInvalid, "store %s is %s", sid.Short(), s.Stores[i].State)
 		}
 		if slices.Contains(cfg.Lost, sid) {
-			return refuse(ErrInvalid, "partition %d was recovered without store %s: it may hold it again once it is wiped", c.Partition, sid.Short())
+			return refuse(ErrInvalid, "partition %d was recovered without store %s: wipe the store before it rejoins", c.Partition, sid.Short())
 		}
 	}
 	return nil

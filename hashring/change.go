@@ -102,7 +102,7 @@ func (r *Ring) Follow(changes [][]byte) (*Ring, error) {
 	}
 	ring := r.Next(&next)
 	if ring.Sum() != sum {
-		return nil, fmt.Errorf("%w: ring %d comes out otherwise from ring %d", ErrNotFollowed, next.Version, r.Version)
+		return nil, fmt.Errorf("%w: ring %d has the wrong checksum when derived from ring %d", ErrNotFollowed, next.Version, r.Version)
 	}
 	return ring, nil
 }
@@ -113,7 +113,7 @@ func (s *State) take(c *change) error {
 		return fmt.Errorf("%w: it begins at ring %d, ring %d is known", ErrNotFollowed, c.From, s.Version)
 	}
 	if len(c.At) != len(c.State.Partitions) {
-		return fmt.Errorf("ring change: %w: %d partitions at %d places", ErrMalformed, len(c.State.Partitions), len(c.At))
+		return fmt.Errorf("ring change: %w: %d partitions but %d indices", ErrMalformed, len(c.State.Partitions), len(c.At))
 	}
 	next := c.State
 	next.Stores, next.Partitions, next.Buckets = s.Stores, s.Partitions, s.Buckets

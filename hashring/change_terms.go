@@ -59,7 +59,7 @@ func (s *State) takeTerms(terms []termChange) error {
 	for _, t := range terms {
 		for _, p := range t.At {
 			if count++; p >= uint32(len(s.Partitions)) || count > len(s.Partitions) {
-				return fmt.Errorf("ring change: %w: term %d is of partition %d of %d", ErrMalformed, count, p, len(s.Partitions))
+				return fmt.Errorf("ring change: %w: term %d refers to partition %d of %d", ErrMalformed, count, p, len(s.Partitions))
 			}
 			s.Partitions[p] = t.applyTo(s.Partitions[p])
 		}

@@ -50,7 +50,7 @@ func (c *Command) check() error {
 		}
 	}
 	if set != 1 {
-		return refuse(ErrInvalid, "a command has one member, not %d", set)
+		return refuse(ErrInvalid, "a command must have one field set, not %d", set)
 	}
 	switch {
 	case c.Kind == KindInit && c.Init != nil:
@@ -61,7 +61,7 @@ func (c *Command) check() error {
 		return c.FirstRing.check()
 	case c.Kind == KindCreateBucket && c.CreateBucket != nil:
 		if c.CreateBucket.ID != 0 {
-			return refuse(ErrInvalid, "a bucket's id is given by the ring")
+			return refuse(ErrInvalid, "a new bucket must not have an id")
 		}
 		return nil
 	case c.Kind == KindSetStoreState && c.SetStoreState != nil:
@@ -94,7 +94,7 @@ func (c *Command) check() error {
 		}
 		return nil
 	}
-	return refuse(ErrInvalid, "unknown command %q, or not its member", clip(string(c.Kind)))
+	return refuse(ErrInvalid, "unknown command %q, or the wrong field is set", clip(string(c.Kind)))
 }
 
 func (c *Init) check() error {
@@ -106,17 +106,17 @@ func (c *Init) check() error {
 
 func checkReplicas(n int) error {
 	if n < 1 || n > MaxReplicas {
-		return refuse(ErrInvalid, "%d replicas, not 1 to %d", n, MaxReplicas)
+		return refuse(ErrInvalid, "%d replicas, must be 1 to %d", n, MaxReplicas)
 	}
 	return nil
 }
 
 func (c *FirstRing) check() error {
 	if c.Partitions < 1 || c.Partitions > MaxPartitions {
-		return refuse(ErrInvalid, "%d partitions, not 1 to %d", c.Partitions, MaxPartitions)
+		return refuse(ErrInvalid, "%d partitions, must be 1 to %d", c.Partitions, MaxPartitions)
 	}
 	if len(c.Stores) < 1 || len(c.Stores) > MaxStores {
-		return refuse(ErrInvalid, "%d stores, not 1 to %d", len(c.Stores), MaxStores)
+		return refuse(ErrInvalid, "%d stores, must be 1 to %d", len(c.Stores), MaxStores)
 	}
 	if !distinct(c.Stores) {
 		return refuse(ErrInvalid, "a store is named twice")
@@ -142,7 +142,7 @@ func (s *Store) check() error {
 	case s.Boot == 0:
 		return refuse(ErrInvalid, "boot counts begin at 1")
 	case s.Capacity > MaxCapacity:
-		return refuse(ErrInvalid, "a capacity of %d hundredths, %d is the most", s.Capacity, MaxCapacity)
+		return refuse(ErrInvalid, "a capacity of %d hundredths, the limit is %d", s.Capacity, MaxCapacity)
 	}
 	for _, address := range []string{s.API, s.Gossip, s.Peer, s.Frames} {
 		if len(address) > MaxAddress || !plain(address) {
@@ -183,7 +183,7 @@ func (b *Bucket) fill(replicas int) {
 func (b *Bucket) check(replicas int) error {
 	switch {
 	case !ValidBucketName(b.Name):
-		return refuse(ErrInvalid, "bucket name %q is not [a-z0-9][a-z0-9._-]{0,%d}", clip(b.Name), MaxName-1)
+		return refuse(ErrInvalid, "bucket name %q does not match [a-z0-9][a-z0-9._-]{0,%d}", clip(b.Name), MaxName-1)
 	case b.Mode == Strong:
 		return b.checkStrong(replicas)
 	case b.Mode != Eventual:
@@ -191,11 +191,11 @@ func (b *Bucket) check(replicas int) error {
 	case b.Conflict != Siblings && b.Conflict != LWW:
 		return refuse(ErrInvalid, "conflict %q", clip(string(b.Conflict)))
 	case b.N < 1 || b.N > replicas:
-		return refuse(ErrInvalid, "n is %d, not 1 to %d", b.N, replicas)
+		return refuse(ErrInvalid, "n is %d, must be 1 to %d", b.N, replicas)
 	case b.R < 0 || b.R > b.N:
-		return refuse(ErrInvalid, "r is %d, not 0 to n=%d", b.R, b.N)
+		return refuse(ErrInvalid, "r is %d, must be 0 to n=%d", b.R, b.N)
 	case b.W < 0 || b.W > b.N:
-		return refuse(ErrInvalid, "w is %d, not 0 to n=%d", b.W, b.N)
+		return refuse(ErrInvalid, "w is %d, must be 0 to n=%d", b.W, b.N)
 	case b.TTL < 0:
 		return refuse(ErrInvalid, "ttl %v is negative", b.TTL)
 	}
@@ -208,11 +208,11 @@ func (b *Bucket) checkStrong(replicas int) error {
 	case b.N != replicas:
 		return refuse(ErrNotSupported, "n is %d, strong buckets have the ring's %d replicas", b.N, replicas)
 	case b.TTL != 0:
-		return refuse(ErrNotSupported, "ttl %v in a strong bucket", b.TTL)
+		return refuse(ErrNotSupported, "ttl is %v, but strong buckets do not support a ttl", b.TTL)
 	case b.R != 0 || b.W != 0:
-		return refuse(ErrInvalid, "r is %d, w is %d, strong buckets count majorities", b.R, b.W)
+		return refuse(ErrInvalid, "r is %d, w is %d, but strong buckets always use majorities", b.R, b.W)
 	case b.Sloppy || b.Conflict != "":
-		return refuse(ErrInvalid, "sloppy %v, conflict %q in a strong bucket", b.Sloppy, clip(string(b.Conflict)))
+		return refuse(ErrInvalid, "sloppy is %v and conflict is %q, but strong buckets support neither", b.Sloppy, clip(string(b.Conflict)))
 	}
 	return nil
 }
@@ -247,7 +247,7 @@ func (s *State) Check() error {
 		return refuse(ErrInvalid, "Raft group %d was recovered from ring version %d at feature level %d", s.Group, s.RecoveredFrom, s.Feature)
 	}
 	if s.Fewer < 0 || s.Fewer >= s.Replicas || s.Fewer != 0 && s.Feature < FeatureMoves {
-		return refuse(ErrInvalid, "%d replicas are to become %d at feature level %d", s.Replicas, s.Fewer, s.Feature)
+		return refuse(ErrInvalid, "cannot reduce %d replicas to %d at feature level %d", s.Replicas, s.Fewer, s.Feature)
 	}
 	if (s.Paused || s.Accepted) && s.Feature < FeatureMoves {
 		return refuse(ErrInvalid, "moves are paused or accepted at feature level %d", s.Feature)
@@ -269,7 +269,7 @@ func (s *State) Check() error {
 
 func (s *State) checkStores() error {
 	if len(s.Stores) > MaxStores {
-		return refuse(ErrTooMany, "%d stores, %d is the most", len(s.Stores), MaxStores)
+		return refuse(ErrTooMany, "%d stores, the limit is %d", len(s.Stores), MaxStores)
 	}
 	names := make(map[string]bool, len(s.Stores))
 	for i := range s.Stores {
@@ -290,10 +290,10 @@ func (s *State) checkStores() error {
 			continue
 		}
 		if st.FeatureMax < s.Feature {
-			return refuse(ErrInvalid, "store %s speaks feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+			return refuse(ErrInvalid, "store %s supports only feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
 		}
 		if names[st.Node] {
-			return refuse(ErrInvalid, "two stores under node %s", st.Node)
+			return refuse(ErrInvalid, "two stores have the node name %s", st.Node)
 		}
 		names[st.Node] = true
 	}
@@ -302,7 +302,7 @@ func (s *State) checkStores() error {
 
 func (s *State) checkPartitions() error {
 	if len(s.Partitions) > MaxPartitions {
-		return refuse(ErrTooMany, "%d partitions, %d is the most", len(s.Partitions), MaxPartitions)
+		return refuse(ErrTooMany, "%d partitions, the limit is %d", len(s.Partitions), MaxPartitions)
 	}
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
@@ -310,7 +310,7 @@ func (s *State) checkPartitions() error {
 		case part.Epoch == 0:
 			return refuse(ErrInvalid, "partition %d has epoch 0", p)
 		case n < 1 || n > s.Replicas:
-			return refuse(ErrInvalid, "partition %d has %d replicas, not 1 to %d", p, n, s.Replicas)
+			return refuse(ErrInvalid, "partition %d has %d replicas, must be 1 to %d", p, n, s.Replicas)
 		case !distinct(part.Replicas):
 			return refuse(ErrInvalid, "partition %d names a store twice", p)
 		case part.Strong == nil && !part.Primary.IsZero() && !slices.Contains(part.Replicas, part.Primary):
@@ -331,7 +331,7 @@ func (s *State) checkPartitions() error {
 
 func (s *State) checkBuckets() error {
 	if len(s.Buckets) > MaxBuckets {
-		return refuse(ErrTooMany, "%d buckets, %d is the most", len(s.Buckets), MaxBuckets)
+		return refuse(ErrTooMany, "%d buckets, the limit is %d", len(s.Buckets), MaxBuckets)
 	}
 	ids := make(map[BucketID]bool, len(s.Buckets))
 	for name, b := range s.Buckets {

@@ -28,11 +28,11 @@ func (s *State) checkStages() error {
 func (part *Partition) checkStage(s *State, p int) error {
 	switch {
 	case part.Loss != 0 && s.Feature < FeatureLoss, part.Loss > s.Version:
-		return refuse(ErrInvalid, "partition %d has had a loss at ring %d, at ring %d and feature level %d", p, part.Loss, s.Version, s.Feature)
+		return refuse(ErrInvalid, "partition %d records a loss at ring %d, which is invalid at ring %d and feature level %d", p, part.Loss, s.Version, s.Feature)
 	case s.Feature < FeatureBuilding && (len(part.Building) > 0 || part.Session != 0 || part.Purge != nil):
 		return refuse(ErrInvalid, "partition %d has a stage or a purge at feature level %d", p, s.Feature)
 	case !inOrder(part.Building, part.Replicas):
-		return refuse(ErrInvalid, "the building stores of partition %d are not its own, in order", p)
+		return refuse(ErrInvalid, "the building stores of partition %d are not a subsequence of its replicas", p)
 	case (part.Session != 0) != part.staged(), part.Session > s.Version:
 		return refuse(ErrInvalid, "partition %d has session %d, %d building stores, ring version %d", p, part.Session, len(part.Building), s.Version)
 	}
@@ -46,7 +46,7 @@ func (part *Partition) checkStage(s *State, p int) error {
 		return refuse(ErrInvalid, "partition %d has purge generation %d, time %d", p, part.Purge.Generation, part.Purge.TimeMS)
 	}
 	if n, most := part.Purge.Clock.Bytes(), clockShare(len(s.Partitions)); n > most {
-		return refuse(ErrTooMany, "the purge clock of partition %d has %d bytes, %d is the most", p, n, most)
+		return refuse(ErrTooMany, "the purge clock of partition %d has %d bytes, the limit is %d", p, n, most)
 	}
 	return part.Purge.Clock.check()
 }
@@ -77,7 +77,7 @@ func (s *State) checkSuccessor(st *Store) error {
 			break
 		}
 	}
-	return refuse(ErrInvalid, "the successors of store %s do not end", st.SID.Short())
+	return refuse(ErrInvalid, "the successor chain of store %s is cyclic or broken", st.SID.Short())
 }
 
 func (part *Partition) checkMove(s *State, p int) error {
@@ -88,7 +88,7 @@ func (part *Partition) checkMove(s *State, p int) error {
 		return refuse(ErrInvalid, "partition %d has a move, a store that leaves or one that is absent, at feature level %d", p, s.Feature)
 	}
 	if part.Sole > s.Version || part.Sole != 0 && len(part.Absent) == 0 {
-		return refuse(ErrInvalid, "partition %d waits since ring %d for the store that had its first place, at ring %d, and %d are absent", p, part.Sole, s.Version, len(part.Absent))
+		return refuse(ErrInvalid, "partition %d has sole=%d, which is invalid at ring %d with %d absent stores", p, part.Sole, s.Version, len(part.Absent))
 	}
 	if m := part.Moving; m != nil {
 		after := *part
@@ -100,7 +100,7 @@ func (part *Partition) checkMove(s *State, p int) error {
 		for i, sid := range list {
 			at, ok := s.find(sid)
 			if !ok || s.Stores[at].State == StoreRetired || slices.Contains(part.Replicas, sid) || i > 0 && list[i-1].Compare(sid) >= 0 {
-				return refuse(ErrInvalid, "partition %d: store %s cannot have left", p, sid.Short())
+				return refuse(ErrInvalid, "partition %d: store %s is invalid in the absent or left list", p, sid.Short())
 			}
 		}
 	}

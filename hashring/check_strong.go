@@ -14,17 +14,17 @@ func (s *State) checkStrong() error {
 		return refuse(ErrInvalid, "a strong bucket without configurations")
 	}
 	if n := len(s.Partitions) * s.Replicas; begun && n > MaxStrongPlaces {
-		return refuse(ErrTooMany, "%d places with strong configurations, %d is the most", n, MaxStrongPlaces)
+		return refuse(ErrTooMany, "%d places with strong configurations, the limit is %d", n, MaxStrongPlaces)
 	}
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		switch {
 		case s.Feature < FeatureStrong && (part.Strong != nil || part.Placed != 0):
-			return refuse(ErrInvalid, "partition %d has parts of strong mode at feature level %d", p, s.Feature)
+			return refuse(ErrInvalid, "partition %d has strong mode fields at feature level %d", p, s.Feature)
 		case (part.Strong != nil) != begun:
 			return refuse(ErrInvalid, "some partitions have a strong configuration, partition %d differs", p)
 		case part.Strong == nil && part.Placed != 0 && part.Placed != part.Epoch:
-			return refuse(ErrInvalid, "partition %d has epoch %d, its places have %d", p, part.Epoch, part.Placed)
+			return refuse(ErrInvalid, "partition %d has epoch %d but plan epoch %d", p, part.Epoch, part.Placed)
 		}
 		if part.Strong == nil {
 			continue
@@ -40,7 +40,7 @@ func (s *State) checkConfig(p int, part *Partition) error {
 	c := part.Strong
 	switch {
 	case part.Placed == 0 || c.Epoch == 0 || part.Placed == c.Epoch || max(part.Placed, c.Epoch) != part.Epoch:
-		return refuse(ErrInvalid, "partition %d has epoch %d, places %d, strong %d", p, part.Epoch, part.Placed, c.Epoch)
+		return refuse(ErrInvalid, "partition %d has epoch %d, plan epoch %d and strong epoch %d", p, part.Epoch, part.Placed, c.Epoch)
 	case c.Incarnation == 0 || c.PossibleLoss && c.Incarnation == 1:
 		return refuse(ErrInvalid, "partition %d has incarnation %d, possible loss %v", p, c.Incarnation, c.PossibleLoss)
 	case len(c.Sets) < 1 || len(c.Sets) > 2:
@@ -48,14 +48,14 @@ func (s *State) checkConfig(p int, part *Partition) error {
 	case !c.IsMember(part.Primary):
 		return refuse(ErrInvalid, "partition %d has a primary outside its sets", p)
 	case len(c.Learners) > s.Replicas || !slices.IsSortedFunc(c.Learners, SID.Compare) || !distinct(c.Learners) || slices.ContainsFunc(c.Learners, c.IsMember):
-		return refuse(ErrInvalid, "partition %d has %d learners, not sorted, or members too", p, len(c.Learners))
+		return refuse(ErrInvalid, "partition %d has %d learners: too many, unsorted, or also members", p, len(c.Learners))
 	}
 	if len(c.Lost) > MaxLost || !slices.IsSortedFunc(c.Lost, SID.Compare) || !distinct(c.Lost) || slices.ContainsFunc(c.Lost, c.Holds) {
-		return refuse(ErrInvalid, "partition %d has %d lost stores, not sorted, or that hold it too", p, len(c.Lost))
+		return refuse(ErrInvalid, "partition %d has %d lost stores: too many, unsorted, or also members or learners", p, len(c.Lost))
 	}
 	for _, set := range c.Sets {
 		if len(set) < 1 || len(set) > s.Replicas || !distinct(set) {
-			return refuse(ErrInvalid, "partition %d has a set of %d stores, not 1 to %d distinct ones", p, len(set), s.Replicas)
+			return refuse(ErrInvalid, "partition %d has a set of %d stores, must be 1 to %d distinct ones", p, len(set), s.Replicas)
 		}
 		if err := s.registered(p, set); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (s *State) registered(p int, sids []SID) error {
 
 func (c *StrongChanges) check() error {
 	if len(c.Changes) < 1 || len(c.Changes) > MaxPlaces {
-		return refuse(ErrInvalid, "%d changes of strong configurations, not 1 to %d", len(c.Changes), MaxPlaces)
+		return refuse(ErrInvalid, "%d changes of strong configurations, must be 1 to %d", len(c.Changes), MaxPlaces)
 	}
 	for i := range c.Changes {
 		if i > 0 && c.Changes[i-1].Partition >= c.Changes[i].Partition {
@@ -105,7 +105,7 @@ func (c *StrongChange) check() error {
 	case StrongLearners:
 		stores = len(c.Stores) > 0
 	default:
-		return refuse(ErrInvalid, "change %q of partition %d", clip(string(c.Kind)), c.Partition)
+		return refuse(ErrInvalid, "unknown change %q for partition %d", clip(string(c.Kind)), c.Partition)
 	}
 	switch {
 	case c.Epoch == 0:

@@ -94,7 +94,7 @@ func decode(format byte, limit int, b []byte, v any) error {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if !bytes.Equal(again, b[1:]) {
-		return fmt.Errorf("%w: not in the one form that is written", ErrMalformed)
+		return fmt.Errorf("%w: not in canonical form", ErrMalformed)
 	}
 	return nil
 }

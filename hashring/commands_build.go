@@ -60,7 +60,7 @@ func (c *ReplaceStore) check() error {
 	}
 	switch {
 	case c.Old.IsZero() || c.Old == c.Store.SID:
-		return refuse(ErrInvalid, "store %s to be replaced by %s", c.Old.Short(), c.Store.SID.Short())
+		return refuse(ErrInvalid, "store %s cannot be replaced by %s", c.Old.Short(), c.Store.SID.Short())
 	case c.Boot == 0:
 		return refuse(ErrInvalid, "boot counts begin at 1")
 	}
@@ -79,7 +79,7 @@ func (s *Store) checkNew() error {
 // the encoding canonical.
 func checkPlaces(places []Place, session bool) error {
 	if len(places) < 1 || len(places) > MaxPlaces {
-		return refuse(ErrInvalid, "%d places, not 1 to %d", len(places), MaxPlaces)
+		return refuse(ErrInvalid, "%d places, must be 1 to %d", len(places), MaxPlaces)
 	}
 	for i := range places {
 		switch pl := &places[i]; {
@@ -94,7 +94,7 @@ func checkPlaces(places []Place, session bool) error {
 
 func (c *PurgeRounds) check() error {
 	if len(c.Rounds) < 1 || len(c.Rounds) > MaxPlaces {
-		return refuse(ErrInvalid, "%d purge rounds, not 1 to %d", len(c.Rounds), MaxPlaces)
+		return refuse(ErrInvalid, "%d purge rounds, must be 1 to %d", len(c.Rounds), MaxPlaces)
 	}
 	for i := range c.Rounds {
 		if i > 0 && c.Rounds[i-1].Partition >= c.Rounds[i].Partition {

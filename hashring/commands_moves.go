@@ -41,7 +41,7 @@ const MaxMoved = 256
 
 func (c *Places) check() error {
 	if len(c.Changes) < 1 || len(c.Changes) > MaxMoved {
-		return refuse(ErrInvalid, "%d changes of places, not 1 to %d", len(c.Changes), MaxMoved)
+		return refuse(ErrInvalid, "%d changes of places, must be 1 to %d", len(c.Changes), MaxMoved)
 	}
 	for i := range c.Changes {
 		if i > 0 && c.Changes[i-1].Partition >= c.Changes[i].Partition {
@@ -65,7 +65,7 @@ func (c *PlaceChange) check() error {
 		alone = true
 	case PlaceCopy, PlaceAbort, PlaceRebuild:
 	default:
-		return refuse(ErrInvalid, "change of a place %q", clip(string(c.Kind)))
+		return refuse(ErrInvalid, "unknown place change %q", clip(string(c.Kind)))
 	}
 	if c.From.IsZero() || c.To.IsZero() != alone || c.From == c.To || (c.Session != 0) != proof {
 		return refuse(ErrInvalid, "partition %d: %s from store %s to %s in session %d", c.Partition, c.Kind, c.From.Short(), c.To.Short(), c.Session)

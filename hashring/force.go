@@ -30,7 +30,7 @@ type ForcePlace struct {
 
 func (c *Force) check() error {
 	if len(c.Places) < 1 || len(c.Places) > MaxForced {
-		return refuse(ErrInvalid, "%d places, not 1 to %d", len(c.Places), MaxForced)
+		return refuse(ErrInvalid, "%d places, must be 1 to %d", len(c.Places), MaxForced)
 	}
 	for i := range c.Places {
 		pl := &c.Places[i]
@@ -38,7 +38,7 @@ func (c *Force) check() error {
 		case i > 0 && c.Places[i-1].Partition >= pl.Partition:
 			return refuse(ErrInvalid, "partition %d out of order", pl.Partition)
 		case len(pl.GiveUp) > MaxReplicas || !distinct(pl.GiveUp):
-			return refuse(ErrInvalid, "partition %d: %d stores to be given up, or one twice", pl.Partition, len(pl.GiveUp))
+			return refuse(ErrInvalid, "partition %d: %d stores to give up: too many, or duplicates", pl.Partition, len(pl.GiveUp))
 		}
 	}
 	return nil
@@ -65,12 +65,12 @@ func (s *State) forceOne(c *ForcePlace) error {
 	}
 	for _, sid := range c.GiveUp {
 		if !slices.Contains(part.Replicas, sid) {
-			return refuse(ErrInvalid, "partition %d: store %s is no owner", c.Partition, sid.Short())
+			return refuse(ErrInvalid, "partition %d: store %s is not an owner", c.Partition, sid.Short())
 		}
 	}
 	n := s.ownerless(part, s.widths(), c.GiveUp)
 	if n == 0 && !plant.Is(plant.ForceAnyway) {
-		return refuse(ErrUnsettled, "partition %d has full owners left: the others are filled from them", c.Partition)
+		return refuse(ErrUnsettled, "partition %d still has full owners that can fill the others", c.Partition)
 	}
 	was := part.Building
 	for _, sid := range c.GiveUp {
@@ -80,7 +80,7 @@ func (s *State) forceOne(c *ForcePlace) error {
 		part.built(sid)
 	}
 	if slices.Equal(part.Building, was) {
-		return refuse(ErrSame, "partition %d: nothing is left to be given up or to become full", c.Partition)
+		return refuse(ErrSame, "partition %d: no store is left to give up or to mark as full", c.Partition)
 	}
 	part.Loss = s.Version
 	if plant.Is(plant.ForceForgets) {

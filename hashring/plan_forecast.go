@@ -187,7 +187,7 @@ func (f *Forecast) refuse(end *State) {
 				stay++
 			}
 		}
-		no("%d places leave their stores and no other store can have them: %d stores stay, lists have %d places", f.End.Stuck, stay, end.Replicas)
+		no("%d places have no store to move to: %d stores remain, and partitions have %d replicas", f.End.Stuck, stay, end.Replicas)
 	}
 	for i := range f.Stores {
 		if st := &f.Stores[i]; st.Free != nil && *st.Free < 0 && st.In > 0 {
@@ -195,6 +195,6 @@ func (f *Forecast) refuse(end *State) {
 		}
 	}
 	if n := len(f.FewerZones); n > 0 {
-		no("%d partitions would be in fewer zones than they are, such as %d", n, f.FewerZones[0])
+		no("%d partitions would be in fewer zones than now, such as partition %d", n, f.FewerZones[0])
 	}
 }

@@ -16,7 +16,7 @@ func (s *State) rebalance(c *Rebalance) error {
 	set(&s.Paused, c.Paused)
 	set(&s.Accepted, c.Accepted)
 	if paused == s.Paused && accepted == s.Accepted {
-		return refuse(ErrSame, "moves are paused %v, accepted %v", paused, accepted)
+		return refuse(ErrSame, "moves already have paused=%v, accepted=%v", paused, accepted)
 	}
 	return nil
 }

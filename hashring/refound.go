@@ -51,7 +51,7 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 	for _, c := range r.Copies {
 		i, ok := next.find(c.SID)
 		if !ok || next.Stores[i].State == StoreRetired {
-			return nil, refuse(ErrUnknownStore, "store %s, to be taken back", c.SID.Short())
+			return nil, refuse(ErrUnknownStore, "cannot restore store %s: it is unknown or retired", c.SID.Short())
 		}
 		st := &next.Stores[i]
 		st.Boot, st.Nonce, st.State = max(c.Boot, st.Boot)+1, TakenBack(c.Nonce), StoreUp

@@ -48,7 +48,7 @@ func (s *State) setReplicas(c *SetReplicas) error {
 // adapts its n.
 func (s *State) mayHave(b *Bucket, replicas int) error {
 	if b.N < s.Replicas && b.N > replicas || b.R > replicas || b.W > replicas {
-		return refuse(ErrUnsettled, "bucket %s has n=%d, r=%d and w=%d, partitions are to have %d replicas", clip(b.Name), b.N, b.R, b.W, replicas)
+		return refuse(ErrUnsettled, "bucket %s has n=%d, r=%d and w=%d, but partitions will have %d replicas", clip(b.Name), b.N, b.R, b.W, replicas)
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (s *State) leave(part *Partition, c *PlaceChange) error {
 	case i < 0 || i < len(part.Replicas)-1 && !s.superfluous(part, i, s.widths()):
 		return refuse(ErrStaleEpoch, "partition %d: store %s does not have the last place", c.Partition, c.From.Short())
 	case part.Leaving:
-		return refuse(ErrSame, "partition %d gives up its last place", c.Partition)
+		return refuse(ErrSame, "partition %d is already removing its last place", c.Partition)
 	}
 	part.Replicas = append(slices.Delete(slices.Clone(part.Replicas), i, i+1), c.From)
 	if s.retired(c.From) {
@@ -182,12 +182,12 @@ func (s *State) endLeaving(part *Partition, c *PlaceChange) error {
 	last := len(part.Replicas) - 1
 	switch {
 	case !part.Leaving || part.Replicas[last] != c.From:
-		return refuse(ErrStaleEpoch, "partition %d does not give up store %s", c.Partition, c.From.Short())
+		return refuse(ErrStaleEpoch, "partition %d is not removing store %s", c.Partition, c.From.Short())
 	case c.Kind == PlaceStay:
 		part.Leaving = false
 		return nil
 	case c.Session != part.Session && !plant.Is(plant.MoveOldSession):
-		return refuse(ErrStaleEpoch, "partition %d: a pass of session %d, this is %d", c.Partition, c.Session, part.Session)
+		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d", c.Partition, c.Session, part.Session)
 	}
 	part.Leaving = false
 	if !s.retired(c.From) {

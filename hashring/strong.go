@@ -154,7 +154,7 @@ func (s *State) lastMajority(sid SID) error {
 		}
 	}
 	if count > 0 {
-		return refuse(ErrLastFull, "without store %s no majority is left of %d partitions with strong buckets, such as %d", sid.Short(), count, first)
+		return refuse(ErrLastFull, "without store %s no majority is left in %d partitions with strong buckets, such as partition %d", sid.Short(), count, first)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 		command(0, "is changing to n="+n, "bucket", "set", "default", "--n", n)
 		command(0, "done", "ring", "moves", "--wait")
 	}
-	command(exitConflict, "no other store can have them", "node", "drain", "n1")
+	command(exitConflict, "have no store to move to", "node", "drain", "n1")
 	nodes[3].start()
 	nodes[3].ready()
 	waitFor(t, "n4 has its share", time.Minute, func() error {

@@ -91,7 +91,7 @@ func (d *disk) dropBeforeGap(next uint64) error {
 		return err
 	}
 	if covers+1 < next {
-		return fmt.Errorf("%w: log entries %d and %d follow each other", ErrCorrupt, d.last, next)
+		return fmt.Errorf("%w: gap between log entries %d and %d", ErrCorrupt, d.last, next)
 	}
 	return d.DeleteRange(d.first, d.last)
 }
@@ -182,7 +182,7 @@ func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	n := int(binary.BigEndian.Uint32(body[18:]))
 	rest := body[entryHeader:]
 	if n > len(rest) {
-		return fmt.Errorf("%w: log entry %d is cut", ErrCorrupt, index)
+		return fmt.Errorf("%w: log entry %d is truncated", ErrCorrupt, index)
 	}
 	*l = raft.Log{Index: index, Type: raft.LogType(body[1]), Term: binary.BigEndian.Uint64(body[2:])}
 	if at := int64(binary.BigEndian.Uint64(body[10:])); at != 0 {

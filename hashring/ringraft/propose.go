@@ -21,7 +21,7 @@ func (e *NotLeaderError) Error() string {
 	if e.Leader.IsZero() {
 		return "raft: no leader is known"
 	}
-	return fmt.Sprintf("raft: store %s at %s leads", e.Leader.Short(), e.Addr)
+	return fmt.Sprintf("raft: the leader is store %s at %s", e.Leader.Short(), e.Addr)
 }
 
 // ErrUnknown means that the command may or may not be committed. Ring commands carry their preconditions,

@@ -152,7 +152,7 @@ func (r *Raft) openDB() (*leveldb.DB, *leveldisk.Storage, error) {
 		return db, storage, err
 	}
 	if r.cfg.MustExist {
-		return nil, nil, fmt.Errorf("%w: this store has been part of a cluster, bring the directory back: %w", ErrMissing, err)
+		return nil, nil, fmt.Errorf("%w: this store has been part of a cluster, restore the directory: %w", ErrMissing, err)
 	}
 	o.Format = true
 	return leveldisk.Open(r.cfg.Dir, o)

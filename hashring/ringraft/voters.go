@@ -104,7 +104,7 @@ func (r *Raft) take(ctx context.Context, s step, c configuration) error {
 	if err := r.wait(ctx, f); err != nil {
 		return fmt.Errorf("raft voters: %s of %s: %w", s.kind, s.id, r.failed(err))
 	}
-	r.log.Info("raft voters: one step", "step", s.kind.String(), "store", string(s.id))
+	r.log.Info("raft membership changed", "step", s.kind.String(), "store", string(s.id))
 	return nil
 }
 

@@ -41,7 +41,7 @@ func Block(count int) (int, error) {
 	mu.Lock()
 	defer mu.Unlock()
 	if count < 1 || count > region {
-		return 0, fmt.Errorf("%d ports in a row, not 1 to %d", count, region)
+		return 0, fmt.Errorf("%d ports in a row, must be 1 to %d", count, region)
 	}
 	for {
 		for at+count <= end {

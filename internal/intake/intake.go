@@ -42,7 +42,7 @@ import (
 
 // ErrFull means that evicting slower accounts cannot free enough memory, or that this account was evicted.
 // The caller must abandon the message without applying it. A later retry may succeed.
-var ErrFull = errors.New("the node holds as many bytes of unfinished requests and answers as it may")
+var ErrFull = errors.New("the node's memory budget for unfinished requests and responses is full")
 
 const (
 	// halfLife is the decay of an account's speed. A client that sends a megabyte and then stalls can be

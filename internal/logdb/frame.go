@@ -117,7 +117,7 @@ type change struct {
 
 func (c *change) intact() bool { return c.kind != rowApart || checksum(c.value) == c.at.sum }
 
-var errFrame = errors.New("the rows of a frame do not decode")
+var errFrame = errors.New("cannot decode the rows of a frame")
 
 // each visits the rows in order.
 func (f frame) each(visit func(change)) error {

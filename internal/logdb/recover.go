@@ -81,7 +81,7 @@ func (db *DB) checkCovered() error {
 	for number, u := range db.segments {
 		if err := db.withSegment(number, func(_ io.ReaderAt, size int64) error {
 			if size < u.size {
-				return damaged(number, size, "the segment has %d bytes and must have %d", size, u.size)
+				return damaged(number, size, "the segment has %d bytes, expected %d", size, u.size)
 			}
 			return nil
 		}); err != nil {

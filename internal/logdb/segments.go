@@ -45,7 +45,7 @@ func (db *DB) loadState() (covered segmentID, started bool, err error) {
 			db.stale.Store(int64(d.uvarint()))
 		}
 		if d.bad || len(d.b) > 0 {
-			return covered, false, &leveldisk.ErrDamaged{File: "database", Reason: "the state of the log does not decode"}
+			return covered, false, &leveldisk.ErrDamaged{File: "database", Reason: "cannot decode the state of the log"}
 		}
 	}
 	return covered, started, it.Error()

@@ -71,7 +71,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 		t.Errorf("%s", a.body)
 	}
 	version := r.b.ring.Version
-	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:drain", ""); !strings.Contains(a.problem(t).Detail, "2 stores stay, lists have 3 places") || r.b.ring.Version != version {
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:drain", ""); !strings.Contains(a.problem(t).Detail, "2 stores remain, and partitions have 3 replicas") || r.b.ring.Version != version {
 		t.Errorf("%s", a.body)
 	}
 	all := decodeInto[operationsJSON](t, r.want(200, "", "GET", "/v1/operations", ""))
@@ -232,7 +232,7 @@ func TestDrainsThatDoNotFit(t *testing.T) {
 		s.Stores[i].Zone = []string{"a", "b", "c", "c"}[i]
 	}
 	r.b.ring = hashring.NewRing(&s)
-	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:drain", ""); !strings.Contains(a.problem(t).Detail, "8 partitions would be in fewer zones than they are") {
+	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:drain", ""); !strings.Contains(a.problem(t).Detail, "8 partitions would be in fewer zones than now") {
 		t.Errorf("%s", a.body)
 	}
 	r.want(202, "", "POST", "/v1/nodes/n1:drain", `{"fewer_zones":true}`)
