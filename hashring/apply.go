@@ -22,7 +22,7 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 		return nil, refuse(ErrInvalid, "ring version %d is not above %d", version, s.Version)
 	}
 	if s.Cluster.IsZero() != (c.Kind == KindInit) {
-		return nil, s.wrongTime(c)
+		return nil, s.refuseInitOrder(c)
 	}
 	next := *s
 	next.Version = version
@@ -34,8 +34,8 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 	return &next, nil
 }
 
-// wrongTime returns the error for a second init, or for any other command before init.
-func (s *State) wrongTime(c Command) error {
+// refuseInitOrder returns the error for a second init, or for any other command before init.
+func (s *State) refuseInitOrder(c Command) error {
 	switch {
 	case c.Kind != KindInit:
 		return refuse(ErrNoCluster, "%s arrived before the cluster was initialised", c.Kind)
@@ -161,7 +161,7 @@ func set[T any](to, from *T) {
 }
 
 func (s *State) setBucket(b Bucket) error {
-	if err := s.mayHave(&b, s.aim()); err != nil {
+	if err := s.mayHave(&b, s.targetReplicas()); err != nil {
 		return err
 	}
 	next := make(map[string]Bucket, len(s.Buckets)+1)

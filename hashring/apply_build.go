@@ -67,7 +67,7 @@ func (s *State) replaceStore(c *ReplaceStore) error {
 // can then replace a store that was retired earlier.
 func (s *State) admit(st Store) error {
 	st.State = StoreUp
-	if err := s.speaks(&st); err != nil {
+	if err := s.checkFeature(&st); err != nil {
 		return err
 	}
 	i, known := s.find(st.SID)
@@ -102,8 +102,8 @@ func (s *State) takePlaces(from, to SID) {
 		} else {
 			part.Replicas[i] = to
 			part.forget(to)
-			part.Left = less(part.Left, to)
-			if !s.nobodyLeft(part, i) {
+			part.Left = withoutSID(part.Left, to)
+			if !s.hasNoSource(part, i) {
 				part.build(to)
 			}
 		}
@@ -141,7 +141,7 @@ func (s *State) grow(c *Grow) error {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		case slices.Contains(part.Replicas, pl.SID):
 			return refuse(ErrSame, "partition %d already has store %s", pl.Partition, pl.SID.Short())
-		case len(part.Replicas) >= s.aim():
+		case len(part.Replicas) >= s.targetReplicas():
 			return refuse(ErrTooMany, "partition %d has %d replicas", pl.Partition, len(part.Replicas))
 		case len(part.Building) > 0:
 			return refuse(ErrUnsettled, "partition %d is building %s", pl.Partition, part.Building[0].Short())
@@ -209,7 +209,7 @@ func (s *State) purgeOne(c *PurgeRound) error {
 		return refuse(ErrUnsettled, "partition %d: store %s is %s", c.Partition, sid.Short(), how)
 	}
 	next := &Purge{Generation: c.Generation, Clock: was.Clock.Join(c.Clock), TimeMS: max(was.TimeMS, c.TimeMS)}
-	if n, most := next.Clock.Bytes(), clockShare(len(s.Partitions)); n > most {
+	if n, most := next.Clock.Bytes(), clockLimit(len(s.Partitions)); n > most {
 		return refuse(ErrTooMany, "the purge clock of partition %d would have %d actors in %d bytes, the limit is %d", c.Partition, len(next.Clock), n, most)
 	}
 	if next.TimeMS == was.TimeMS && slices.Equal(next.Clock, was.Clock) {

@@ -27,13 +27,13 @@ func (s *State) placeOne(c *PlaceChange) error {
 			return refuse(ErrSame, "partition %d is not waiting for data from store %s", c.Partition, c.From.Short())
 		}
 		part.forget(c.From)
-		part.Left = with(part.Left, c.From)
+		part.Left = withSID(part.Left, c.From)
 		return nil
 	case PlaceDropped:
 		if !slices.Contains(part.Left, c.From) {
 			return refuse(ErrSame, "partition %d has no leftover data on store %s", c.Partition, c.From.Short())
 		}
-		part.Left = less(part.Left, c.From)
+		part.Left = withoutSID(part.Left, c.From)
 		return nil
 	}
 	next := *part
@@ -71,7 +71,7 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 		return refuse(ErrStaleEpoch, "partition %d: no place is moving from store %s to %s", c.Partition, c.From.Short(), c.To.Short())
 	}
 	if c.Kind == PlaceAbort {
-		part.Moving, part.Left = nil, with(part.Left, m.To)
+		part.Moving, part.Left = nil, withSID(part.Left, m.To)
 		return nil
 	}
 	if c.Session != part.Session && !plant.Is(plant.MoveOldSession) {
@@ -84,7 +84,7 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 		part.Moving = &Moving{From: m.From, To: m.To, Joint: true}
 		return nil
 	}
-	part.Moving, part.Left = nil, with(part.Left, m.From)
+	part.Moving, part.Left = nil, withSID(part.Left, m.From)
 	part.give(c.From, c.To)
 	return nil
 }
@@ -176,7 +176,7 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 
 // await records that part must wait for the data of sid, which had or was receiving place i.
 func (s *State) await(part *Partition, i int, sid SID) {
-	part.Absent = with(part.Absent, sid)
+	part.Absent = withSID(part.Absent, sid)
 	if i == 0 {
 		part.Sole = s.Version
 	}
@@ -184,19 +184,19 @@ func (s *State) await(part *Partition, i int, sid SID) {
 
 // forget stops waiting for the data of sid.
 func (part *Partition) forget(sid SID) {
-	if part.Absent = less(part.Absent, sid); len(part.Absent) == 0 {
+	if part.Absent = withoutSID(part.Absent, sid); len(part.Absent) == 0 {
 		part.Sole = 0
 	}
 }
 
-// with returns a copy of a sorted list with sid inserted.
-func with(list []SID, sid SID) []SID {
+// withSID returns a copy of a sorted list with sid inserted.
+func withSID(list []SID, sid SID) []SID {
 	at, _ := slices.BinarySearchFunc(list, sid, SID.Compare)
 	return slices.Insert(slices.Clone(list), at, sid)
 }
 
-// less returns a copy of list without sid. An empty result is nil, as it is after decoding.
-func less(list []SID, sid SID) (left []SID) {
+// withoutSID returns a copy of list without sid. An empty result is nil, as it is after decoding.
+func withoutSID(list []SID, sid SID) (left []SID) {
 	for _, at := range list {
 		if at != sid {
 			left = append(left, at)
@@ -227,7 +227,7 @@ func (s *State) endMove(part *Partition) {
 	if s.ownerless(part, s.widths(), nil) > 0 {
 		s.await(part, i, m.To)
 	} else {
-		part.Left = with(part.Left, m.To)
+		part.Left = withSID(part.Left, m.To)
 	}
 }
 
@@ -241,6 +241,6 @@ func (s *State) forgetRetired(sid SID) {
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		part.forget(sid)
-		part.Left = less(part.Left, sid)
+		part.Left = withoutSID(part.Left, sid)
 	}
 }

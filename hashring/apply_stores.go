@@ -5,7 +5,7 @@ import "slices"
 func (s *State) register(c *Register) error {
 	st := c.Store
 	st.State = StoreUp
-	if err := s.speaks(&st); err != nil {
+	if err := s.checkFeature(&st); err != nil {
 		return err
 	}
 	if s.Feature < FeatureNonce && (st.Nonce != 0 || c.ExpectsNonce != 0) {
@@ -23,7 +23,7 @@ func (s *State) register(c *Register) error {
 		return err
 	}
 	if known {
-		if err := s.freeName(&st); err != nil {
+		if err := s.checkNameFree(&st); err != nil {
 			return err
 		}
 		s.setStore(i, st)
@@ -32,8 +32,8 @@ func (s *State) register(c *Register) error {
 	return s.addStore(i, st)
 }
 
-// speaks checks that a store is compatible with the cluster's feature level.
-func (s *State) speaks(st *Store) error {
+// checkFeature checks that a store is compatible with the cluster's feature level.
+func (s *State) checkFeature(st *Store) error {
 	if st.FeatureMax < s.Feature {
 		return refuse(ErrInvalid, "store %s supports only feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
 	}
@@ -45,7 +45,7 @@ func (s *State) speaks(st *Store) error {
 
 // addStore inserts a new store at index i, unless its node name is taken.
 func (s *State) addStore(i int, st Store) error {
-	if err := s.freeName(&st); err != nil {
+	if err := s.checkNameFree(&st); err != nil {
 		return err
 	}
 	if len(s.Stores) >= MaxStores {
@@ -94,8 +94,8 @@ func (s *State) retire(st *Store, replaces SID) error {
 	return nil
 }
 
-// freeName checks that no other unretired store has the node name of st.
-func (s *State) freeName(st *Store) error {
+// checkNameFree checks that no other unretired store has the node name of st.
+func (s *State) checkNameFree(st *Store) error {
 	for i := range s.Stores {
 		other := &s.Stores[i]
 		if other.Node == st.Node && other.SID != st.SID && other.State != StoreRetired {

@@ -272,7 +272,7 @@ func largest(replicas int) *State {
 			Zone: name, Boot: 1 << 60, Nonce: 1<<64 - 1, State: StoreDraining, FeatureMax: 65000})
 	}
 	var k Clock // the encoding is the longer the longer the counters
-	for actor := uint64(1); k.Bytes()+18 <= clockShare(MaxPartitions); actor++ {
+	for actor := uint64(1); k.Bytes()+18 <= clockLimit(MaxPartitions); actor++ {
 		k = append(k, Dot{1<<63 + actor, 1 << 63})
 	}
 	for p := range MaxPartitions {

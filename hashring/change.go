@@ -34,7 +34,7 @@ var ErrNotFollowed = errors.New("the ring change does not follow the known ring"
 // Change encodes the difference between r and old, an ancestor of r. It decodes and checks the result,
 // because an unreadable saved change would prevent the node from starting.
 func (r *Ring) Change(old *Ring) ([]byte, error) {
-	if !r.cameOf(old) {
+	if !r.descendsFrom(old) {
 		return nil, fmt.Errorf("%w: ring %d", ErrNotFollowed, r.Version)
 	}
 	c := change{From: old.Version, Sum: r.Sum(), State: *r.State}

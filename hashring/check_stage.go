@@ -45,7 +45,7 @@ func (part *Partition) checkStage(s *State, p int) error {
 	case part.Purge.Generation == 0 || part.Purge.TimeMS < 0:
 		return refuse(ErrInvalid, "partition %d has purge generation %d, time %d", p, part.Purge.Generation, part.Purge.TimeMS)
 	}
-	if n, most := part.Purge.Clock.Bytes(), clockShare(len(s.Partitions)); n > most {
+	if n, most := part.Purge.Clock.Bytes(), clockLimit(len(s.Partitions)); n > most {
 		return refuse(ErrTooMany, "the purge clock of partition %d has %d bytes, the limit is %d", p, n, most)
 	}
 	return part.Purge.Clock.check()

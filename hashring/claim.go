@@ -55,31 +55,31 @@ func zoneNumbers(stores []Store) (of []int, zones int) {
 // ring, and for a large ring also tries repeating a small one, which preserves its balance. It keeps the
 // best result.
 const (
-	tile       = 256 // maximum number of virtual nodes in a small ring
-	beginnings = 4
+	tile     = 256 // maximum number of virtual nodes in a small ring
+	attempts = 4
 )
 
 func arrange(stores []Store, partitions, n int) *circle {
-	best := settled(stores, partitions, n, 0, nil)
+	best := search(stores, partitions, n, 0, nil)
 	try := func(c *circle) {
 		if c.score < best.score {
 			best = c
 		}
 	}
 	if partitions <= tile {
-		for begin := 1; begin < beginnings; begin++ {
-			try(settled(stores, partitions, n, begin, nil))
+		for begin := 1; begin < attempts; begin++ {
+			try(search(stores, partitions, n, begin, nil))
 		}
 	}
 	if period := tile / len(stores) * len(stores); period > 0 && partitions >= 2*period {
-		try(settled(stores, partitions, n, 0, settled(stores, period, n, 0, nil).head))
+		try(search(stores, partitions, n, 0, search(stores, period, n, 0, nil).head))
 	}
 	return best
 }
 
-// settled makes an initial assignment, overwrites it with as many copies of pattern as fit, and improves
+// search makes an initial assignment, overwrites it with as many copies of pattern as fit, and improves
 // the result.
-func settled(stores []Store, partitions, n, begin int, pattern []int) *circle {
+func search(stores []Store, partitions, n, begin int, pattern []int) *circle {
 	c := newCircle(stores, partitions, n)
 	c.deal(begin)
 	if len(pattern) > 0 {

@@ -100,5 +100,5 @@ func (c *Clock) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// clockShare returns the size limit in bytes of each partition's purge clock.
-func clockShare(partitions int) int { return min(MaxClockBytes, MaxPurgeBytes/max(1, partitions)) }
+// clockLimit returns the size limit in bytes of each partition's purge clock.
+func clockLimit(partitions int) int { return min(MaxClockBytes, MaxPurgeBytes/max(1, partitions)) }

@@ -80,7 +80,7 @@ func TestClockRules(t *testing.T) {
 	}); n != 0 {
 		t.Errorf("%v allocations in the guard of every write", n)
 	}
-	if clockShare(0) != MaxClockBytes || clockShare(64) != MaxClockBytes || clockShare(MaxPartitions)*MaxPartitions != MaxPurgeBytes {
+	if clockLimit(0) != MaxClockBytes || clockLimit(64) != MaxClockBytes || clockLimit(MaxPartitions)*MaxPartitions != MaxPurgeBytes {
 		t.Error("the shares of the purge clocks")
 	}
 }

@@ -76,7 +76,7 @@ func (s *State) forceOne(c *ForcePlace) error {
 	for _, sid := range c.GiveUp {
 		part.build(sid)
 	}
-	for _, sid := range s.heirs(part, n, c.GiveUp) {
+	for _, sid := range s.promoted(part, n, c.GiveUp) {
 		part.built(sid)
 	}
 	if slices.Equal(part.Building, was) {
@@ -112,9 +112,9 @@ func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int
 	return most
 }
 
-// heirs returns the stores among the first n owners that become full when those in given are given up: the
+// promoted returns the stores among the first n owners that become full when those in given are given up: the
 // building replicas that are in service.
-func (s *State) heirs(part *Partition, n int, given []SID) (out []SID) {
+func (s *State) promoted(part *Partition, n int, given []SID) (out []SID) {
 	for _, sid := range part.Replicas[:n] {
 		if slices.Contains(part.Building, sid) && s.serves(sid) && !slices.Contains(given, sid) {
 			out = append(out, sid)
@@ -123,10 +123,10 @@ func (s *State) heirs(part *Partition, n int, given []SID) (out []SID) {
 	return out
 }
 
-// nobodyLeft reports whether the new store at place i has no source to fill from because an operator has
+// hasNoSource reports whether the new store at place i has no source to fill from because an operator has
 // given up all others. It is false if a store is out of service but not given up, since that store may
 // hold the only copy of some data.
-func (s *State) nobodyLeft(part *Partition, i int) bool {
+func (s *State) hasNoSource(part *Partition, i int) bool {
 	n := s.ownerless(part, s.widths(), part.Replicas[i:i+1])
 	if part.Loss == 0 || n <= i {
 		return false
@@ -169,7 +169,7 @@ func PlanForce(s *State, answers func(SID) bool) (out []Forced) {
 		if f.N = s.ownerless(part, widths, f.GiveUp); f.N == 0 {
 			continue
 		}
-		if f.Become = s.heirs(part, f.N, f.GiveUp); newly || len(f.Become) > 0 {
+		if f.Become = s.promoted(part, f.N, f.GiveUp); newly || len(f.Become) > 0 {
 			out = append(out, f)
 		}
 	}

@@ -24,10 +24,10 @@ func Hash(bucket string, key []byte) uint64 {
 	switch size := len(bucket) + 1 + len(key); {
 	case size <= hashSmall:
 		var buf [hashSmall]byte
-		return murmur3.Sum64(unseen(join(buf[:0], bucket, key)))
+		return murmur3.Sum64(noescape(join(buf[:0], bucket, key)))
 	case size <= hashLarge:
 		var buf [hashLarge]byte
-		return murmur3.Sum64(unseen(join(buf[:0], bucket, key)))
+		return murmur3.Sum64(noescape(join(buf[:0], bucket, key)))
 	default:
 		return murmur3.Sum64(join(make([]byte, 0, size), bucket, key))
 	}
@@ -39,10 +39,10 @@ func join(b []byte, bucket string, key []byte) []byte {
 	return append(b, key...)
 }
 
-// unseen hides a slice from escape analysis; the result must not outlive b. Sum64 does not retain its
+// noescape hides a slice from escape analysis; the result must not outlive b. Sum64 does not retain its
 // argument, but stores it in a struct while it runs, which would cost one heap allocation per request. The
 // alternative would be our own murmur3 implementation.
-func unseen(b []byte) []byte {
+func noescape(b []byte) []byte {
 	type header struct {
 		data     uintptr
 		len, cap int

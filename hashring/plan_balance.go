@@ -24,7 +24,7 @@ func PlanBalance(s *State, aims Aims) Plan {
 		return st.takesData() && !b.gone[st.SID], st.State == StoreUp && b.alive(st.SID) && b.room(st.SID)
 	})
 	for p := range s.Partitions {
-		b.lengthen(p, s.aim())
+		b.lengthen(p, s.targetReplicas())
 	}
 	b.seatAll()
 	b.spreadZones()

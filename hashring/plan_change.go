@@ -46,7 +46,7 @@ func (b *balance) changes() {
 		if b.keepLeaver(uint32(p), part) {
 			continue
 		}
-		if len(part.Replicas) <= b.s.aim() || !b.shorten(uint32(p), part) {
+		if len(part.Replicas) <= b.s.targetReplicas() || !b.shorten(uint32(p), part) {
 			b.partition(p, part)
 		}
 	}

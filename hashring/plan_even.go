@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// price is the fixed-point scale of up and down. Distinct load/weight ratios differ by at least
+// scale is the fixed-point scale of up and down. Distinct load/weight ratios differ by at least
 // 1/MaxCapacity², so they stay distinct after rounding.
-const price = 1 << 30
+const scale = 1 << 30
 
 // up returns how much one more place adds to load²/weight, and down how much one fewer subtracts. Moving a
 // place from s to t improves the balance if t.up() < s.down().
-func (m *member) up() int64   { return (2*m.load + 1) * price / m.weight }
-func (m *member) down() int64 { return (2*m.load - 1) * price / m.weight }
+func (m *member) up() int64   { return (2*m.load + 1) * scale / m.weight }
+func (m *member) down() int64 { return (2*m.load - 1) * scale / m.weight }
 
 // even balances the loads as well as possible with the fewest moves. Single moves do most of the work, and
 // cycle cancelling does the rest.
@@ -35,11 +35,11 @@ func (l *layout) even() {
 	}
 	l.direct()
 	for range len(l.barred) + len(l.lists) { // a generous bound that guarantees termination
-		loop := l.loop()
+		loop := l.findCycle()
 		if loop == nil {
 			break
 		}
-		l.turn(loop)
+		l.applyCycle(loop)
 	}
 }
 
@@ -94,8 +94,8 @@ func (l *layout) way(u, v int) (cost int, ok bool) {
 	return 0, false
 }
 
-// enough is the number of candidates that pick compares.
-const enough = 32
+// maxCandidates is the number of candidates that pick compares.
+const maxCandidates = 32
 
 // pick finds a place that can move from u to v at the given cost. It prefers a list position where u has
 // many places and v few, which also balances buckets with a smaller n. p is nobody if there is no such
@@ -119,7 +119,7 @@ func (l *layout) pick(u, v, cost int) (p, i int) {
 		if k := l.cross[j][u] - l.cross[j][v]; p == nobody || k > key {
 			p, i, key = q, j, k
 		}
-		if seen++; seen == enough {
+		if seen++; seen == maxCandidates {
 			break
 		}
 	}
@@ -160,11 +160,11 @@ func (l *layout) step(from, to []int) bool {
 	return false
 }
 
-// loop finds a cycle of moves that improves the balance, or keeps it with fewer moves. It uses
+// findCycle finds a cycle of moves that improves the balance, or keeps it with fewer moves. It uses
 // Bellman-Ford to find a negative cycle in the graph of l.ways. An extra, last vertex represents one store
 // gaining a place and another losing one. A nil result proves that no chain of single moves improves the
 // layout.
-func (l *layout) loop() []int {
+func (l *layout) findCycle() []int {
 	n := len(l.stores)
 	dist, prev := make([]int64, n+1), make([]int, n+1)
 	for x := range prev {
@@ -225,9 +225,9 @@ func cycleOf(prev []int) []int {
 	return nil
 }
 
-// turn makes all moves of a cycle, or none. Two edges may need the same list and exclude each other; the
+// applyCycle makes all moves of a cycle, or none. Two edges may need the same list and exclude each other; the
 // edge that fails is then barred until the layout improves.
-func (l *layout) turn(loop []int) {
+func (l *layout) applyCycle(loop []int) {
 	type link struct {
 		p   int
 		was [2]seated

@@ -115,7 +115,7 @@ func (s *State) after(plan *Plan, moved func(p uint32, from, to SID)) *State {
 		case PlaceStay:
 			part.Leaving = false
 		case PlaceLeave:
-			part.Replicas = less(part.Replicas, c.From)
+			part.Replicas = withoutSID(part.Replicas, c.From)
 		default:
 			give(c.Partition, c.From, c.To)
 		}

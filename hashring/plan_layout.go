@@ -133,12 +133,12 @@ func (l *layout) read(p int) {
 			}
 		}
 		l.lists[p] = append(l.lists[p], st)
-		l.sit(p, i, to)
+		l.assign(p, i, to)
 	}
 }
 
-// sit assigns a place to a store, or to nobody.
-func (l *layout) sit(p, i, to int) {
+// assign assigns a place to a store, or to nobody.
+func (l *layout) assign(p, i, to int) {
 	st := &l.lists[p][i]
 	if st.at != nobody {
 		l.stores[st.at].load--
@@ -159,11 +159,11 @@ func (l *layout) give(p, i, t int) (was [2]seated) {
 	was = [2]seated{{i, l.lists[p][i].at}, {k, nobody}}
 	if k != nobody {
 		was[1].at = l.lists[p][k].at
-		l.sit(p, i, nobody)
-		l.sit(p, k, t)
+		l.assign(p, i, nobody)
+		l.assign(p, k, t)
 		t = was[1].at
 	}
-	l.sit(p, i, t)
+	l.assign(p, i, t)
 	return was
 }
 
@@ -179,7 +179,7 @@ func (l *layout) back(p int, was [2]seated) {
 	l.count(p, -1)
 	for _, w := range was {
 		if w.i != nobody {
-			l.sit(p, w.i, w.at)
+			l.assign(p, w.i, w.at)
 		}
 	}
 	l.count(p, 1)

@@ -26,10 +26,10 @@ func (s *State) rebalance(c *Rebalance) error {
 func (s *State) mayDrain(sid SID) error {
 	longest, left := 0, 0
 	for p := range s.Partitions {
-		longest = max(longest, min(len(s.Partitions[p].Replicas), s.aim()))
+		longest = max(longest, min(len(s.Partitions[p].Replicas), s.targetReplicas()))
 	}
 	for i := range s.Stores {
-		if st := &s.Stores[i]; st.SID != sid && st.standsIn() {
+		if st := &s.Stores[i]; st.SID != sid && st.canBeFallback() {
 			left++
 		}
 	}

@@ -88,7 +88,7 @@ func (s *State) refoundLeft(p int, r *Refound) {
 		if m := part.Moving; m != nil && m.To == c.SID {
 			part.Moving = nil
 		}
-		part.Left = with(less(part.Left, c.SID), c.SID)
+		part.Left = withSID(withoutSID(part.Left, c.SID), c.SID)
 	}
 }
 

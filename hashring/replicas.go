@@ -30,7 +30,7 @@ func (s *State) setReplicas(c *SetReplicas) error {
 			}
 		}
 		if c.Replicas > s.Fewer { // some lists may be shrinking below the new target
-			s.stay()
+			s.cancelLeaving()
 		}
 		s.Fewer = c.Replicas
 		return nil
@@ -39,7 +39,7 @@ func (s *State) setReplicas(c *SetReplicas) error {
 		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places", len(s.Partitions), c.Replicas, MaxStrongPlaces)
 	}
 	s.Fewer = 0
-	s.stay()
+	s.cancelLeaving()
 	s.widen(c.Replicas)
 	return nil
 }
@@ -53,8 +53,8 @@ func (s *State) mayHave(b *Bucket, replicas int) error {
 	return nil
 }
 
-// stay cancels all pending removals of last places.
-func (s *State) stay() {
+// cancelLeaving cancels all pending removals of last places.
+func (s *State) cancelLeaving() {
 	s.editPartitions()
 	for p := range s.Partitions {
 		if part := &s.Partitions[p]; part.Leaving {
@@ -64,8 +64,8 @@ func (s *State) stay() {
 	}
 }
 
-// aim returns the target length of replica lists.
-func (s *State) aim() int {
+// targetReplicas returns the target length of replica lists.
+func (s *State) targetReplicas() int {
 	if s.Fewer != 0 {
 		return s.Fewer
 	}
@@ -191,7 +191,7 @@ func (s *State) endLeaving(part *Partition, c *PlaceChange) error {
 	}
 	part.Leaving = false
 	if !s.retired(c.From) {
-		part.Left = with(part.Left, c.From)
+		part.Left = withSID(part.Left, c.From)
 	}
 	part.Replicas = slices.Clone(part.Replicas[:last])
 	if part.Primary == c.From && part.Strong == nil {

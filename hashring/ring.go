@@ -9,15 +9,15 @@ import (
 // do not allocate, except for PreferenceString, Widths and Fallbacks.
 type Ring struct {
 	*State
-	stores    map[SID]*Store
-	nodes     map[string]*Store // stores that are not retired, by node name
-	buckets   map[string]*Bucket
-	ids       map[BucketID]*Bucket
-	standings []standing       // per partition
-	lists     [][]int          // replica lists as indices into Stores, for walks
-	joint     map[uint32][]SID // the members of each partition in a joint configuration
-	since     since
-	sums      *sums // from FeatureMoves on
+	stores     map[SID]*Store
+	nodes      map[string]*Store // stores that are not retired, by node name
+	buckets    map[string]*Bucket
+	ids        map[BucketID]*Bucket
+	roleTables []roleTable      // per partition
+	lists      [][]int          // replica lists as indices into Stores, for walks
+	joint      map[uint32][]SID // the members of each partition in a joint configuration
+	since      since
+	sums       *sums // from FeatureMoves on
 
 	fixedWidths uint32 // bit set of the n of all buckets except State.Resizing
 }
@@ -82,15 +82,15 @@ func (r *Ring) findBuckets() {
 // findPartitions builds the per-partition tables. It reuses those of old if neither the partition nor any
 // store's state has changed.
 func (r *Ring) findPartitions(old *Ring) {
-	r.standings, r.since.partitions, r.lists = make([]standing, len(r.Partitions)), make([]uint64, len(r.Partitions)), make([][]int, len(r.Partitions))
+	r.roleTables, r.since.partitions, r.lists = make([]roleTable, len(r.Partitions)), make([]uint64, len(r.Partitions)), make([][]int, len(r.Partitions))
 	known := len(old.Partitions) == len(r.Partitions) && old.sameStates(r.State)
 	keptStores := r.KeptStores(old)
 	for p := range r.Partitions {
 		part := &r.Partitions[p]
 		if known && old.Partitions[p].same(part) {
-			r.standings[p], r.since.partitions[p] = old.standings[p], old.since.partitions[p]
+			r.roleTables[p], r.since.partitions[p] = old.roleTables[p], old.since.partitions[p]
 		} else {
-			r.standings[p], r.since.partitions[p] = standingOf(r.State, part), r.Version
+			r.roleTables[p], r.since.partitions[p] = newRoleTable(r.State, part), r.Version
 		}
 		if keptStores && r.Kept(uint32(p), old) {
 			r.lists[p] = old.lists[p]
@@ -109,16 +109,20 @@ func (r *Ring) findPartitions(old *Ring) {
 // Kept reports whether partition p and its owners' roles are unchanged since old, an ancestor of r. It may
 // return false even if nothing changed.
 func (r *Ring) Kept(p uint32, old *Ring) bool {
-	return r.cameOf(old) && r.since.partitions[p] <= old.Version
+	return r.descendsFrom(old) && r.since.partitions[p] <= old.Version
 }
 
 // KeptStores is like Kept for the list of stores.
-func (r *Ring) KeptStores(old *Ring) bool { return r.cameOf(old) && r.since.stores <= old.Version }
+func (r *Ring) KeptStores(old *Ring) bool {
+	return r.descendsFrom(old) && r.since.stores <= old.Version
+}
 
 // KeptBuckets is like Kept for the buckets and State.Resizing.
-func (r *Ring) KeptBuckets(old *Ring) bool { return r.cameOf(old) && r.since.buckets <= old.Version }
+func (r *Ring) KeptBuckets(old *Ring) bool {
+	return r.descendsFrom(old) && r.since.buckets <= old.Version
+}
 
-func (r *Ring) cameOf(old *Ring) bool { return old != nil && old.Version < r.Version }
+func (r *Ring) descendsFrom(old *Ring) bool { return old != nil && old.Version < r.Version }
 
 // Deleted reports whether the bucket with this id was certainly deleted (D10). An id is the ring
 // version of the bucket's creation. So the ring may also lack a bucket because that is newer,
@@ -171,14 +175,14 @@ func (r *Ring) Owners(p uint32, n int) []SID {
 	}
 	list := r.Partitions[p].Replicas
 	n = max(0, min(n, len(list)))
-	if wide := r.standings[p].wide; wide != nil {
+	if wide := r.roleTables[p].wide; wide != nil {
 		return wide[n].owners
 	}
 	return list[:n:n]
 }
 
-// Fallbacks computes the fallbacks of one partition. Use StandIns for repeated lookups.
-func (r *Ring) Fallbacks(p uint32, n int) []SID { return r.StandIns().Of(p, n) }
+// Fallbacks computes the fallbacks of one partition. Use FallbackCache for repeated lookups.
+func (r *Ring) Fallbacks(p uint32, n int) []SID { return r.FallbackCache().Of(p, n) }
 
 // Owns reports whether sid is one of the first n owners of p.
 func (r *Ring) Owns(p uint32, n int, sid SID) bool {
@@ -203,6 +207,6 @@ func (s *Store) weight() int64 {
 // takesData reports whether a store may receive new data.
 func (s *Store) takesData() bool { return s.State != StoreDraining && s.State != StoreRetired }
 
-// standsIn reports whether a store may be a fallback. A suspect store may not, because its
+// canBeFallback reports whether a store may be a fallback. A suspect store may not, because its
 // acknowledgements cannot be trusted (D2).
-func (s *Store) standsIn() bool { return s.takesData() && s.State.serves() }
+func (s *Store) canBeFallback() bool { return s.takesData() && s.State.serves() }

@@ -21,9 +21,9 @@ const (
 
 func (r Role) String() string { return [...]string{"full", "building", "out", "joining", "absent"}[r] }
 
-// standing caches the roles of one partition's replicas. Most partitions are settled: all their owners are
+// roleTable caches the roles of one partition's replicas. Most partitions are settled: all their owners are
 // full.
-type standing struct {
+type roleTable struct {
 	roles []Role // by position in the list
 	full  []SID  // in list order
 	first []int  // first[n]: how many of the first n owners are full
@@ -48,12 +48,12 @@ var (
 	}()
 )
 
-func standingOf(s *State, part *Partition) standing {
+func newRoleTable(s *State, part *Partition) roleTable {
 	list := part.Replicas
 	if s.settled(part) {
-		return standing{roles: allFull[:len(list):len(list)], full: list, first: allFirst[: len(list)+1 : len(list)+1]}
+		return roleTable{roles: allFull[:len(list):len(list)], full: list, first: allFirst[: len(list)+1 : len(list)+1]}
 	}
-	st := standing{roles: make([]Role, len(list)), first: make([]int, 1, len(list)+1)}
+	st := roleTable{roles: make([]Role, len(list)), first: make([]int, 1, len(list)+1)}
 	for i, sid := range list {
 		switch {
 		case s.full(part, i):
@@ -106,27 +106,27 @@ func (s *State) serves(sid SID) bool {
 	return ok && s.Stores[i].State.serves()
 }
 
-func (r *Ring) standing(p uint32) *standing {
-	if int(p) >= len(r.standings) {
-		return &noStanding
+func (r *Ring) roleTable(p uint32) *roleTable {
+	if int(p) >= len(r.roleTables) {
+		return &noRoles
 	}
-	return &r.standings[p]
+	return &r.roleTables[p]
 }
 
-var noStanding = standing{first: allFirst[:1:1]}
+var noRoles = roleTable{first: allFirst[:1:1]}
 
 // Full returns the full replicas among the first n owners of p, in list order. Only they count toward R,
 // W, n, the default quorum and purge rounds, and may be the source of a stream. The caller must not modify
 // the result.
 func (r *Ring) Full(p uint32, n int) []SID {
-	s := r.standing(p)
+	s := r.roleTable(p)
 	n = s.first[max(0, min(n, len(s.first)-1))]
 	return s.full[:n:n]
 }
 
 // Roles returns the role of each of Owners(p, n). The caller must not modify the result.
 func (r *Ring) Roles(p uint32, n int) []Role {
-	st := r.standing(p)
+	st := r.roleTable(p)
 	n = max(0, min(n, len(st.roles)))
 	if st.wide != nil {
 		return st.wide[n].roles
@@ -227,8 +227,8 @@ func (r *Ring) Purge(p uint32) Purge {
 // deleted (E6).
 func (r *Ring) PurgeClock(p uint32) Clock { return r.Purge(p).Clock }
 
-// ClockRoom returns the size limit of a partition's purge clock, in bytes.
-func (r *Ring) ClockRoom() int { return clockShare(len(r.Partitions)) }
+// ClockLimit returns the size limit of a partition's purge clock, in bytes.
+func (r *Ring) ClockLimit() int { return clockLimit(len(r.Partitions)) }
 
 // Successor follows the chain of replacements from sid and returns the last store, which may be sid
 // itself. It returns false for an unknown store.
@@ -255,7 +255,7 @@ func (r *Ring) Successor(sid SID) (SID, bool) {
 // Both are a plain majority if n <= 3 or all owners are full. With n=5 and two owners replaced at once, R
 // is 3 of 3, because those two and one other may have acknowledged a write.
 func (r *Ring) Quorum(p uint32, n int) (read, write int) {
-	full, list := len(r.Full(p, n)), min(n, len(r.standing(p).roles))
+	full, list := len(r.Full(p, n)), min(n, len(r.roleTable(p).roles))
 	if full == 0 {
 		return 0, 0
 	}

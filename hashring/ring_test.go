@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var noStandIns = []StoreState{StoreDraining, StoreSuspect, StoreRetired}
+var neverFallbacks = []StoreState{StoreDraining, StoreSuspect, StoreRetired}
 
 // dumbFallbacks is the rule of Ring.Fallbacks read aloud, on names and maps.
 func dumbFallbacks(s *State, p, n int) (out []SID) {
@@ -40,7 +40,7 @@ func dumbFallbacks(s *State, p, n int) (out []SID) {
 	}
 	var idle []SID
 	for _, st := range s.Stores {
-		if !met[st.SID] && !slices.Contains(noStandIns, st.State) {
+		if !met[st.SID] && !slices.Contains(neverFallbacks, st.State) {
 			idle = append(idle, st.SID)
 		}
 	}
@@ -49,7 +49,7 @@ func dumbFallbacks(s *State, p, n int) (out []SID) {
 	}
 	return slices.DeleteFunc(out, func(sid SID) bool {
 		i, _ := s.find(sid)
-		return slices.Contains(noStandIns, s.Stores[i].State)
+		return slices.Contains(neverFallbacks, s.Stores[i].State)
 	})
 }
 
@@ -159,7 +159,7 @@ func TestStandInsVary(t *testing.T) {
 
 func TestLookupsAllocateNothing(t *testing.T) {
 	r := benchRing(t)
-	standIns := r.StandIns()
+	preference := r.FallbackCache()
 	key := []byte("user/0123456789/profile")
 	x := SID{}
 	allocs := testing.AllocsPerRun(1000, func() {
@@ -167,7 +167,7 @@ func TestLookupsAllocateNothing(t *testing.T) {
 		c, _ := r.BucketByID(b.ID)
 		p := r.PartitionOf(Hash(c.Name, key))
 		n := r.N(b, p)
-		owners, fallbacks := r.Owners(p, n), standIns.Of(p, n)
+		owners, fallbacks := r.Owners(p, n), preference.Of(p, n)
 		st, _ := r.Store(owners[0])
 		st, _ = r.StoreByNode(st.Node)
 		if r.Owns(p, n, fallbacks[0]) || st.SID == x || !r.HasRing() {

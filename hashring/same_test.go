@@ -39,8 +39,8 @@ func compareRings(t *rapid.T, got, want *Ring) {
 		t.Fatalf("lookups of ring %d differ:\n%s", got.Version, got.Picture())
 	}
 	for p := range uint32(len(want.Partitions)) {
-		if !reflect.DeepEqual(got.standings[p], want.standings[p]) {
-			t.Fatalf("p%d of ring %d: %+v, want %+v", p, got.Version, got.standings[p], want.standings[p])
+		if !reflect.DeepEqual(got.roleTables[p], want.roleTables[p]) {
+			t.Fatalf("p%d of ring %d: %+v, want %+v", p, got.Version, got.roleTables[p], want.roleTables[p])
 		}
 		for n := range MaxReplicas {
 			if !slices.Equal(got.Fallbacks(p, n), want.Fallbacks(p, n)) {
@@ -52,7 +52,7 @@ func compareRings(t *rapid.T, got, want *Ring) {
 
 func compareKept(t *rapid.T, old, now *Ring) {
 	for p := range now.Partitions {
-		same := reflect.DeepEqual(old.Partitions[p], now.Partitions[p]) && reflect.DeepEqual(old.standings[p], now.standings[p])
+		same := reflect.DeepEqual(old.Partitions[p], now.Partitions[p]) && reflect.DeepEqual(old.roleTables[p], now.roleTables[p])
 		if kept := now.Kept(uint32(p), old); kept && !same || same && !kept && now.KeptStores(old) {
 			t.Fatalf("p%d between %d and %d: same %t, kept %t", p, old.Version, now.Version, same, kept)
 		}
@@ -126,8 +126,8 @@ func fillIn(v reflect.Value) {
 	}
 }
 
-// BenchmarkFirstStandIns is what the first write after a ring change pays in each shard.
-func BenchmarkFirstStandIns(b *testing.B) {
+// BenchmarkFirstFallbacks is what the first write after a ring change pays in each shard.
+func BenchmarkFirstFallbacks(b *testing.B) {
 	var stores []Store
 	for i := range 40 {
 		stores = append(stores, storeOf(string(rune('a'+i%26))+string(rune('a'+i/26)), ""))
@@ -137,6 +137,6 @@ func BenchmarkFirstStandIns(b *testing.B) {
 	r := NewRing(s)
 	b.ReportAllocs()
 	for b.Loop() {
-		r.StandIns().Of(7, 3)
+		r.FallbackCache().Of(7, 3)
 	}
 }

@@ -52,7 +52,7 @@ func (part *Partition) build(sid SID) {
 }
 
 // built removes sid from Building.
-func (part *Partition) built(sid SID) { part.Building = less(part.Building, sid) }
+func (part *Partition) built(sid SID) { part.Building = withoutSID(part.Building, sid) }
 
 // serves reports whether a store in this state is in service, so that its data can be trusted. A suspect
 // store may have lost writes (D2), and a retired one is gone.

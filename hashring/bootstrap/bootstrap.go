@@ -171,9 +171,9 @@ func (f Founders) AnyEnough(k int, self hashring.SID, members []hashring.SID) bo
 	return f.majority(has, missing) && f.without(self).majority(has, missing) || plant.Is(plant.BootstrapOld)
 }
 
-// Alike reports whether two nodes have the same founders, as far as they know them. It ignores the two
+// SameFounders reports whether two nodes have the same founders, as far as they know them. It ignores the two
 // nodes themselves: a node need not list its own address, and always adds itself.
-func Alike(a hashring.SID, fa Founders, b hashring.SID, fb Founders) bool {
+func SameFounders(a hashring.SID, fa Founders, b hashring.SID, fb Founders) bool {
 	fa, fb = fa.without(a).without(b), fb.without(a).without(b)
 	all := len(fa.Known)
 	for _, sid := range fb.Known {

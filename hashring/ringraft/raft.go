@@ -98,9 +98,9 @@ type Raft struct {
 	wg        sync.WaitGroup
 	reconcile sync.Mutex // one ReconcileVoters at a time
 
-	mu    sync.Mutex
-	asked int           // the number of unresolved raft futures
-	idle  chan struct{} // closed when that number reaches 0; nil if there is no waiter
+	mu      sync.Mutex
+	pending int           // the number of unresolved raft futures
+	idle    chan struct{} // closed when that number reaches 0; nil if there is no waiter
 
 	shutdown sync.Once
 	stopErr  error
@@ -295,19 +295,19 @@ func (r *Raft) Shutdown() error {
 	return r.stopErr
 }
 
-// settlePatience limits the wait for raft's futures at shutdown.
-const settlePatience = 300 * time.Millisecond
+// settleTimeout limits the wait for raft's futures at shutdown.
+const settleTimeout = 300 * time.Millisecond
 
 // settle waits for pending futures. If raft stops between committing and applying an entry, that future
 // never resolves, so Shutdown lets it finish first. Futures that wait for a quorum resolve when raft
 // stops.
 func (r *Raft) settle() {
-	patience := time.NewTimer(settlePatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(settleTimeout)
+	defer timeout.Stop()
 	for {
 		r.mu.Lock()
 		idle := r.idle
-		if r.asked == 0 {
+		if r.pending == 0 {
 			r.mu.Unlock()
 			return
 		}
@@ -318,7 +318,7 @@ func (r *Raft) settle() {
 		r.mu.Unlock()
 		select {
 		case <-idle:
-		case <-patience.C:
+		case <-timeout.C:
 			return
 		}
 	}
@@ -327,7 +327,7 @@ func (r *Raft) settle() {
 func (r *Raft) answered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.asked--; r.asked == 0 && r.idle != nil {
+	if r.pending--; r.pending == 0 && r.idle != nil {
 		close(r.idle)
 		r.idle = nil
 	}
@@ -337,7 +337,7 @@ func (r *Raft) answered() {
 func (r *Raft) wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	r.mu.Lock()
-	r.asked++
+	r.pending++
 	r.mu.Unlock()
 	go func() {
 		defer r.answered()

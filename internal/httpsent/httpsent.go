@@ -19,24 +19,24 @@ type Transport struct{ *http.Transport }
 
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	var left atomic.Bool // a server cannot act before the headers are written
-	trace := &httptrace.ClientTrace{WroteHeaders: func() { left.Store(true) }}
+	var sent atomic.Bool // a server cannot act before the headers are written
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
 	res, err := t.Transport.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
-	if err != nil && left.Load() {
-		err = &leftError{err}
+	if err != nil && sent.Load() {
+		err = &sentError{err}
 	}
 	return res, err
 }
 
-// leftError wraps the error of a request that may have reached the server.
-type leftError struct{ error }
+// sentError wraps the error of a request that may have reached the server.
+type sentError struct{ error }
 
-func (e *leftError) Unwrap() error { return e.error }
+func (e *sentError) Unwrap() error { return e.error }
 
 // NotSent reports whether err is a dial error of a request that was never sent. The client must use a
 // Transport.
 func NotSent(err error) bool {
 	var op *net.OpError
-	var left *leftError
-	return errors.As(err, &op) && op.Op == "dial" && !errors.As(err, &left)
+	var sent *sentError
+	return errors.As(err, &op) && op.Op == "dial" && !errors.As(err, &sent)
 }

@@ -56,10 +56,10 @@ const (
 	slower = 2
 	// An eviction frees an extra 1/spare of the budget, so that it is not repeated every few bytes.
 	spare = 64
-	// firstRoom is the smallest capacity that Extend allocates, unless the message is smaller.
-	firstRoom = 64 << 10
-	// ahead is the growth factor of Extend.
-	ahead = 4
+	// minCapacity is the smallest capacity that Extend allocates, unless the message is smaller.
+	minCapacity = 64 << 10
+	// growth is the growth factor of Extend.
+	growth = 4
 )
 
 // Budget is a bounded number of bytes. Its methods and those of its accounts are safe
@@ -68,11 +68,11 @@ type Budget struct {
 	limit int64
 	now   func() time.Time
 
-	mu       sync.Mutex
-	used     int64
-	open     []*Account // the evictable accounts
-	gaveWay  uint64
-	refusals uint64
+	mu        sync.Mutex
+	used      int64
+	open      []*Account // the evictable accounts
+	evictions uint64
+	refusals  uint64
 }
 
 // New returns a budget of limit bytes. A nil now means time.Now.
@@ -94,29 +94,29 @@ type Stats struct {
 func (b *Budget) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return Stats{b.limit, b.used, b.gaveWay, b.refusals}
+	return Stats{b.limit, b.used, b.evictions, b.refusals}
 }
 
 // Account tracks the memory of one message.
 type Account struct {
-	b       *Budget
-	giveWay func()
-	held    int64
-	place   int // index in b.open, or -1
-	ended   bool
-	moved   float64 // bytes transferred, decaying with halfLife
-	at      time.Time
+	b     *Budget
+	evict func()
+	held  int64
+	place int // index in b.open, or -1
+	ended bool
+	moved float64 // bytes transferred, decaying with halfLife
+	at    time.Time
 }
 
 // Open returns an empty account, which the caller must close.
 //
-// giveWay is called at most once, from any goroutine, if the account is evicted. It must interrupt the
+// evict is called at most once, from any goroutine, if the account is evicted. It must interrupt the
 // owner's I/O, usually by setting a past deadline on the connection, and must not block or use the budget.
 // It is not called after Close, or between Complete and Await.
-func (b *Budget) Open(giveWay func()) *Account {
+func (b *Budget) Open(evict func()) *Account {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a := &Account{b: b, giveWay: giveWay, place: len(b.open), moved: credit, at: b.now()}
+	a := &Account{b: b, evict: evict, place: len(b.open), moved: credit, at: b.now()}
 	b.open = append(b.open, a)
 	return a
 }
@@ -153,11 +153,11 @@ func (a *Account) grow(n int64) bool {
 // Extend returns a copy of buf with several times the capacity, up to most bytes, and charges the
 // difference. Call it when the first bytes arrive and whenever buf is full. It fails like Grow.
 func (a *Account) Extend(buf []byte, most int) ([]byte, error) {
-	room := min(most, max(firstRoom, ahead*len(buf)))
-	if err := a.Grow(room - cap(buf)); err != nil {
+	capacity := min(most, max(minCapacity, growth*len(buf)))
+	if err := a.Grow(capacity - cap(buf)); err != nil {
 		return nil, err
 	}
-	return append(make([]byte, 0, room), buf...), nil
+	return append(make([]byte, 0, capacity), buf...), nil
 }
 
 // Shrink releases n bytes after part of a response has been sent.
@@ -266,8 +266,8 @@ func (b *Budget) makeRoom(a *Account, n int64) bool {
 			break
 		}
 		c.end()
-		b.gaveWay++
-		c.giveWay()
+		b.evictions++
+		c.evict()
 	}
 	return true
 }

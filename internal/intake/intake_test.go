@@ -140,7 +140,7 @@ func TestExtendFollowsWhatCame(t *testing.T) {
 		if buf, err = a.Extend(buf, 1<<20); err != nil {
 			t.Fatal(err)
 		}
-		if used := b.Stats().Used; used != int64(cap(buf)) || cap(buf) > max(firstRoom, ahead*len(buf)) {
+		if used := b.Stats().Used; used != int64(cap(buf)) || cap(buf) > max(minCapacity, growth*len(buf)) {
 			t.Fatalf("%d bytes have come, room for %d, %d charged", len(buf), cap(buf), used)
 		}
 		for i := len(buf); i < cap(buf); i++ {

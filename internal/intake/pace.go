@@ -8,8 +8,8 @@ import (
 const (
 	// grace is the time allowed for a message regardless of its size.
 	grace = 10 * time.Second
-	// leastSpeed is the minimum receive rate, in bytes per second.
-	leastSpeed = 100 << 10
+	// minSpeed is the minimum receive rate, in bytes per second.
+	minSpeed = 100 << 10
 )
 
 // Pace detects a connection that sends a message too slowly. The connection's goroutine calls all methods
@@ -23,7 +23,7 @@ type Pace struct {
 func (p *Pace) Begin(now time.Duration) { p.due.Store(int64(now + grace)) }
 
 // Moved extends the deadline after n bytes have arrived.
-func (p *Pace) Moved(n int) { p.due.Add(int64(n) * int64(time.Second) / leastSpeed) }
+func (p *Pace) Moved(n int) { p.due.Add(int64(n) * int64(time.Second) / minSpeed) }
 
 // Pause stops the timer while the node is not reading.
 func (p *Pace) Pause(now time.Duration) {

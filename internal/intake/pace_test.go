@@ -14,7 +14,7 @@ func TestPace(t *testing.T) {
 	if p.Late(time.Hour+grace) || !p.Late(time.Hour+grace+1) {
 		t.Error("a message that stands still has another time than grace")
 	}
-	p.Moved(5 * leastSpeed)
+	p.Moved(5 * minSpeed)
 	if p.Late(time.Hour+grace+5*time.Second) || !p.Late(time.Hour+grace+5*time.Second+1) {
 		t.Error("what has come gives another time")
 	}

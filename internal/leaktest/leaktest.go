@@ -13,14 +13,14 @@ import (
 	"go.uber.org/goleak"
 )
 
-const patience = 15 * time.Second
+const timeout = 15 * time.Second
 
 // goleveldb keeps this goroutine for a second after every Close: too long to wait in each test.
 var poolDrain = goleak.IgnoreAnyFunction("github.com/syndtr/goleveldb/leveldb.(*DB).mpoolDrain")
 
 func find(options ...goleak.Option) error {
 	for began := time.Now(); ; {
-		if err := goleak.Find(append(options, poolDrain)...); err == nil || time.Since(began) > patience {
+		if err := goleak.Find(append(options, poolDrain)...); err == nil || time.Since(began) > timeout {
 			return err
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// every is how often one topic is logged.
-	every = 30 * time.Second
+	// interval is how often one topic is logged.
+	interval = 30 * time.Second
 	// maxTopics limits the table, because topics may contain untrusted names. When it is full, new topics
 	// share one entry per message.
 	maxTopics = 512
@@ -24,8 +24,8 @@ type Logger struct {
 }
 
 type topic struct {
-	next time.Time
-	left int // lines not logged since the last one
+	next       time.Time
+	suppressed int // lines not logged since the last one
 }
 
 // New returns a Logger that writes to l.
@@ -51,13 +51,13 @@ func (l *Logger) due(name, msg string) (more []any, ok bool) {
 	now := time.Now()
 	x := l.find(name, msg, now)
 	if now.Before(x.next) {
-		x.left++
+		x.suppressed++
 		return nil, false
 	}
-	if x.left > 0 {
-		more = []any{"not_logged", x.left}
+	if x.suppressed > 0 {
+		more = []any{"not_logged", x.suppressed}
 	}
-	x.next, x.left = now.Add(every), 0
+	x.next, x.suppressed = now.Add(interval), 0
 	return more, true
 }
 

@@ -22,7 +22,7 @@ func TestOneLineForEachTopic(t *testing.T) {
 			t.Fatalf("%d lines for two topics:\n%s", n, &out)
 		}
 		out.Reset()
-		time.Sleep(every)
+		time.Sleep(interval)
 		l.Info("a", "stray")
 		if !strings.Contains(out.String(), "not_logged=99") {
 			t.Fatalf("the line does not say how many were left out: %s", &out)
@@ -41,7 +41,7 @@ func TestInventedTopics(t *testing.T) {
 		if n := strings.Count(out.String(), "\n"); n != maxTopics+1 {
 			t.Fatalf("%d lines, want %d", n, maxTopics+1)
 		}
-		time.Sleep(every + 1)
+		time.Sleep(interval + 1)
 		out.Reset()
 		l.Warn("store of a later time", "refused")
 		if len(l.topics) != 1 || strings.Count(out.String(), "\n") != 1 {

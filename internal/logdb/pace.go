@@ -12,15 +12,15 @@ const treeRest = 4
 
 // pace is called between the slices of a checkpoint or a compaction.
 func (db *DB) pace(worked time.Duration) {
-	if !db.hurried() {
+	if !db.urgent() {
 		db.rest(treeRest * worked)
 	}
 }
 
-// hurried reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
+// urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
 // no segment while it compacts, so compaction must finish before the disk fills.
-func (db *DB) hurried() bool {
-	if !db.logging.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.room()/4 {
+func (db *DB) urgent() bool {
+	if !db.logging.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.available()/4 {
 		return true
 	}
 	db.mu.RLock()

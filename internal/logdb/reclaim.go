@@ -71,7 +71,7 @@ func (db *DB) reclaimDue() bool {
 		return false
 	case idle >= max(minIdle, wait):
 		return true
-	case idle >= max(minIdle, wait/8) && db.room() < r.live/16:
+	case idle >= max(minIdle, wait/8) && db.available() < r.live/16:
 		return true // on a nearly full disk, deletes must free space soon
 	}
 	return db.behind()
@@ -85,11 +85,11 @@ func (db *DB) behind() bool {
 		return false
 	}
 	size := db.reclaimer.live + db.treeSize()
-	return written-db.inserted.Load() >= size/4 || written >= min(size, db.room()/4)
+	return written-db.inserted.Load() >= size/4 || written >= min(size, db.available()/4)
 }
 
-// room returns the free space available to new values.
-func (db *DB) room() int64 { return max(0, db.o.Free()-db.o.Reserve) }
+// available returns the free space available to new values.
+func (db *DB) available() int64 { return max(0, db.o.Free()-db.o.Reserve) }
 
 // Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
 // much of it is deleted. The database calls it by itself when it is due.
@@ -114,7 +114,7 @@ func (db *DB) Reclaim() error {
 			return err
 		}
 		valueSize := max(int64(db.o.LargeValue), r.live/max(1, r.keys))
-		victims = chooseVictims(db.usage(), db.room(), maxMoves*valueSize)
+		victims = chooseVictims(db.usage(), db.available(), maxMoves*valueSize)
 		if first && len(victims) > 0 {
 			continue // segments free more space than the tree, and sooner
 		}
@@ -148,9 +148,9 @@ func (db *DB) coverIfShort() error {
 }
 
 // chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes.
-func chooseVictims(segments map[uint64]usage, room, budget int64) (victims []uint64) {
+func chooseVictims(segments map[uint64]usage, available, budget int64) (victims []uint64) {
 	threshold := 1.0 / 2 // copy at most one byte for each byte freed
-	if all := total(segments); room < all.size-all.live {
+	if all := total(segments); available < all.size-all.live {
 		threshold = 7.0 / 8
 	}
 	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }

@@ -245,8 +245,8 @@ func TestReclaimingBelowTheReserve(t *testing.T) {
 		fill(t, db, m, 4, gone)
 		time.Sleep(time.Minute)
 	})
-	if room := o.Free() - o.Reserve; room < 30_000 {
-		t.Errorf("%d bytes are free beyond the reserve", room)
+	if available := o.Free() - o.Reserve; available < 30_000 {
+		t.Errorf("%d bytes are free beyond the reserve", available)
 	}
 }
 
@@ -260,8 +260,8 @@ func TestEarlierFormatLeavesTheReserve(t *testing.T) {
 		must(t, db.StartLog())
 		time.Sleep(time.Minute)
 	})
-	if room := o.Free() - o.Reserve; room <= 0 {
-		t.Errorf("%d bytes are free beyond the reserve", room)
+	if available := o.Free() - o.Reserve; available <= 0 {
+		t.Errorf("%d bytes are free beyond the reserve", available)
 	}
 }
 

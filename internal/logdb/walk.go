@@ -67,11 +67,11 @@ func (db *DB) walk(victims []uint64) (progress bool, err error) {
 
 // migrateBudget returns how many bytes one walk may move out of the tree.
 func (db *DB) migrateBudget() int64 {
-	room, segment := db.room(), int64(db.o.SegmentSize)
-	if room < migrateFrom*segment {
+	available, segment := db.available(), int64(db.o.SegmentSize)
+	if available < migrateFrom*segment {
 		return 0
 	}
-	return min(room/2, max(2*segment, (db.reclaimer.live+db.treeSize())/4))
+	return min(available/2, max(2*segment, (db.reclaimer.live+db.treeSize())/4))
 }
 
 func (w *walker) visitAll() (err error) {

@@ -87,7 +87,7 @@ type Core struct {
 
 	now       Now
 	ring      *hashring.Ring
-	standIns  *hashring.StandIns // of ring
+	standIns  *hashring.FallbackCache // of ring
 	view      *View
 	confirmed bool // answers as an owner (D6)
 	lowSpace  bool // below the reserve (D3)

@@ -157,7 +157,7 @@ func (c *Core) roundRing(r *roundRun, stores []antientropy.Member) {
 // proposePurge proposes the commit. The ring state refuses it if the round's conditions have changed.
 func (c *Core) proposePurge(r *roundRun, k *antientropy.Commit) {
 	clock := clockOf(k.Clock)
-	if c.ring.PurgeClock(k.Partition).Join(clock).Bytes() > c.ring.ClockRoom() {
+	if c.ring.PurgeClock(k.Partition).Join(clock).Bytes() > c.ring.ClockLimit() {
 		c.roundDo(r, r.Bar(c.now.Mono, antientropy.ClockFull))
 		return
 	}

@@ -19,7 +19,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 		return
 	}
 	old := c.ring
-	c.ring, c.standIns = r, r.StandIns()
+	c.ring, c.standIns = r, r.FallbackCache()
 	clear(c.echoes)
 	c.pace.forget(r)
 	st, known := r.Store(c.cfg.Self)

@@ -263,7 +263,7 @@ func (l *Lifecycle) askPromise(ctx context.Context, m *gossip.Member, p *bootstr
 // compareLists logs if the --join lists differ. That is harmless as long as K is more than half of all
 // nodes (B7).
 func (l *Lifecycle) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k, seen int) {
-	if theirs == nil || bootstrap.Alike(l.self, l.founders(), m.SID, *theirs) {
+	if theirs == nil || bootstrap.SameFounders(l.self, l.founders(), m.SID, *theirs) {
 		return
 	}
 	level := slog.LevelInfo

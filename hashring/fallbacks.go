@@ -6,35 +6,35 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// standIns is one partition's stores in order of preference: its replica list, then all others. It omits
+// preference is one partition's stores in order of preference: its replica list, then all others. It omits
 // stores that cannot be fallbacks.
-type standIns struct {
+type preference struct {
 	order []SID
 	// skip[n] is the index in order at which the fallbacks of a bucket with n owners begin.
 	skip [MaxReplicas + 1]uint8
 }
 
-// StandIns computes and caches the fallbacks of a ring's partitions. It is lazy, because each list depends
+// FallbackCache computes and caches the fallbacks of a ring's partitions. It is lazy, because each list depends
 // on many others and most are never needed before the ring changes. It is not safe for concurrent use.
-type StandIns struct {
+type FallbackCache struct {
 	ring  *Ring
-	walk  *walker    // nil until first used
-	found []standIns // by partition, a slice because every request reads it; a nil order is not computed yet
+	walk  *walker      // nil until first used
+	found []preference // by partition, a slice because every request reads it; a nil order is not computed yet
 }
 
-// StandIns returns an empty cache of r's fallbacks.
-func (r *Ring) StandIns() *StandIns { return &StandIns{ring: r} }
+// FallbackCache returns an empty cache of r's fallbacks.
+func (r *Ring) FallbackCache() *FallbackCache { return &FallbackCache{ring: r} }
 
 // Of returns the fallbacks for the first n owners of p in order of preference: the rest of the replica
 // list; then the next distinct stores clockwise, new zones first; then the stores that own nothing,
 // rotated by partition. It omits draining, suspect and retired stores, but does not check liveness. The
 // caller must not modify the result.
-func (f *StandIns) Of(p uint32, n int) []SID {
+func (f *FallbackCache) Of(p uint32, n int) []SID {
 	if int(p) >= len(f.ring.Partitions) {
 		return nil
 	}
 	if f.walk == nil {
-		f.walk, f.found = newWalker(f.ring), make([]standIns, len(f.ring.Partitions))
+		f.walk, f.found = newWalker(f.ring), make([]preference, len(f.ring.Partitions))
 	}
 	s := &f.found[p]
 	if s.order == nil {
@@ -72,7 +72,7 @@ func newWalker(r *Ring) *walker {
 		}
 	}
 	for i := range s.Stores {
-		if !owns[i] && s.Stores[i].standsIn() {
+		if !owns[i] && s.Stores[i].canBeFallback() {
 			w.idle = append(w.idle, i)
 		}
 	}
@@ -91,9 +91,9 @@ func (s *State) indices(sids []SID) []int {
 }
 
 // from returns the preference order of partition p.
-func (w *walker) from(p int) standIns {
+func (w *walker) from(p int) preference {
 	w.walk++
-	out := standIns{order: make([]SID, 0, len(w.s.Stores))}
+	out := preference{order: make([]SID, 0, len(w.s.Stores))}
 	for i, at := range w.lists[p] {
 		w.seen[at], w.zoned[w.zone[at]] = w.walk, w.walk
 		out.order = w.add(out.order, at)
@@ -114,7 +114,7 @@ func (w *walker) from(p int) standIns {
 }
 
 func (w *walker) add(order []SID, at int) []SID {
-	if !w.s.Stores[at].standsIn() {
+	if !w.s.Stores[at].canBeFallback() {
 		return order
 	}
 	return append(order, w.s.Stores[at].SID)
