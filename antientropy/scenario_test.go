@@ -1,11 +1,8 @@
 package antientropy
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,73 +10,33 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/golden"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scenarios show into their files")
+var scenarios = golden.Scenarios{Glob: "testdata/*.txt", Min: 8, Start: startScenario}
 
-// The files under testdata are stories. A line that begins with # says what the story
-// shows, one that begins with > is an order (the orders map below), and what follows it
-// is what must be seen then. To accept a change:
-//
-//	go test ./antientropy -run Scenarios -rewrite
-//
-// and read the difference.
-func TestScenarios(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) < 8 {
-		t.Fatalf("%d scenarios: %v", len(files), err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want := strings.ReplaceAll(string(b), "\r\n", "\n")
-			if !strings.HasPrefix(want, "# ") {
-				t.Error("it does not begin with a sentence on what it shows")
-			}
-			got := play(t, want)
-			if got == want {
-				return
-			}
-			if !*rewrite {
-				t.Fatalf("it shows\n%s", got)
-			}
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		})
-	}
-}
+// Package golden describes the file format, and the commands map lists the commands.
+func TestScenarios(t *testing.T) { scenarios.Run(t) }
 
-func play(t *testing.T, script string) string {
-	st := &stage{t: t, w: &writer{}, a: newReplica(t, "a"), b: newReplica(t, "b")}
-	for _, line := range strings.SplitAfter(script, "\n") {
-		switch {
-		case strings.HasPrefix(line, "#"), line == "\n" && strings.HasSuffix(st.out.String(), "\n"):
-			st.out.WriteString(line)
-		case strings.HasPrefix(line, "> "):
-			st.out.WriteString(line)
-			words := strings.Fields(line[2:])
-			do, ok := orders[words[0]]
-			if !ok {
-				t.Fatalf("unknown order %q", line)
-			}
-			do(st, words[1:])
+func startScenario(t *testing.T, out *strings.Builder) golden.Interpreter {
+	st := &stage{t: t, out: out, w: &writer{}, a: newReplica(t, "a"), b: newReplica(t, "b")}
+	return func(name string, args []string) bool {
+		do, ok := commands[name]
+		if ok {
+			do(st, args)
 		}
+		return ok
 	}
-	return st.out.String()
 }
 
 type stage struct {
 	t    *testing.T
-	out  strings.Builder
+	out  *strings.Builder
 	w    *writer
 	a, b *replica
 
-	meanwhile [][]string // orders for the time of the second look
+	meanwhile [][]string // commands for the time of the second look
 	lose      int
 	later     bool // only what comes after the open is lost
 
@@ -92,12 +49,12 @@ type stage struct {
 	purged *Commit
 }
 
-func (st *stage) say(format string, args ...any) { fmt.Fprintf(&st.out, format+"\n", args...) }
+func (st *stage) say(format string, args ...any) { fmt.Fprintf(st.out, format+"\n", args...) }
 
-var orders map[string]func(st *stage, w []string)
+var commands map[string]func(st *stage, w []string)
 
 func init() {
-	orders = map[string]func(st *stage, w []string){
+	commands = map[string]func(st *stage, w []string){
 		// Two replicas and an exchange that a leads.
 		"both":       (*stage).both,
 		"fill":       (*stage).fill,
@@ -209,7 +166,7 @@ func (st *stage) exchange(cfg Config) {
 		if len(p.toA)+len(p.toB) == 0 && p.x.waiting == nil && p.result == nil {
 			st.say("   %v passes: the second look", p.x.wake-p.now)
 			for _, w := range st.meanwhile {
-				orders[w[0]](st, w[1:])
+				commands[w[0]](st, w[1:])
 			}
 			st.meanwhile = nil
 			p.now = p.x.wake

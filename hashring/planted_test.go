@@ -4,10 +4,7 @@ package hashring
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/internal/plant"
@@ -52,24 +49,11 @@ func TestPlantedForce(t *testing.T) {
 // The planner's bugs show in the scenarios.
 func TestPlantedPlans(t *testing.T) {
 	defer plant.Set(plant.None)
-	files, err := filepath.Glob("testdata/scenarios/*.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, bug := range append(plant.Plans(), plant.None) {
 		plant.Set(bug)
-		found := ""
-		for _, file := range files {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if want := strings.ReplaceAll(string(b), "\r\n", "\n"); play(want) != want {
-				found += " " + filepath.Base(file)
-			}
-		}
+		found := scenarios.FirstMismatch(t)
 		if (found != "") != (bug != plant.None) {
-			t.Errorf("%q is found by%s", bug, found)
+			t.Errorf("%q is found by %q", bug, found)
 		}
 	}
 }

@@ -1,70 +1,30 @@
 package hashring
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/quoratedb/quorate/internal/golden"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scenarios show into their files")
+var scenarios = golden.Scenarios{Glob: "testdata/scenarios/*.txt", Min: 6, Start: startScenario}
 
-// The files under testdata/scenarios are stories of a ring. A line that begins with #
-// says what the story shows, one that begins with > is an order (the orders map
-// below), and what follows it is what the ring must show then. To accept a change:
-//
-//	go test ./hashring -run Scenarios -rewrite
-//
-// and read the difference: another claim needs another feature level.
-func TestScenarios(t *testing.T) {
-	files, err := filepath.Glob("testdata/scenarios/*.txt")
-	if err != nil || len(files) < 6 {
-		t.Fatalf("%d scenarios: %v", len(files), err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want := strings.ReplaceAll(string(b), "\r\n", "\n")
-			if !strings.HasPrefix(want, "# ") {
-				t.Error("it does not begin with a sentence on what it shows")
-			}
-			got := play(want)
-			if strings.Contains(got, misspelt) {
-				t.Fatalf("an order that does not exist:\n%s", got)
-			}
-			if got == want {
-				return
-			}
-			if !*rewrite {
-				t.Fatalf("the ring shows\n%s", got)
-			}
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		})
-	}
-}
+// Package golden describes the file format, and the commands map lists the commands.
+// Before you accept new output, remember that a change to Claim needs a new feature level.
+func TestScenarios(t *testing.T) { scenarios.Run(t) }
 
-// play carries out a script and gives it back with what was shown.
-func play(script string) string {
+func startScenario(_ *testing.T, out *strings.Builder) golden.Interpreter {
 	st := &stage{replicas: 3, level: 1, s: &State{}, down: map[SID]bool{}, gone: map[SID]bool{}}
-	var out strings.Builder
-	for _, line := range strings.SplitAfter(script, "\n") {
-		switch {
-		case strings.HasPrefix(line, "#"), line == "\n" && strings.HasSuffix(out.String(), "\n"):
-			out.WriteString(line)
-		case strings.HasPrefix(line, "> "):
-			out.WriteString(line)
-			out.WriteString(st.order(strings.Fields(line[2:])))
+	return func(name string, args []string) bool {
+		c, ok := commands[name]
+		if !ok || len(args) < c.words {
+			return false
 		}
+		out.WriteString(c.do(st, args))
+		return true
 	}
-	return out.String()
 }
 
 // stage is the ring of one scenario and who is down in it.
@@ -76,8 +36,8 @@ type stage struct {
 	gone     map[SID]bool // silent for good
 }
 
-// orders, each with the number of words it takes at least.
-var orders = map[string]struct {
+// commands holds each command with its minimum number of arguments.
+var commands = map[string]struct {
 	words int
 	do    func(st *stage, words []string) string
 }{
@@ -125,22 +85,9 @@ var orders = map[string]struct {
 func number(word string) int {
 	n, err := strconv.Atoi(word)
 	if err != nil {
-		return -1 // the order refuses it
+		return -1 // the command refuses it
 	}
 	return n
-}
-
-const misspelt = "unknown order, or words missing\n"
-
-func (st *stage) order(words []string) string {
-	if len(words) == 0 {
-		return "what?\n"
-	}
-	o, ok := orders[words[0]]
-	if !ok || len(words)-1 < o.words {
-		return misspelt
-	}
-	return o.do(st, words[1:])
 }
 
 func (st *stage) apply(c Command) string {
@@ -288,15 +235,14 @@ func (st *stage) voters([]string) string {
 	return fmt.Sprintln(st.s.names(Voters(st.s, st.alive, nil)))
 }
 
-// A scenario that does not come true has to show: the player is no rubber stamp.
+// Wrong output and unknown commands must fail a scenario.
 func TestScenariosCanFail(t *testing.T) {
-	for _, script := range []string{
-		"> stores a b c\n> first-ring 4\nnonsense\n",
-		"> stores a\n> voters\nb\n",
-		"> dance\n",
-	} {
-		if play(script) == script {
-			t.Errorf("%q came true", script)
+	for _, script := range []string{"> stores a b c\n> first-ring 4\nnonsense\n", "> stores a\n> voters\nb\n"} {
+		if scenarios.Play(t, script) == script {
+			t.Errorf("%q passed", script)
 		}
+	}
+	if startScenario(t, new(strings.Builder))("dance", nil) {
+		t.Error("an unknown command was accepted")
 	}
 }

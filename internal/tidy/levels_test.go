@@ -41,6 +41,8 @@ var table = []unit{
 	{dir: "internal/intake", level: 0, class: adapter},
 	{dir: "internal/tidy", level: 0, class: forTest},
 	{dir: "internal/thirdparty", level: 0, class: forTest},
+	{dir: "internal/golden", level: 0, class: forTest},
+	{dir: "internal/pictures", level: 0, class: forTest},
 	{dir: "hashring", level: 1, class: pure},
 	{dir: "quorum/version", level: 1, class: pure},
 	{dir: "hashring/bootstrap", level: 2, class: pure},

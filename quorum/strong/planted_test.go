@@ -5,8 +5,6 @@ package strong
 import (
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -32,7 +30,7 @@ func TestPlanted(t *testing.T) {
 		}
 		plant.Set(bug)
 		found := false
-		if file := tellsIn(t); file != "" && !*plantModel && *plantOnly == "" {
+		if file := scenarios.FirstMismatch(t); file != "" && !*plantModel && *plantOnly == "" {
 			t.Logf("%-28s scenario %s", bug, file)
 			continue
 		}
@@ -50,7 +48,7 @@ func TestPlanted(t *testing.T) {
 				t.Logf("%-28s seed %3d  %.150s", bug, seed, text)
 			}
 		}
-		if file := tellsIn(t); !found && file != "" {
+		if file := scenarios.FirstMismatch(t); !found && file != "" {
 			t.Logf("%-28s scenario %s", bug, file)
 			found = true
 		}
@@ -58,22 +56,4 @@ func TestPlanted(t *testing.T) {
 			t.Errorf("%-28s not found in %d seeds", bug, *plantSeeds)
 		}
 	}
-}
-
-// tellsIn is the first scenario that shows something else with the bug planted.
-func tellsIn(t *testing.T) string {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scenarios: %v", err)
-	}
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if playStory(t, string(b)) != string(b) {
-			return filepath.Base(file)
-		}
-	}
-	return ""
 }

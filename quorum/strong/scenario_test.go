@@ -1,10 +1,7 @@
 package strong
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,71 +10,31 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/golden"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scenarios show into their files")
+var scenarios = golden.Scenarios{Glob: "testdata/*.txt", Min: 18, Start: startScenario}
 
-// The files under testdata are stories. A line that begins with # says what the story
-// shows, one that begins with > is an order (the orders map below), and what follows it
-// is what must be seen then. To accept a change:
-//
-//	go test ./quorum/strong -run Scenarios -rewrite
-//
-// and read the difference.
-func TestScenarios(t *testing.T) {
-	files, err := filepath.Glob("testdata/*.txt")
-	if err != nil || len(files) < 18 {
-		t.Fatalf("%d scenarios: %v", len(files), err)
-	}
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want := strings.ReplaceAll(string(b), "\r\n", "\n")
-			if !strings.HasPrefix(want, "# ") {
-				t.Error("it does not begin with a sentence on what it shows")
-			}
-			got := playStory(t, want)
-			if got == want {
-				return
-			}
-			if !*rewrite {
-				t.Fatalf("it shows\n%s", got)
-			}
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		})
-	}
-}
+// Package golden describes the file format, and the commands map lists the commands.
+func TestScenarios(t *testing.T) { scenarios.Run(t) }
 
-func playStory(t *testing.T, script string) string {
-	st := &stage{t: t, links: map[string]string{}, stamps: map[[16]byte]int64{}, now: time.Second, wall: 1_000_000,
+func startScenario(t *testing.T, out *strings.Builder) golden.Interpreter {
+	st := &stage{t: t, out: out, links: map[string]string{}, stamps: map[[16]byte]int64{}, now: time.Second, wall: 1_000_000,
 		opts: Options{Heartbeat: time.Second, CommitDelay: ms, LogEntries: 4, CutEntries: 2, SliceRows: 2, Window: 10 * time.Second}}
-	for _, line := range strings.SplitAfter(script, "\n") {
-		switch {
-		case strings.HasPrefix(line, "#"), line == "\n" && strings.HasSuffix(st.out.String(), "\n"):
-			st.out.WriteString(line)
-		case strings.HasPrefix(line, "> "):
-			st.out.WriteString(line)
-			words := strings.Fields(line[2:])
-			do, ok := orders[words[0]]
-			if !ok {
-				t.Fatalf("unknown order %q", line)
-			}
-			st.order(do, words[1:])
+	return func(name string, args []string) bool {
+		do, ok := commands[name]
+		if ok {
+			st.execute(do, args)
 		}
+		return ok
 	}
-	return st.out.String()
 }
 
 // stage is a handful of stores whose messages and syncs are at once, unless a story
 // says otherwise.
 type stage struct {
 	t      *testing.T
-	out    strings.Builder
+	out    *strings.Builder
 	opts   Options
 	now    time.Duration
 	wall   int64
@@ -118,9 +75,9 @@ type actor struct {
 	mail    []posted
 }
 
-func (st *stage) say(format string, args ...any) { fmt.Fprintf(&st.out, format+"\n", args...) }
+func (st *stage) say(format string, args ...any) { fmt.Fprintf(st.out, format+"\n", args...) }
 
-func (st *stage) order(do func(*stage, []string), words []string) {
+func (st *stage) execute(do func(*stage, []string), words []string) {
 	defer func() {
 		if x := recover(); x != nil {
 			v, ok := x.(assert.Violation)
@@ -134,10 +91,10 @@ func (st *stage) order(do func(*stage, []string), words []string) {
 	st.settle()
 }
 
-var orders map[string]func(st *stage, w []string)
+var commands map[string]func(st *stage, w []string)
 
 func init() {
-	orders = map[string]func(st *stage, w []string){
+	commands = map[string]func(st *stage, w []string){
 		"stores":    (*stage).stores,
 		"config":    (*stage).config, // epoch, primary, sets; who of: hears it
 		"activated": (*stage).activated,
