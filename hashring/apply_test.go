@@ -229,7 +229,7 @@ func TestBoundsAreReached(t *testing.T) {
 	}
 }
 
-// The largest state there can be fits the codec: without strong mode, and with it.
+// The largest valid state fits the codec, with and without strong mode.
 func TestTheLargestStateIsEncoded(t *testing.T) {
 	b, err := EncodeState(largest(MaxReplicas))
 	if err != nil {
@@ -336,7 +336,7 @@ func encoded(t rapid.TB, s *State) []byte {
 	return b
 }
 
-// drawCommand draws from few names and ids, so that commands meet.
+// drawCommand uses few names and ids, so that commands interact.
 func drawCommand(t *rapid.T) Command {
 	name := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f"})
 	small := rapid.IntRange(-1, 4)

@@ -102,7 +102,7 @@ func (h *history) step(t *rapid.T, version uint64) {
 	h.published[next] = b
 }
 
-// draw makes a command that has a chance, or repeats a late one.
+// draw generates a plausible command, or repeats a stale one.
 func (h *history) draw(t *rapid.T) Command {
 	s := h.s
 	store := rapid.SampledFrom(s.Stores).Draw(t, "store")
@@ -156,8 +156,7 @@ func (h *history) draw(t *rapid.T) Command {
 	}
 }
 
-// fullOf is the definition read aloud: listed, not building, and its store neither
-// suspect nor retired.
+// fullOf is the reference definition of full: listed, not building, and neither suspect nor retired.
 func fullOf(s *State, p, n int) (out []SID) {
 	part := s.Partitions[p]
 	for _, sid := range part.Replicas[:min(n, len(part.Replicas))] {
@@ -254,8 +253,7 @@ func (h *history) checkPurge(t *rapid.T, next *State, p int) {
 	}
 }
 
-// However a cluster begins, growing and filling by turns ends with lists that are as
-// long as they can be, everybody full.
+// From any initial cluster, alternately growing and filling ends with complete lists of full replicas.
 func TestGrowingEnds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
@@ -282,7 +280,7 @@ func TestGrowingEnds(t *testing.T) {
 	})
 }
 
-// The views of a ring against the definition, for any history.
+// A ring's lookups match the reference definitions after any history.
 func TestStandings(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
@@ -352,10 +350,9 @@ func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 	}
 }
 
-// A default read meets every write that a default write quorum has acked, whoever is
-// replaced, filled or made suspect in between, as long as fewer stores than its W
-// that held it were lost. The model takes the worst: a write is at its W stores only,
-// and a store that becomes full lacks all that was acked in its last session.
+// A default read overlaps every write acknowledged by a default quorum, despite replacements, fills and
+// suspect stores, as long as fewer than W of its copies were lost. The model assumes the worst case: a
+// write reaches only W stores, and a newly full store lacks all writes from its last session.
 func TestQuorumsMeet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := modernRingOf(t, rapid.IntRange(1, 7).Draw(t, "replicas"))

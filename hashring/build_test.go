@@ -161,8 +161,8 @@ func TestOneBuilderAtATime(t *testing.T) {
 	}
 }
 
-// The fourth owner is nothing to a bucket with n=2, whose own two are not full: it may
-// be replaced, because the third is full for the others.
+// The fourth owner is irrelevant to a bucket with n=2, so it may be replaced although neither of the first
+// two is full. The third is full for the other buckets.
 func TestAWideOwnerIsNotANarrowOne(t *testing.T) {
 	s := modernRing(t, 1, 4, 0, "a", "b", "c", "d")
 	s = must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
@@ -196,7 +196,7 @@ func TestAFullClockIsRefused(t *testing.T) {
 	}
 }
 
-// Apply of the old commands is what it was, below the level that changed them.
+// Old commands keep their meaning below the level that changed them.
 func TestOldCommandsMeanWhatTheyMeant(t *testing.T) {
 	s := ringOf(t, 4, 3, 0, []Store{storeOf("a", ""), storeOf("b", ""), storeOf("c", "")})
 	for _, state := range []StoreState{StoreSuspect, StoreUp, StoreRetired} {
@@ -244,7 +244,7 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 	}
 }
 
-// What the proposer says of the new store's state is not taken.
+// The state that the proposer gives the new store is ignored.
 func TestAReplacementIsUp(t *testing.T) {
 	s := must(t, modernRing(t, 1, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.State = StoreRetired }))
 	if i, ok := s.find(sidOf("b2")); !ok || s.Stores[i].State != StoreUp {
@@ -386,7 +386,7 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 	}
 }
 
-// The forms of the new commands and of a state with them, as they stand in logs.
+// Pins the encoding of these commands and of the resulting state.
 const (
 	goldenReplace = "\x01" + `{"kind":"replace_store","replace_store":{"old":"62000000000000000000000000000000","boot":1,"store":{` +
 		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402","boot":1,"state":"up","feature_max":3}}}`
@@ -422,7 +422,7 @@ func TestGoldenBuildForms(t *testing.T) {
 			t.Errorf("%s\nlacks\n%s", text, want)
 		}
 	}
-	// A state of a release before is read, and written, as it was.
+	// A state from an earlier release round-trips unchanged.
 	if old, err := DecodeState([]byte(goldenState)); err != nil || string(encoded(t, old)) != goldenState {
 		t.Errorf("the old form: %v", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whoever has followed a history up to some ring comes to the newest one by the changes
-// since then, and by those that begin earlier; never to anything else.
+// From any ring of a history, the later or overlapping changes lead to the newest ring and never to a
+// different one.
 func TestChangesLeadToTheSameState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistoryAt(t, rapid.SampledFrom([]uint16{FeatureBuilding, FeatureStrong}).Draw(t, "level"))
@@ -62,8 +62,8 @@ func followed(t *rapid.T, r *Ring, s *State) *Ring {
 	return next
 }
 
-// mustFollow tells that the change from s to next leads to next. A saved change that did not
-// would keep a node from starting, so each command that a test here carries out is tried.
+// mustFollow checks that the change from s to next produces next. A bad saved change would prevent a node
+// from starting, so the tests check every command they apply.
 func mustFollow(tb rapid.TB, s, next *State) {
 	tb.Helper()
 	if s == nil || s.Version == 0 || len(s.Stores)+len(next.Partitions) > 100 { // large ones take their time

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// dumbList is the placement rule read aloud: the virtual node's store, then clockwise
-// those of new zones, then any.
+// dumbList is the reference placement: the virtual node's store, then stores of new zones clockwise, then
+// any others.
 func dumbList(heads []SID, p, n int, zone map[SID]string, all []SID) (list []SID) {
 	around := append([]SID{}, heads[p:]...)
 	around = append(around, heads[:p]...)
@@ -76,8 +76,8 @@ func TestClaimDependsOnlyOnTheSetOfStores(t *testing.T) {
 	})
 }
 
-// Where zones allow, every store has the same number of places to within one, in
-// ordinary sizes; so has it among the first n of the lists.
+// Where zones allow, the stores' place counts differ by at most one in rings of ordinary size, also among
+// the first n places.
 func TestClaimIsEven(t *testing.T) {
 	for _, c := range []struct{ partitions, stores, zones, replicas int }{
 		{20, 5, 1, 3}, {20, 5, 1, 2}, {20, 5, 1, 5}, {64, 3, 1, 3}, {64, 5, 1, 3}, {64, 5, 1, 5}, {64, 6, 3, 3},
@@ -128,8 +128,7 @@ func TestClaimSpreadsSuccessors(t *testing.T) {
 	}
 }
 
-// Every arrangement of a small ring is tried: none is more even than what Claim
-// found in the load of whole lists by more than one place.
+// On a small ring, Claim's balance is within one place of the best possible.
 func TestClaimAgainstBruteForce(t *testing.T) {
 	worse, rings := 0, 0
 	for partitions := 2; partitions <= 8; partitions++ {

@@ -39,7 +39,7 @@ func TestStateRoundTrip(t *testing.T) {
 	}
 }
 
-// The forms stand in Raft logs and on disks: they change only with the format byte.
+// These encodings are stored in Raft logs and on disk. Changing one needs a new format byte.
 const (
 	goldenCommand = "\x01" + `{"kind":"register","register":{"store":{"sid":"61000000000000000000000000000000","node":"a",` +
 		`"api":"a:7400","gossip":"a:7401","peer":"a:7402","zone":"z1","boot":1,"state":"up","feature_max":1},"expects":0}}`

@@ -27,8 +27,8 @@ func forceCommand(s *State, names ...string) Command {
 	return Command{Kind: KindForce, Force: &Force{[]ForcePlace{pl}}}
 }
 
-// What is left becomes full, the loss is recorded, absence says nothing any more, and the
-// store that was given up may be replaced.
+// The remaining replicas become full, the loss is recorded, the purge clock is reset, and the store that
+// was given up can be replaced.
 func TestForce(t *testing.T) {
 	s := lossyRing(t)
 	if err := s.LastFull(sidOf("a")); !errors.Is(err, ErrLastFull) {

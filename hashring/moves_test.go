@@ -105,7 +105,7 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// Whatever takes one of the two out of service ends the move, and the ring stays sound.
+// A move is cancelled if either store goes out of service, and the state stays valid.
 func TestMoveEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		do   Command
@@ -136,8 +136,8 @@ func TestMoveEnds(t *testing.T) {
 	}
 }
 
-// Who was getting the place of the only full owner keeps what it has until it has handed it
-// over: there may be no other copy.
+// A store that was receiving the only full owner's place keeps its data until it has handed it over,
+// because it may have the only copy.
 func TestMoveEndsWithTheOnlyOwner(t *testing.T) {
 	for replicas, absent := range map[int]bool{1: true, 2: false} {
 		s := must(t, step(t, movingRing(t, replicas), PlaceCopy, "a", "d"), stateCommand("a", StoreSuspect))
@@ -225,7 +225,7 @@ func TestAbsent(t *testing.T) {
 	}
 }
 
-// What buckets with n=1 had when a silent store lost the first place may be there alone.
+// A silent store that lost the first place may have the only copy of keys in buckets with n=1.
 func TestOnlyCopiesAreMissing(t *testing.T) {
 	idle := movingRing(t, 3)
 	idle = must(t, idle, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "one", N: 1}})
@@ -259,8 +259,7 @@ func full(tb rapid.TB, s *State) *State {
 	return must(tb, s, filledCommand(Place{0, part.PlanEpoch(), part.Building[0], part.Session}))
 }
 
-// Whatever steps come in whatever order, the state stays sound, and those of one place are
-// taken in their order only.
+// Any sequence of steps leaves a valid state, and a place accepts its steps only in order.
 func TestMovesAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := movingRing(t, rapid.IntRange(1, 5).Draw(t, "replicas"))
@@ -370,8 +369,8 @@ func TestFewerReplicasWithoutABuildingStore(t *testing.T) {
 	}
 }
 
-// While lists get shorter no bucket comes to ask for more than they will have: the state at
-// the end would be refused by whoever reads it. And a new aim holds for lists on their way.
+// While lists shrink, no bucket may require more replicas than the target, or the final state would be
+// invalid. A new target also applies to lists that are already shrinking.
 func TestFewerReplicasAndBuckets(t *testing.T) {
 	s := must(t, movingRing(t, 4), replicasCommand(2))
 	three := 3
@@ -392,8 +391,7 @@ func TestFewerReplicasAndBuckets(t *testing.T) {
 	}
 }
 
-// More replicas: a bucket that has all goes on having all, one of which the lists only get
-// as they grow.
+// After an increase, a bucket that used all replicas still does, and gains each as the lists grow.
 func TestMoreReplicas(t *testing.T) {
 	s := must(t, movingRing(t, 3), Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
 	s = must(t, must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "strong", Mode: Strong}}), replicasCommand(5))
@@ -408,8 +406,8 @@ func TestMoreReplicas(t *testing.T) {
 	}
 }
 
-// A store that was set back to a backup may hold again what it had dropped, and what was
-// purged since with it: it gets no place before it has dropped it once more (V9).
+// A store restored from a backup may again hold dropped data, including data purged since. It gets no
+// place until it has dropped that again (V9).
 func TestRefoundCopiesDropWhatTheyHadLeft(t *testing.T) {
 	idle := movingRing(t, 3)
 	for name, s := range map[string]*State{"idle": idle, "moving to it": step(t, idle, PlaceCopy, "b", "d")} {

@@ -13,7 +13,7 @@ func started(boot, nonce, expects, expectsNonce uint64) Command {
 	return Command{Kind: KindRegister, Register: &Register{Store: st, Expects: expects, ExpectsNonce: expectsNonce}}
 }
 
-// A start is let in only if its store knows the nonce that is registered (D6).
+// A restart is accepted only if the store knows the registered nonce (D6).
 func TestRegisterComparesNonces(t *testing.T) {
 	plain := modernRing(t, 4, 3, 0, "a", "b", "c") // a: boot 1, no nonce
 	marked := must(t, plain, started(2, 22, 1, 0))
@@ -57,7 +57,7 @@ func TestRegisterComparesNonces(t *testing.T) {
 	}
 }
 
-// What carries no nonce is encoded as it was before there were any.
+// Without a nonce, the encoding is the same as before nonces existed.
 func TestNoncesAreLeftOutWhileThereAreNone(t *testing.T) {
 	s := modernRing(t, 4, 3, 0, "a")
 	b := append(encoded(t, s), commandBytes(t, started(2, 0, 1, 0))...)

@@ -16,8 +16,7 @@ func drawCapacities(t *rapid.T, stores []Store) {
 	}
 }
 
-// Small rings of any past: the plans end with the loads as even as they can be at all, and
-// move no places that this does not take.
+// On small rings with any history, plans reach the optimal balance with the fewest moves.
 func TestPlanIsTheBestThereIs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := drawStores(t, 2, 6)
@@ -39,7 +38,7 @@ func TestPlanIsTheBestThereIs(t *testing.T) {
 	})
 }
 
-// checkForecast: on paper it takes no more moves either, and the stores' parts add up.
+// checkForecast checks that the forecast has no extra moves and that the per-store figures add up.
 func checkForecast(t *rapid.T, s *State, least int) {
 	f := ForecastBalance(s, Aims{}, Disks{
 		Bytes: func(p uint32) int64 { return int64(p) + 1 },
@@ -62,7 +61,7 @@ func checkForecast(t *rapid.T, s *State, least int) {
 	}
 }
 
-// life is a ring to which things happen while plans are carried out.
+// life is a ring that receives random events while plans are executed.
 type life struct {
 	s     *State
 	names int
@@ -219,8 +218,8 @@ func (l *life) leaving() *State {
 	return &s
 }
 
-// Whatever happens, and whenever: plans end, each asks for what is left of the one before,
-// and a ring that is left in peace after an event moves no more than it must.
+// Under any events, plans converge, each plan is the remainder of the previous one, and a single event
+// causes only the necessary moves.
 func TestPlansEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := drawStores(t, 1, 5)
@@ -277,7 +276,7 @@ func mixedStores(n, zones int, mixed bool) []Store {
 	return stores
 }
 
-// settledRing carries plans out on paper: large rings take long otherwise.
+// settledRing skips the intermediate stages, which are slow on large rings.
 func settledRing(tb testing.TB, s *State) (after *State, moves int) {
 	for plan := PlanBalance(s, Aims{}); !plan.Empty(); plan = PlanBalance(s, Aims{}) {
 		s = s.after(&plan, func(uint32, SID, SID) { moves++ })
@@ -288,9 +287,8 @@ func settledRing(tb testing.TB, s *State) (after *State, moves int) {
 	return s, moves
 }
 
-// Large rings of any size, with zones and capacities: stores that are alike end with the
-// same number of places, but for one, and those of double capacity with twice as many, where
-// zones leave the choice. Three stores join together and move what they get.
+// On large rings, equal stores end within one place of each other and stores of double capacity get twice
+// as many, where zones allow. When three stores join, only the places that they receive move.
 func TestPlanOfLargeRings(t *testing.T) {
 	for _, partitions := range []int{64, 1024} {
 		for _, n := range []int{4, 7, 12, 40} {

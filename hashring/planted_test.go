@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// The word of a closed session makes no store full (E7).
+// A report from a closed session makes no store full (E7).
 func TestPlantedOldSession(t *testing.T) {
 	defer plant.Set(plant.None)
 	built := must(t, modernRing(t, 4, 3, 1, "a", "b", "c", "d"), replaceCommand("b", "b2", nil))
@@ -23,8 +23,7 @@ func TestPlantedOldSession(t *testing.T) {
 	}
 }
 
-// Giving up the last full owner is refused while there is another, recorded, and voids
-// what absence would say.
+// Force is refused while a full owner remains, records the loss, and resets the purge clock.
 func TestPlantedForce(t *testing.T) {
 	defer plant.Set(plant.None)
 	s := lossyRing(t)
@@ -58,7 +57,7 @@ func TestPlantedPlans(t *testing.T) {
 	}
 }
 
-// What the ring state refuses of moves, and what it begins with a stage.
+// Bugs in the preconditions and stages of moves.
 func TestPlantedMoves(t *testing.T) {
 	defer plant.Set(plant.None)
 	idle := movingRing(t, 3)

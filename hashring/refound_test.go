@@ -31,8 +31,8 @@ func refoundable(t *testing.T) *State {
 	return s
 }
 
-// refound takes back some stores, the newest first, and does without others. Logs of all
-// but those are there, that of the last store is the furthest.
+// refound restores some stores, newest first, and marks others as away. All but the latter have logs, and
+// the last store's is the most up-to-date.
 func refound(t *testing.T, s *State, taken, away []SID) *State {
 	t.Helper()
 	r := &Refound{Away: away, Logs: func(p int) (out []SID) {
@@ -80,7 +80,7 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 	if st.Boot != 8 || st.Nonce != TakenBack(77) || st.State != StoreUp {
 		t.Errorf("%+v", st)
 	}
-	// What was decided about a store before it was taken back does not reach it.
+	// Commands proposed before a store was restored do not apply to it.
 	suspect := Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: StoreSuspect, Boot: 5}}
 	if _, err := next.Apply(1001, suspect); !errors.Is(err, ErrStaleEpoch) {
 		t.Errorf("%v", err)

@@ -11,7 +11,7 @@ import (
 
 var neverFallbacks = []StoreState{StoreDraining, StoreSuspect, StoreRetired}
 
-// dumbFallbacks is the rule of Ring.Fallbacks read aloud, on names and maps.
+// dumbFallbacks is the reference implementation of Ring.Fallbacks.
 func dumbFallbacks(s *State, p, n int) (out []SID) {
 	zone := zonesOf(s)
 	list := s.Partitions[p].Replicas

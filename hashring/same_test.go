@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A ring that follows a history, now and then several changes at once, is the one that is
-// computed of the newest state alone, and says of each partition whether it is as before.
+// An incrementally built ring equals one built from scratch, even if it skips states, and reports
+// unchanged partitions correctly.
 func TestNextRing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistoryAt(t, rapid.SampledFrom([]uint16{FeatureBuilding, FeatureStrong}).Draw(t, "level"))
@@ -62,8 +62,7 @@ func compareKept(t *rapid.T, old, now *Ring) {
 	}
 }
 
-// Whatever member of a partition changes, same must see it: who follows the ring looks at
-// no partition that is the same.
+// same must detect a change in any field, because nodes skip partitions that compare equal.
 func TestSameSeesEveryMember(t *testing.T) {
 	whole := func() *Partition {
 		p := &Partition{}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// That a store is silent stands in the ring until it is heard again or starts anew.
+// The ring records a store as silent until it responds or restarts.
 func TestSilence(t *testing.T) {
 	idle := movingRing(t, 3)
 	say := func(name string, boot uint64, since int64) Command {

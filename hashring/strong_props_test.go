@@ -123,7 +123,7 @@ func (h *history) checkStrong(t *rapid.T, c Command, next *State, p int) {
 	h.checkMajorities(t, c, was, p, next)
 }
 
-// checkTransition reads 3.1 aloud.
+// checkTransition is the reference implementation of PROTOCOLS.md, 3.1.
 func (h *history) checkTransition(t *rapid.T, c *StrongChange, was, is *Partition, next *State) {
 	if c == nil || c.Epoch != was.Strong.Epoch {
 		t.Fatalf("strong epoch %d came without being asked for, or late: %+v", is.Strong.Epoch, c)

@@ -258,7 +258,7 @@ func spoilBucket(s *State, change func(*Bucket)) {
 	s.Buckets["locks"] = b
 }
 
-// The forms stand in Raft logs and on disks.
+// These encodings are stored in Raft logs and on disk.
 func TestGoldenStrongForms(t *testing.T) {
 	hex := func(name string) string { return `"` + sidOf(name).String() + `"` }
 	for want, c := range map[string]StrongChange{

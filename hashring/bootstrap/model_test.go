@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// model is one start of a cluster: nodes that run the decisions of this package, and a
-// network and a clock that do as they like. Everything follows from the seed.
+// model simulates the first start of a cluster with an adversarial network and clock. The seed determines
+// the run.
 type model struct {
 	r     *rand.Rand
 	k     int
@@ -23,7 +23,7 @@ type model struct {
 	trace []string
 }
 
-// modelNode is one node. What a kill takes away is in life.
+// modelNode is one node. Its volatile state is in life.
 type modelNode struct {
 	store Store
 	list  []int // places of its --join addresses, itself included
@@ -151,7 +151,7 @@ func (m *model) gossip(i, j int) {
 	}
 }
 
-// look is one try of a node without a cluster.
+// look makes one attempt to join or found a cluster.
 func (m *model) look(i int) {
 	n := m.nodes[i]
 	if !n.store.Cluster.IsZero() {
@@ -209,8 +209,8 @@ func (m *model) initiate(i int, p, released Promise) {
 	m.count(i)
 }
 
-// count looks whether the promises are enough. Founding is a step of its own: anything
-// may come between.
+// count checks whether there are enough promises. Founding is a separate step, so other events may
+// intervene.
 func (m *model) count(i int) {
 	n := m.nodes[i]
 	if n.old {
@@ -295,8 +295,8 @@ func (m *model) run(steps int) int {
 	return len(m.begun)
 }
 
-// drawShape draws a start to which the rules promise one cluster: one list for all and
-// any K, or any lists and K above half.
+// drawShape generates a start for which the rules guarantee one cluster: a common list with any K, or any
+// lists with K above half.
 func drawShape(r *rand.Rand) shape {
 	s := shape{nodes: 1 + r.IntN(12)}
 	if s.free = r.IntN(4) == 0; s.free {

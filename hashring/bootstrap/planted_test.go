@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Without any one of the rules' lines some start makes two clusters.
+// Each bootstrap bug makes some start produce two clusters.
 func TestPlantedBootstrap(t *testing.T) {
 	defer plant.Set(plant.None)
 	for _, bug := range plant.Bootstrap() {

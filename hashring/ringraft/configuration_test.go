@@ -10,8 +10,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A step is a comparison with the configuration that was read. Between the two another
-// leader, or this one, may have changed it: then the step is void.
+// A step is a compare-and-swap: it fails if the configuration changed after it was read.
 func TestAStepPlannedOnAnOldConfigurationIsRefused(t *testing.T) {
 	g := newGroup(t, 4, nil)
 	g.bootstrap()
@@ -37,8 +36,8 @@ func TestAStepPlannedOnAnOldConfigurationIsRefused(t *testing.T) {
 	}
 }
 
-// The index has to be found again wherever the configuration comes from, or no voter can
-// be changed any more: from the log, from a snapshot of one's own, from another's.
+// Changing voters needs the configuration's index, whether it comes from the log, a local snapshot or an
+// installed one.
 func TestConfigurationIsFoundInLogAndSnapshots(t *testing.T) {
 	g := newGroup(t, 5, func(c *Config) { c.SnapshotEvery = 8 })
 	g.bootstrap()

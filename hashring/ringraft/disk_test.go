@@ -113,8 +113,8 @@ func TestStableStore(t *testing.T) {
 	}
 }
 
-// A heartbeat that is still in hand when all is closed neither fails nor is fatal; a
-// store that is closed too early is.
+// A write by a heartbeat still in progress after shutdown is ignored. A write to a store that was closed
+// too early is fatal.
 func TestWriteAfterTheEnd(t *testing.T) {
 	for _, over := range []bool{false, true} {
 		db, st, err := leveldisk.Open(filepath.Join(t.TempDir(), "db"), leveldisk.Options{Format: true})
@@ -195,7 +195,7 @@ func TestSnapshotStore(t *testing.T) {
 	if b, err := io.ReadAll(r); err != nil || !bytes.Equal(b, []byte{4}) || meta.Size != 1 || meta.Term != 4 {
 		t.Fatal(b, err)
 	}
-	// A damaged newest one gives way to the one before.
+	// If the newest snapshot is damaged, the previous one is used.
 	if err := d.db.Put(snapshotKey(40, 4), []byte("garbage garbage"), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func FuzzDecodeSnapshot(f *testing.F) {
 	})
 }
 
-// A write hangs once all its ticks have come. A pause of the process, however long, is one.
+// A write counts as hung after all its ticks. A process pause of any length is one tick.
 func TestHangs(t *testing.T) {
 	for _, c := range []struct {
 		ticks int

@@ -8,8 +8,8 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// A follower that was away takes a snapshot in place of what it missed. Its log then goes
-// on far behind where it had ended, and it must be able to start again with that.
+// After a follower installs a snapshot, its log continues at a much higher index. It must be able to
+// restart with that log.
 func TestAFollowerRestartsAfterASnapshotFilledAGap(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { c.SnapshotEvery = 64 })
 	g.bootstrap()

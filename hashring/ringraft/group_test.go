@@ -25,8 +25,8 @@ func (n *node) inGroup(group uint64) {
 	n.open()
 }
 
-// One of three voters is left. It founds the group anew; the other two come back with their
-// old votes, are a majority of the former group, and must not reach into the new one.
+// The last of three voters founds a new group. The other two return as a majority of the former group, and
+// must not affect the new one.
 func TestAGroupFoundedAnewIsDeafToTheFormerOne(t *testing.T) {
 	g := newGroup(t, 4, nil)
 	g.bootstrap()

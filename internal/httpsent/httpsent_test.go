@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// vanishing answers one request, and ends with the next one, whose connection is a kept
-// one then.
+// vanishing answers one request, and shuts down when the next arrives on the same connection.
 func vanishing(t *testing.T) (base string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -42,8 +41,8 @@ func vanishing(t *testing.T) (base string) {
 	return "http://" + l.Addr().String()
 }
 
-// What arrived is not called unsent because the transport tried it once more at a server
-// that is gone by then.
+// A request that arrived must not be reported as unsent just because the transport's retry failed to
+// connect.
 func TestASecondTryHidesNothing(t *testing.T) {
 	for _, body := range []string{"", "x"} {
 		base := vanishing(t)

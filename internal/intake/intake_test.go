@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// clock is a time that tests move.
+// clock is a fake clock.
 type clock struct{ t time.Time }
 
 func (c *clock) now() time.Time          { return c.t }
 func (c *clock) forward(d time.Duration) { c.t = c.t.Add(d) }
 
-// client is an account and whether it had to give way.
+// client is an account and whether it was evicted.
 type client struct {
 	*Account
 	gone bool
@@ -35,8 +35,7 @@ func (c *client) grow(t *testing.T, n int) {
 	c.Moved(n)
 }
 
-// A budget full of half-received bodies: the one that stands still gives way, and the
-// others can finish.
+// When half-received bodies fill the budget, the stalled one is evicted and the others finish.
 func TestSlowestGivesWay(t *testing.T) {
 	now := &clock{time.Unix(1000, 0)}
 	b := New(1000<<10, now.now)
@@ -70,8 +69,7 @@ func TestSlowestGivesWay(t *testing.T) {
 	}
 }
 
-// A newcomer displaces nobody who moves well, nobody whose request is complete, and
-// nobody at all when that would not make room enough.
+// A new account evicts neither fast nor complete accounts, and none if that would not free enough.
 func TestNobodyGivesWayInVain(t *testing.T) {
 	now := &clock{time.Unix(1000, 0)}
 	b := New(100<<10, now.now)
@@ -102,8 +100,7 @@ func TestNobodyGivesWayInVain(t *testing.T) {
 	}
 }
 
-// The node works on an answer before its client takes it: until then it does not give way,
-// and however long the work takes, the client is not slow.
+// While the node works on a response, its account cannot be evicted and its speed does not decay.
 func TestAnswersGiveWayWhileTheyAreTaken(t *testing.T) {
 	now := &clock{time.Unix(1000, 0)}
 	b := New(100<<10, now.now)
@@ -129,7 +126,7 @@ func TestAnswersGiveWayWhileTheyAreTaken(t *testing.T) {
 	}
 }
 
-// What is announced costs nothing before it comes, and room is charged with each step.
+// Memory is charged as data arrives, not when it is announced.
 func TestExtendFollowsWhatCame(t *testing.T) {
 	b := New(1<<20, nil)
 	a := b.Open(func() {})
@@ -158,8 +155,7 @@ func TestExtendFollowsWhatCame(t *testing.T) {
 	}
 }
 
-// Many at a time: never above the limit, nobody is told to give way after its end, some
-// finish, and nothing is left in the end.
+// Under concurrency the limit holds, no closed account is evicted, some finish, and nothing leaks.
 func TestManyAtATime(t *testing.T) {
 	const limit, message = 64 << 10, 16 << 10
 	b := New(limit, nil)

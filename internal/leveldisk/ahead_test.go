@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 )
 
-// TestAheadOnDisk: real journals are filled ahead while they are written, cut to
-// their records when they end, and a copy taken in between opens whole.
+// Real journals are preallocated while open and trimmed when closed. A copy taken in between opens with
+// all records.
 func TestAheadOnDisk(t *testing.T) {
 	dir, copied := t.TempDir(), t.TempDir()
 	db, st, err := Open(dir, Options{Format: true, DB: small()})
@@ -65,7 +65,7 @@ func length(t *testing.T, path string) int64 {
 	return info.Size()
 }
 
-// TestAheadGrowsSeldom: most syncs find the journal's length as it was.
+// Most syncs do not change the journal's length.
 func TestAheadGrowsSeldom(t *testing.T) {
 	d := crashfs.New(1).Dir("db")
 	db, st, err := OpenOn(d, Options{Format: true, DB: Defaults()})
@@ -97,7 +97,7 @@ type noZeros struct {
 
 func (f noZeros) WriteAt([]byte, int64) (int, error) { return 0, f.err }
 
-// A lack of space, a used-up quota included, does not keep records out.
+// A full disk or quota during preallocation does not fail the write.
 func TestAheadWithoutSpace(t *testing.T) {
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		a := ahead{file: noZeros{err: err}}

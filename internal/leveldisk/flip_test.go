@@ -13,10 +13,9 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
 )
 
-// TestEveryBitOfAJournal flips each bit of a small journal that was filled ahead, as a
-// node leaves it that is killed. In a record with a successor it is damage. In the last
-// record it passes for the torn write of a crash: nothing tells them apart, and nothing
-// but that record goes. In the zeros behind it nothing was ever written, and nothing goes.
+// TestEveryBitOfAJournal flips each bit of a small preallocated journal, as a killed node leaves it. A
+// flip before the last record is reported as damage. One in the last record looks like a torn write and
+// loses only that record. One in the trailing zeros loses nothing.
 func TestEveryBitOfAJournal(t *testing.T) {
 	const n, size = 24, 40
 	fs := machine(t, n, size, 64<<10)
@@ -50,9 +49,8 @@ func TestEveryBitOfAJournal(t *testing.T) {
 	}
 }
 
-// TestEveryByteOfATable flips a bit in each byte of a small table, its index, its filter
-// and its footer with it: whoever reads is told of damage or gets what was written,
-// whether he asks for a key or walks over all of them.
+// TestEveryByteOfATable flips a bit in each byte of a small table, including its index, filter and footer.
+// Lookups and scans must report damage or return the right data.
 func TestEveryByteOfATable(t *testing.T) {
 	const n, size = 160, 40 // more than one block
 	fs := crashfs.New(1)

@@ -35,9 +35,8 @@ func journalOf(t testing.TB, first uint64, sizes ...int) []byte {
 	return out.Bytes()
 }
 
-// FuzzJournal holds the scan against goleveldb's own reader: up to the place where
-// the scan stops both see the same records, and a reader that sees more behind that
-// place means damage, not a torn tail.
+// FuzzJournal compares the scan with goleveldb's reader. Both must see the same records until the scan
+// stops. If the reader sees more, the scan must report damage, not a torn tail.
 func FuzzJournal(f *testing.F) {
 	f.Add(journalOf(f, 1, 10, 20, 30))
 	f.Add(journalOf(f, 1, blockSize-30, 50, 3*blockSize, 1))
@@ -88,8 +87,8 @@ func FuzzJournal(f *testing.F) {
 	})
 }
 
-// FuzzTorn tears a sound journal at any place and puts anything behind: never
-// damage, unless what is behind is a later record.
+// FuzzTorn truncates an intact journal and appends arbitrary bytes. That is damage only if they hold a
+// later record.
 func FuzzTorn(f *testing.F) {
 	f.Add(uint16(10), uint16(2000), uint32(1500), []byte{})
 	f.Add(uint16(40000), uint16(7), uint32(40010), make([]byte, 100))

@@ -10,7 +10,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 )
 
-// A copy with holes, as cp makes them, holds nothing and is made again.
+// A sparse copy, as cp makes, counts as empty and is reallocated.
 func TestSpareWithHoles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "spare")
 	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 2*sparePiece)); err != nil {
@@ -39,8 +39,7 @@ func (f *fullOnce) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// What a write frees is the file's before others can take it, and what the file has not used
-// of it is free again once it is closed.
+// A file claims the freed piece before other programs can, and releases the unused part on Close.
 func TestSpareIsClaimed(t *testing.T) {
 	dir := t.TempDir()
 	s := OpenSpare(filepath.Join(dir, "spare"))

@@ -24,8 +24,8 @@ func spareFor(t *testing.T, fs *crashfs.FS, size int64) *Spare {
 	return s
 }
 
-// On a full disk a database goes on, is opened again after a crash and after a stop, and
-// loses nothing; when the spare is used up it stops as ever.
+// On a full disk a database keeps working and reopens without loss after a crash or a clean stop. It stops
+// when the spare is used up.
 func TestSpareOnAFullDisk(t *testing.T) {
 	fs := crashfs.New(3)
 	spare := spareFor(t, fs, 40*sparePiece)

@@ -30,7 +30,7 @@ func TestOneLineForEachTopic(t *testing.T) {
 	})
 }
 
-// TestInventedTopics: who makes up a new name for each line still gets a bounded number.
+// The rate is limited even if every line has a new topic.
 func TestInventedTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Every bug there is stands in just one list, so that some test must find it.
+// Every bug is in exactly one list, so that some test must find it.
 func TestListed(t *testing.T) {
 	listed := slices.Concat(All(), Core(), Strong(), Judge(), Bootstrap(), Moves(), Plans())
 	for i, b := range listed {

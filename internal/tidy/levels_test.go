@@ -22,13 +22,13 @@ type class int
 
 const (
 	pure    class = iota // no clock, disk, network, goroutine, lock or global random source
-	adapter              // touches the world, thinly
-	plain                // neither decides nor touches anything
+	adapter              // a thin layer that does I/O
+	plain                // neither protocol logic nor I/O
 	forTest              // only tests may import it
 )
 
-// table is the import order of the house: a package imports only from lower levels.
-// A new package gets its row here, and in the architecture's table, first.
+// table defines the import order: a package imports only from lower levels. Add a new package here and to
+// docs/ARCHITECTURE.md.
 var table = []unit{
 	{dir: "internal/assert", level: 0, class: pure},
 	{dir: "internal/plant", level: 0, class: pure},
@@ -72,8 +72,8 @@ var table = []unit{
 	{dir: "cmd/quorate", level: 9, class: adapter, tree: true},
 }
 
-// documented is the highest level whose exported names all need a sentence, and
-// calm the highest that must not panic outside internal/assert.
+// Up to level documented, exported names need a doc comment. Up to level calm, only internal/assert may
+// panic.
 const (
 	documented = 3
 	calm       = 6
@@ -89,8 +89,8 @@ func unitOf(dir string) (unit, bool) {
 	return unit{}, false
 }
 
-// checkImports holds production code to the table. Tests may import what they need:
-// the core's tests send every message through the real codec, for one.
+// checkImports checks production code against the table. Tests may import anything; for example, the
+// core's tests use the real codec.
 func checkImports(f *source) (out []finding) {
 	if f.isTest {
 		return nil
@@ -126,9 +126,9 @@ func wrongImport(from unit, dir string) string {
 	case to.only != nil && !slices.Contains(to.only, from.dir):
 		return fmt.Sprintf("imports %s, which belongs to %s alone: ask one of them for what you need", dir, strings.Join(to.only, " and "))
 	case to.level > from.level:
-		return fmt.Sprintf("level %d imports %s of level %d: declare an interface here and let the higher level fill it", from.level, dir, to.level)
+		return fmt.Sprintf("level %d imports %s of level %d: declare an interface here and let the higher level implement it", from.level, dir, to.level)
 	case to.level == from.level:
-		return fmt.Sprintf("imports %s of its own level %d: packages of one level do not see each other, a higher one joins them", dir, to.level)
+		return fmt.Sprintf("imports %s of its own level %d: packages of one level must be independent; connect them in a higher level", dir, to.level)
 	}
 	return ""
 }

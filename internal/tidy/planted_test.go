@@ -87,19 +87,19 @@ var plants = []planted{
 	{"a skipped test at once", "node/x_test.go", "import \"testing\"\nfunc TestX(t *testing.T) {\n\tt.Sk" + "ipNow() // !\n}", "a skipped test"},
 	{"a sleeping test", "node/store/x_test.go", "import \"time\"\nfunc f() {\n\ttime.Sleep(5) // !\n}", "time.Sleep in a test"},
 	{"a sleeping test in a bubble", "node/x_test.go", "import \"time\"\nimport _ \"testing/synctest\"\nfunc f() { time.Sleep(5) }", ""},
-	{"a long file", "cmd/quorate/x.go", strings.Repeat("\n", linesMax), "602 lines, 600 is the most"},
+	{"a long file", "cmd/quorate/x.go", strings.Repeat("\n", linesMax), "602 lines, the limit is 600"},
 	{"a long test", "cmd/quorate/x_test.go", strings.Repeat("\n", linesMax), ""},
 	{"a panic", "node/peer/x.go", "func f() {\n\tpanic(1) // !\n}", "a panic"},
 	{"an excused panic", "node/peer/x.go", "func f() {\n\tpanic(1) // unreachable: f is never called\n}", ""},
 	{"a panic of the assertions", "internal/assert/x.go", "func f() { panic(1) }", ""},
 	{"a panic above", "node/x.go", "func f() { panic(1) }", ""},
 	{"a panic in a test", "node/peer/x_test.go", "func f() { panic(1) }", ""},
-	{"a bare function", "hashring/x.go", "func F() {} // !", "F is exported without a sentence"},
-	{"a bare method", "quorum/x.go", "// T is.\ntype T struct{}\n\nfunc (t *T) Do() {} // !", "Do is exported without a sentence"},
-	{"a bare type", "node/core/x.go", "type T struct{} // !", "T is exported without a sentence"},
-	{"a bare type in a group", "node/core/x.go", "// Types.\ntype (\n\tT struct{} // !\n\n\t// U is.\n\tU int\n)", "T is exported without a sentence"},
-	{"a bare variable", "internal/assert/x.go", "var X int\n\nvar y int", "X is exported without a sentence"},
-	{"a bare constant among others", "quorum/x.go", "const (\n\ta = 1\n\n\tB = 2\n)", "B is exported without a sentence"},
+	{"a bare function", "hashring/x.go", "func F() {} // !", "F is exported without a doc comment"},
+	{"a bare method", "quorum/x.go", "// T is.\ntype T struct{}\n\nfunc (t *T) Do() {} // !", "Do is exported without a doc comment"},
+	{"a bare type", "node/core/x.go", "type T struct{} // !", "T is exported without a doc comment"},
+	{"a bare type in a group", "node/core/x.go", "// Types.\ntype (\n\tT struct{} // !\n\n\t// U is.\n\tU int\n)", "T is exported without a doc comment"},
+	{"a bare variable", "internal/assert/x.go", "var X int\n\nvar y int", "X is exported without a doc comment"},
+	{"a bare constant among others", "quorum/x.go", "const (\n\ta = 1\n\n\tB = 2\n)", "B is exported without a doc comment"},
 	{"values of a type", "quorum/x.go", "// K is.\ntype K int\n\nconst (\n\tA K = iota\n\tB\n)", ""},
 	{"a sentence for the group", "quorum/x.go", "// Bounds.\nconst (\n\tA = 1\n\tB = 2\n)", ""},
 	{"a sentence beside the name", "quorum/x.go", "const (\n\tA = 1 // is one\n)", ""},
@@ -108,8 +108,7 @@ var plants = []planted{
 	{"a bare function above", "node/store/x.go", "func F() {}", ""},
 }
 
-// Every rule is seen to fail on a source that breaks it, at the line that does, and
-// to be quiet on one that comes close.
+// Every rule must report a violation at the right line, and accept a near miss.
 func TestEachRuleFindsItsPlant(t *testing.T) {
 	for _, p := range plants {
 		t.Run(p.name, func(t *testing.T) {
@@ -137,7 +136,7 @@ func TestEachRuleFindsItsPlant(t *testing.T) {
 	}
 }
 
-// Every rule has a plant: a rule that is switched off leaves one of them unfound.
+// Every rule has a planted violation, so disabling a rule fails a test.
 func TestNoRuleGoesWithoutAPlant(t *testing.T) {
 	for off := range perFile {
 		rest := append(perFile[:off:off], perFile[off+1:]...)

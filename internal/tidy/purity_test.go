@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// worldly are the imports a pure package must not have, with what to do instead;
-// a trailing slash stands for everything below.
+// worldly lists the imports forbidden in pure packages, with an alternative for each. A trailing slash
+// matches all subpackages.
 var worldly = []struct{ path, instead string }{
 	{"os", "take bytes or an interface as an argument"},
 	{"os/", "take bytes or an interface as an argument"},
@@ -31,8 +31,8 @@ var durations = []string{"Duration", "Nanosecond", "Microsecond", "Millisecond",
 // seeded is all of math/rand/v2 that does not use the global source.
 var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "Rand", "PCG", "ChaCha8", "Source", "Zipf"}
 
-// checkPurity holds the pure levels to no clock, disk, network, lock, goroutine,
-// channel or chance of their own.
+// checkPurity checks that pure packages use no clock, disk, network, lock, goroutine, channel or global
+// random source.
 func checkPurity(f *source) []finding {
 	if u, known := unitOf(f.dir); f.isTest || !known || u.class != pure {
 		return nil

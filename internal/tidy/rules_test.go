@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// defining are the documents that say what a rule or scenario is, in lines that
-// begin as ruleLine does.
+// defining lists the documents that define rules and scenarios, in lines that match ruleLine.
 var defining = []string{"docs/PROTOCOLS.md", "docs/SCENARIOS.md"}
 
 var (
@@ -35,7 +34,7 @@ func (r rules) define(text string) (twice []string) {
 	return twice
 }
 
-// unknown are the names in text that look like rules of a known family and are not.
+// unknown returns the undefined names in text that belong to a known family.
 func (r rules) unknown(text string) (out []string) {
 	for _, name := range ruleName.FindAllString(text, -1) {
 		if r[name[:1]] && !r[name] {
@@ -45,8 +44,8 @@ func (r rules) unknown(text string) (out []string) {
 	return out
 }
 
-// checkCitations finds comments, and strings that are nothing but a name as assertions
-// take them, that cite a rule which no document explains.
+// checkCitations finds undefined rules cited in comments, or in strings that hold only a rule name, as in
+// assertions.
 func checkCitations(f *source, known rules) (out []finding) {
 	cite := func(pos token.Pos, text string) {
 		for _, name := range known.unknown(text) {
@@ -70,8 +69,7 @@ func checkCitations(f *source, known rules) (out []finding) {
 	return out
 }
 
-// TestRulesAreExplained: whoever meets the name of a rule, in the code or in a
-// document, finds it in one of two places.
+// Every rule that code or documents cite must be defined.
 func TestRulesAreExplained(t *testing.T) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -112,7 +110,7 @@ func TestRulesAreExplained(t *testing.T) {
 	}
 }
 
-// Citations of what is not there are found, and nothing else is taken for one.
+// Undefined citations are found, without false positives.
 func TestCheckCitations(t *testing.T) {
 	known := rules{}
 	if twice := known.define("- **E1** one\n- **E6b** two\ntext **E3** in a line\n- **E1** again\n"); len(twice) != 1 || twice[0] != "E1" {

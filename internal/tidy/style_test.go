@@ -7,10 +7,10 @@ import (
 	"slices"
 )
 
-// linesMax is the longest a production file may be: beyond it nobody reads it whole.
+// linesMax is the maximum length of a production file.
 const linesMax = 600
 
-// loose are the marks of unfinished work, spelled apart so as not to find themselves.
+// loose matches markers of unfinished work. The literals are split so that they do not match themselves.
 var loose = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // checkComments finds marks of unfinished work.
@@ -54,10 +54,10 @@ func checkTests(f *source) (out []finding) {
 	return out
 }
 
-// checkLength finds files with more than one idea.
+// checkLength finds production files that are too long.
 func checkLength(f *source) []finding {
 	if n := len(f.lines) - 1; !f.isTest && n > linesMax {
-		return []finding{f.at(f.ast.Package, "%d lines, %d is the most: one idea a file, so give the second one its own", n, linesMax)}
+		return []finding{f.at(f.ast.Package, "%d lines, the limit is %d: split the file by topic", n, linesMax)}
 	}
 	return nil
 }
@@ -86,15 +86,14 @@ func checkPanics(f *source) (out []finding) {
 var wellKnown = []string{"String", "Error", "Unwrap", "Is", "As", "MarshalText", "UnmarshalText", "MarshalJSON", "UnmarshalJSON",
 	"Len", "Less", "Swap", "Push", "Pop"}
 
-// checkDocs finds exported names of the lower levels without a sentence. In a group
-// of constants or variables the group's sentence, or one beside the name, will do; a
-// group that lists the values of a type is covered by the sentence at the type.
+// checkDocs finds undocumented exported names in the lower levels. In a group of constants or variables, a
+// comment on the group or beside the name suffices. Enumerated values are covered by their type's comment.
 func checkDocs(f *source) (out []finding) {
 	if u, known := unitOf(f.dir); f.isTest || !known || u.level > documented || u.class == forTest {
 		return nil
 	}
 	missing := func(id *ast.Ident) {
-		out = append(out, f.at(id.Pos(), "%s is exported without a sentence: say what it gives, in which units, and when it fails", id.Name))
+		out = append(out, f.at(id.Pos(), "%s is exported without a doc comment: say what it returns, in which units, and when it fails", id.Name))
 	}
 	for _, decl := range f.ast.Decls {
 		switch d := decl.(type) {

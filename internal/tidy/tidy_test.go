@@ -33,7 +33,7 @@ func findings(files []*source) (out []finding) {
 	return out
 }
 
-// TestHouse holds the module to its rules.
+// TestHouse checks the whole module against the rules.
 func TestHouse(t *testing.T) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -44,7 +44,7 @@ func TestHouse(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(files) < 20 {
-		t.Fatalf("only %d files found below %s: the rules would hold for nothing", len(files), root)
+		t.Fatalf("only %d files found below %s: the rules would check nothing", len(files), root)
 	}
 	for _, f := range findings(files) {
 		t.Error(f)
