@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The figures of the convergence issue, for one of 64 partitions: all partitions cost
-// alike. A million keys are 15,625 a partition, 3.8 a leaf; values are 100 bytes.
+// These tests measure one of 64 equal partitions. A million keys make 15,625 per partition and 3.8 per
+// leaf. Values are 100 bytes.
 const modelKeys = 1_000_000 / 64
 
 func value(w *writer, local *version.Object) *version.Object {
@@ -57,10 +57,9 @@ func TestReadsOfFewDifferences(t *testing.T) {
 	}
 }
 
-// A replica that lost everything is whole again for at most 1.2 times the bytes it
-// lacks, hashes included, whichever end leads; so is one of which a tenth has come back
-// by new writes meanwhile. The more of a leaf is there, the more the names of the keys
-// weigh that must be compared: at a half it is 1.3 times.
+// Refilling an empty replica costs at most 1.2 times the missing bytes, including hashes, whichever end
+// leads. The same holds if it has a tenth of the keys. With half of them, comparing keys raises the factor
+// to 1.3.
 func TestBytesShippedToAnEmptyReplica(t *testing.T) {
 	for _, c := range []struct { // percent of the keys that it still has
 		left int
@@ -98,7 +97,7 @@ func TestBytesShippedToAnEmptyReplica(t *testing.T) {
 	}
 }
 
-// Two replicas that are alike cost one digest each way, and read nothing.
+// Replicas that are in sync exchange one digest each way and read nothing.
 func TestEqualReplicasCostNothing(t *testing.T) {
 	a, b := newReplica(t, "a"), newReplica(t, "b")
 	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 500, 0)
@@ -108,7 +107,7 @@ func TestEqualReplicasCostNothing(t *testing.T) {
 	}
 }
 
-// What the other end found equal was equal, though this replica was written since.
+// Roots that the peer found equal count as equal, even if this replica has been written since.
 func TestEqualWhenAsked(t *testing.T) {
 	a, b := newReplica(t, "a"), newReplica(t, "b")
 	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 10, 0)

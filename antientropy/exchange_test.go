@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// smallSlices makes a replica's loads tiny, so that every cut is reached.
+// smallSlices makes a replica's loads tiny, to exercise every slice boundary.
 func smallSlices(rng *rand.Rand) func(*Load) (int, int) {
 	return func(l *Load) (int, int) { return 1 + rng.IntN(min(7, l.MaxRows)), 1 + rng.IntN(400) }
 }
@@ -50,9 +50,8 @@ func diverge(rng *rand.Rand, a, b *replica, keys int, differ float64) (differing
 	return differing
 }
 
-// The clever exchange against the dumb join of two maps, over a network that loses,
-// repeats and reorders, with slices of all sizes: one exchange makes them alike and
-// ships differing keys only.
+// One exchange has the same result as joining two maps and ships only differing keys, for any slice size
+// and despite lost, duplicated and reordered messages.
 func TestExchangeMakesAlike(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
@@ -173,7 +172,7 @@ func TestWritesInFlightAreNotRepaired(t *testing.T) {
 	}
 }
 
-// inFlight are writes on their way between two replicas that are alike but for them.
+// inFlight is two replicas that differ only by writes in flight.
 type inFlight struct {
 	seed uint64
 	full bool
@@ -182,7 +181,7 @@ type inFlight struct {
 	lag  bool
 }
 
-// exchanges runs three of them; it tells how many met a difference, and what was shipped.
+// exchanges runs three exchanges and returns how many found a difference, and how much was shipped.
 func (c *inFlight) exchanges(t failing) (looked int, wrong string) {
 	rng := rand.New(rand.NewPCG(c.seed, 1))
 	a, b := newReplica(nil, "a"), newReplica(nil, "b")
@@ -208,8 +207,8 @@ func (c *inFlight) exchanges(t failing) (looked int, wrong string) {
 	return looked, ""
 }
 
-// Real differences are repaired under traffic too, and traffic is not: what is shipped
-// is what differed. When the traffic ends one more exchange leaves both alike.
+// Under traffic, an exchange ships only the real differences. After the traffic ends, one more exchange
+// leaves the replicas in sync.
 func TestRepairUnderTraffic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
@@ -254,8 +253,8 @@ func TestRepairUnderTraffic(t *testing.T) {
 	})
 }
 
-// A thorough exchange joins what moves as well: whatever one end had at the beginning
-// the other has at the end, and it says so (a purge round's pass, a dirty mark).
+// A thorough exchange also joins keys that are changing. Each end finishes with everything that the other
+// had at the start, and the result is Complete.
 func TestThoroughLeavesNothingOut(t *testing.T) {
 	moved := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -373,8 +372,7 @@ func TestServingLooksAgain(t *testing.T) {
 	}
 }
 
-// A record that cannot be trusted is neither shipped nor replaced nor taken for
-// absent, and the exchange is not complete (E1: amnesia is not absence).
+// A damaged record is not shipped, replaced or treated as absent (E1), and the exchange is not complete.
 func TestDamagedIsNotAbsent(t *testing.T) {
 	for _, where := range []string{"a", "b"} {
 		for _, other := range []bool{false, true} {
@@ -397,7 +395,7 @@ func TestDamagedIsNotAbsent(t *testing.T) {
 	}
 }
 
-// A peer that says what it cannot mean ends the exchange; nothing else happens.
+// An invalid reply ends the exchange and has no other effect.
 func TestGarbledReplies(t *testing.T) {
 	spoil := []func(m *Message){
 		func(m *Message) { m.Digests = m.Digests[:len(m.Digests)/2] },
@@ -476,8 +474,7 @@ func TestGarbledRequests(t *testing.T) {
 	}
 }
 
-// An exchange that was cut off leaves what it has done done, and the next one begins
-// at the leaf where it was.
+// An interrupted exchange keeps its repairs, and the next one resumes at the same leaf.
 func TestResume(t *testing.T) {
 	a, b := newReplica(t, "a"), newReplica(t, "b")
 	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 3000, 1)
@@ -501,7 +498,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// What waits for a second look is bounded; so is every message.
+// The keys waiting for a second look are bounded, and so is every message.
 func TestExchangeBounds(t *testing.T) {
 	a, b := newReplica(t, "a"), newReplica(t, "b")
 	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 12_000, 1)

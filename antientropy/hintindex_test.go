@@ -23,9 +23,8 @@ type mhint struct {
 	lost  uint64 // dropped or refused under this mark, 0: still there or delivered
 }
 
-// The book against a dumb list of hints: whatever is neither held nor delivered stands
-// under a mark, until a complete exchange that began after it; counts, bytes and ages
-// are those of the list; the budget is kept.
+// The index is checked against a plain list of hints. Counts, bytes and ages match, and the budget holds.
+// Every lost hint is covered by a mark until a later complete exchange.
 func TestNeverForgetsSilently(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
@@ -203,8 +202,7 @@ func TestPickerTakesTheOldest(t *testing.T) {
 	}
 }
 
-// When a target leaves the ring its hints are named, and its mark goes to the owners
-// of now.
+// When a target leaves the ring, its hints become orphans and its mark moves to the current owners.
 func TestTargetLeaves(t *testing.T) {
 	book := NewHintIndex(HintBudget{Bytes: 1000})
 	book.Kept(1, sid(1), 10, 0, 5)

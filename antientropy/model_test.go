@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// replica is the dumb one: objects in a map, a tree that follows them, durable state
-// that lags by batches.
+// replica is a simple model: a map of objects, their tree, and durable state that lags by some batches.
 type replica struct {
 	t       testing.TB
 	name    string
@@ -123,8 +122,7 @@ func (r *replica) fill(key string, o *version.Object) {
 	r.index(key, o)
 }
 
-// load is what a store does: slices; leaf rows as they are durable, objects as the core
-// has them by then.
+// load reads a slice as a store does: leaf rows from durable state, objects from staged state.
 func (r *replica) load(l *Load) *Loaded {
 	out := &Loaded{}
 	maxRows, maxBytes := l.MaxRows, l.MaxBytes
@@ -182,7 +180,7 @@ type failing interface {
 	Fatalf(format string, args ...any)
 }
 
-// pairing runs one exchange between two replicas over a rough network.
+// pairing runs one exchange between two replicas over an unreliable network.
 type pairing struct {
 	t       failing
 	a, b    *replica
@@ -267,7 +265,7 @@ func (p *pairing) take(q *[]*Message) *Message {
 	return m
 }
 
-// take removes any of the messages: they overtake each other.
+// take removes a random message, so that messages are reordered.
 func take(rng *rand.Rand, q *[]*Message) *Message {
 	i := rng.IntN(len(*q))
 	m := (*q)[i]
@@ -331,7 +329,7 @@ func drawResult(r Result) string {
 	return s
 }
 
-// writer mints dots as the coordinators of the real thing do.
+// writer mints dots as real coordinators do.
 type writer struct{ n uint64 }
 
 func (w *writer) write(actor version.Actor, local *version.Object, value string, dead bool) *version.Object {

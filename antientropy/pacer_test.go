@@ -55,8 +55,8 @@ func TestPacerFollowsTheForeground(t *testing.T) {
 	}
 }
 
-// Work must not add more than a third to the p99 that the foreground has without it, far
-// as the operator's target may be; where there is always work the target follows slowly.
+// Background work adds at most a third to the baseline p99, however high the operator's target is. Under
+// continuous work the baseline adapts slowly.
 func TestPacerKnowsTheUndisturbed(t *testing.T) {
 	p := NewPacer(paced)
 	now := Duration(0)
@@ -101,8 +101,8 @@ func TestPacerKnowsTheUndisturbed(t *testing.T) {
 	}
 }
 
-// While work waits the floor is granted in every second, whatever the foreground does;
-// never more than the rate and a burst; tickets of a class in order.
+// Waiting work always gets the floor rate and never more than the rate plus a burst. Each class is served
+// in order.
 func TestPacerFloorAndBurst(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))

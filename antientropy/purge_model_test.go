@@ -11,10 +11,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// A little model of one partition: three owners and two stores that stand in, writes
-// and deletes, hints, crashes that lose what was not synced, messages that are late or
-// come twice, and purge rounds amid all of it. What it demands in the end: no value
-// that was overwritten or deleted is back, and no value is lost that was not.
+// This models one partition with three owners and two fallbacks. Purge rounds run amid writes, deletes,
+// hints, crashes, and late or duplicated messages. In the end no replaced value may be back, and no other
+// value may be lost.
 
 type pstore struct {
 	id      int
@@ -194,7 +193,7 @@ func (m *pmodel) receive(msg pmsg) {
 	}
 }
 
-// merge is what an owner does with what comes, guarded (E6).
+// merge joins an incoming object at an owner, through Strip (E6).
 func (m *pmodel) merge(s *pstore, key string, in *version.Object) {
 	if !m.broken.noGuard {
 		in = Strip(in, s.objects[key], s.clock)
@@ -433,7 +432,7 @@ func (m *pmodel) settle() {
 	}
 }
 
-// verdict compares what the owners hold with what every write meant.
+// verdict compares the owners' state with the expected result of all writes.
 func (m *pmodel) verdict() string {
 	dead := map[version.Dot]bool{}
 	for d := range m.covers {

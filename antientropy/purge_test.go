@@ -9,15 +9,14 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// newTestRound has two owners and one store beside.
+// newTestRound returns a round with two owners and one other store.
 func newTestRound(round uint32) (*Round, RoundDo) {
 	all := []Member{{sid(1), 1}, {sid(2), 1}, {sid(3), 1}}
 	return NewRound(RoundConfig{Round: round, Epoch: 1, Self: sid(1), Owners: all[:2], Stores: all}, 0)
 }
 
-// Answers to an older round, or to an earlier question of this one, are not taken:
-// they say nothing about what was handed out since. Nor is an exchange of the pull
-// taken for one of the spread.
+// Replies to an earlier round or request are ignored, and an exchange of the pull phase does not count for
+// the spread phase.
 func TestOldAnswersAreNotTaken(t *testing.T) {
 	_, old := newTestRound(1)
 	r, do := newTestRound(2)
@@ -137,7 +136,7 @@ func TestStripAndPurgeable(t *testing.T) {
 	}
 }
 
-// E8: expiry by T gives the same object whoever joined what before, and no dot goes.
+// E8: expiry by T yields the same object in any join order, and keeps every dot.
 func TestExpireIsTheSameEverywhere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all, x, y *version.Object

@@ -25,8 +25,7 @@ func (r *replica) slice(after Pos, max int) (rows []Row, last Pos, more bool) {
 	return rows, last, false
 }
 
-// A tree that is read while writes are staged, become durable and overtake the slices
-// is the tree of the staged objects in the end; so is what a check sees.
+// A tree that is built or checked during concurrent writes ends up matching the staged objects.
 func TestScanUnderWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
@@ -132,7 +131,7 @@ func TestCheckFindsDrift(t *testing.T) {
 	}
 }
 
-// A note goes when every later slice shows what it says.
+// A note is dropped once every later slice reflects it.
 func TestScanNotesGo(t *testing.T) {
 	tree := NewTree()
 	for i := range uint64(100) {
@@ -143,8 +142,8 @@ func TestScanNotesGo(t *testing.T) {
 	}
 }
 
-// Notes are bounded: past it the slice on its way is thrown away, and the next one
-// waits until the batches that were noted are durable.
+// Beyond MaxNotes the slice in flight is discarded, and the next waits until the noted batches are
+// durable.
 func TestScanNotesAreBounded(t *testing.T) {
 	tree := NewTree()
 	truth := EmptyTree()

@@ -19,8 +19,7 @@ func pairsOf(partitions, peers int) (out []Pair) {
 
 var done = Result{Complete: true}
 
-// Who goes first: urgent wishes, then endangered partitions, then peers that are back,
-// then who has waited longest.
+// Priority order: wanted exchanges, endangered partitions, returned peers, then the longest wait.
 func TestScheduleOrder(t *testing.T) {
 	s := NewSchedule(sid(1))
 	s.Set(0, pairsOf(6, 2))
@@ -97,8 +96,7 @@ func TestScheduleBounds(t *testing.T) {
 	}
 }
 
-// Nobody is last for ever: with pairs that are always urgent, endangered and open, and
-// peers that fail, every pair is compared again within a bounded time.
+// No pair starves, even if others are always urgent, endangered or incomplete, and peers fail.
 func TestScheduleIsFair(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	s := NewSchedule(sid(1))
@@ -150,8 +148,8 @@ func TestScheduleIsFair(t *testing.T) {
 	}
 }
 
-// Equal pairs rest, open ones come again soon, failing ones later and later, and a
-// peer that returns is compared at once.
+// Equal pairs wait, incomplete ones are retried soon, failing ones back off, and a peer that returns is
+// compared at once.
 func TestSchedulePaces(t *testing.T) {
 	pair := Pair{0, 3, sid(2)}
 	s := NewSchedule(sid(1))
@@ -198,7 +196,7 @@ func TestSchedulePaces(t *testing.T) {
 	}
 }
 
-// A wish is met only by a complete exchange that began after it.
+// A ticket is met only by a complete exchange that began after it was issued.
 func TestWantIsMetByWhatBeginsAfter(t *testing.T) {
 	pair := Pair{0, 3, sid(2)}
 	s := NewSchedule(sid(1))
@@ -283,7 +281,7 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// Debt is what is known to differ, and since when not all peers were the same.
+// Debt reports the known differences and the time since all peers were in sync.
 func TestDebt(t *testing.T) {
 	s := NewSchedule(sid(1))
 	s.Set(0, pairsOf(2, 2))
@@ -314,8 +312,7 @@ func TestDebt(t *testing.T) {
 	}
 }
 
-// A peer that leads an exchange and goes away, or falls silent, holds up the partition's
-// other exchanges no longer than it takes to see it.
+// A leading peer that fails blocks the partition's other exchanges only until the failure is detected.
 func TestASilentLeaderHoldsUpNobody(t *testing.T) {
 	s := NewSchedule(sid(1))
 	s.Set(0, []Pair{{0, 3, sid(2)}, {0, 3, sid(3)}})

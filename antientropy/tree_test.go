@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// The clever tree against a plain walk over two maps.
+// The tree finds the same differences as a walk over two maps.
 func TestDiffAgainstMaps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SampledFrom([]uint64{1, 20, 3000}).Draw(t, "keys")
@@ -154,7 +154,7 @@ func TestPutAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A full tree stays within what the package says.
+// A full tree stays within its documented size.
 func TestTreeMemory(t *testing.T) {
 	var tree Tree
 	full := unsafe.Sizeof(tree) + chunks*unsafe.Sizeof(chunk{})

@@ -171,7 +171,7 @@ func TestForeignClusterIsKeptOut(t *testing.T) {
 		}
 		return true
 	})
-	// A node without a cluster may be taken in by either: then the other goes.
+	// A node without a cluster sees both clusters. Once it joins one, the other disappears.
 	e := start(t, 5, 0, joining(a.Addr(), b.Addr()))
 	eventually(t, "empty node sees both", func() bool { return e.View().Alive(hashring.SID{1}) && e.View().Alive(hashring.SID{11}) })
 	e.set(func(m *Meta) { m.Cluster = hashring.ClusterID{1} })
@@ -298,8 +298,8 @@ func TestAdvertiseAddr(t *testing.T) {
 	eventually(t, "joined through an interface", func() bool { return a.View().Others() == 1 && b.View().Others() == 1 })
 }
 
-// Of several addresses that one counts from which the others are reached, not the first
-// private one, which may be a container bridge's.
+// The source address of the route to the other nodes wins over the first private address, which may be a
+// container bridge's.
 func TestSourceOf(t *testing.T) {
 	ways := map[string]string{"10.1.0.1": "10.1.0.7", "10.1.0.2": "10.1.0.7", "172.17.0.2": "172.17.0.1", "127.0.1.1": "127.0.0.1", "fe80::1": "fe80::2"}
 	way := func(a netip.AddrPort) (netip.Addr, error) {
@@ -344,7 +344,7 @@ func TestOwnAddresses(t *testing.T) {
 	}
 }
 
-// A wrong --join is named, with what is wrong.
+// A bad --join address is logged with the reason.
 func TestWrongJoinIsNamed(t *testing.T) {
 	a := start(t, 1, 1, joining("no-such-host.invalid:7401"))
 	eventually(t, "a line in the log", func() bool {

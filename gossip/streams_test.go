@@ -26,8 +26,8 @@ func header(nodes, user uint32) []byte {
 	return append(b, "\xa4Join\xc2"...)
 }
 
-// TestAnnouncedStateCostsNothing: streams that announce what memberlist would make room
-// for at once are refused, and more silent ones than there is room for keep nobody out.
+// Streams whose header would cause a large allocation are refused, and idle streams beyond the limit do
+// not lock members out.
 func TestAnnouncedStateCostsNothing(t *testing.T) {
 	a := start(t, 1, 1, nil)
 	dial := func(b []byte) net.Conn {
@@ -94,7 +94,7 @@ func TestStopEndsStreams(t *testing.T) {
 	}
 }
 
-// TestStopEndsSilentCallers: so does a stream on which somebody else has yet to say something.
+// Stopping also closes inbound streams that have sent nothing.
 func TestStopEndsSilentCallers(t *testing.T) {
 	in := make(chan net.Conn)
 	s := newStreams(in)

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Streams and datagrams take the detour, in every way that memberlist sends.
+// Config.Via applies to every way in which memberlist sends.
 func TestVia(t *testing.T) {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -64,8 +64,7 @@ func TestVia(t *testing.T) {
 	}
 }
 
-// Where datagrams get lost and streams do not, as behind many firewalls, memberlist asks by
-// streams, and nobody who lives is called dead.
+// If only UDP is blocked, as by many firewalls, memberlist probes over TCP and declares no live node dead.
 func TestStreamsWithoutDatagrams(t *testing.T) {
 	var detours sync.Map // where a node is, and a port that only forwards streams to it
 	via := func(c *Config) {

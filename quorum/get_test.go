@@ -186,9 +186,8 @@ func drawStores(s []hashring.SID) string {
 	return strings.Join(out, " ")
 }
 
-// Whatever the order of answers: won exactly with enough replies that include the
-// session's context, never lost while an answer is out, never back from either,
-// and the object is the join of what was replied.
+// For any order of replies, a read wins exactly when enough of them cover the session's context, and never
+// loses while one is outstanding. The verdict is final and the object is the join of the replies.
 func TestGetNeverLies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.SampledFrom([]int{1, 2, 3, 5}).Draw(t, "n")

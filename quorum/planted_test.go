@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A place that two stores share acks and answers with both (E4); one that is given up counts
-// only beside a majority of the others (V12).
+// A joint place needs both its stores (E4). A leaving owner counts only along with a majority of the
+// others (V12).
 func TestPlantedPlaces(t *testing.T) {
 	defer plant.Set(plant.None)
 	policy := Policy{N: 1, Need: 1, Joint: jointOf("a n")}

@@ -274,8 +274,8 @@ func TestPutWaitingAndDone(t *testing.T) {
 	}
 }
 
-// A random but possible life: every ask is answered at most once, in any order;
-// owners may be late first. The verdict is held against what an observer counts.
+// Each request is answered at most once, in random order, and owners may be late. The verdict is checked
+// against an independent count.
 func TestPutNeverLies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.SampledFrom([]int{1, 2, 3, 5}).Draw(t, "n")

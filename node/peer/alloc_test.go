@@ -11,7 +11,7 @@ const (
 	allocsReceive = 2 // a message of a replica write and its object; the bytes are shared by many
 )
 
-// TestSendAllocs: a message goes into its outbox without any of its own.
+// Queueing a message does not allocate.
 func TestSendAllocs(t *testing.T) {
 	l := &link{wake: make(chan struct{}, 1)}
 	m := write(sid(2), 1, 80)

@@ -13,8 +13,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// These tests run in virtual time on an in-memory network: what takes seconds
-// takes none, and waits are exact.
+// These tests run on an in-memory network in virtual time, so waits are instant and exact.
 
 // memory is a network of net.Pipes.
 type memory struct {
@@ -114,7 +113,7 @@ func TestIdleLinkStaysUp(t *testing.T) {
 	})
 }
 
-// No reset comes and the far side takes all: its silence tells that it is dead.
+// A peer that reads everything but sends nothing is found dead without a reset.
 func TestSilentLinkIsDown(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)
@@ -138,8 +137,8 @@ func TestSilentLinkIsDown(t *testing.T) {
 	})
 }
 
-// A peer that takes nothing costs a bounded buffer: what is over it is dropped and
-// counted, Send does not wait, and soon the connection is given up.
+// A peer that stops reading costs a bounded buffer. Excess messages are dropped and counted, Send does not
+// block, and the connection is soon closed.
 func TestOverflowIsBoundedAndEndsTheConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)
@@ -173,7 +172,7 @@ func TestOverflowIsBoundedAndEndsTheConnection(t *testing.T) {
 	})
 }
 
-// A peer that is alive but takes less than what is sent, for seconds, is down too.
+// A live peer that reads too slowly for several seconds is also down.
 func TestSlowPeerIsGivenUp(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)
@@ -221,7 +220,7 @@ func TestForgottenPeers(t *testing.T) {
 	})
 }
 
-// A peer that stays away is asked for about once a second, and is back at once.
+// An absent peer is dialled about once a second, and reconnects as soon as it returns.
 func TestBackOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)
@@ -239,8 +238,7 @@ func TestBackOff(t *testing.T) {
 	})
 }
 
-// A hello that never ends costs its sender the connection after the deadline, an
-// answer that never comes costs the dialler its try.
+// An incomplete handshake times out on either side.
 func TestHandshakeDeadline(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)

@@ -21,8 +21,8 @@ func showing(off *atomic.Int64) func(*Config) {
 	}
 }
 
-// A node knows the clocks of its peers from the first hello on, follows them when they
-// are set, and goes on with that of a peer that has left. Traffic must not keep pings away.
+// A node knows a peer's clock from the first hello, follows when it is set, and extrapolates after the
+// peer leaves. Traffic must not suppress pings.
 func TestPeersShowTheirClocks(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		var off atomic.Int64

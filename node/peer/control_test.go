@@ -42,7 +42,7 @@ func TestCall(t *testing.T) {
 	if _, err = a.Call(t.Context(), addr, "other", nil); !errors.As(err, &remote) || *remote != (RemoteError{CodeFailed, "plain"}) {
 		t.Errorf("%v", err)
 	}
-	// Itself is as good an address as another.
+	// A node may call itself.
 	if got, err = b.Call(t.Context(), addr, "echo", nil); err != nil || string(got) != "node2:" {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -25,7 +25,7 @@ var cluster = hashring.ClusterID{1: 0xc1}
 
 func sid(n byte) hashring.SID { return hashring.SID{0: n, 15: n} }
 
-// station is one transport with what it was told, for tests.
+// station is a transport that records its callbacks.
 type station struct {
 	*Transport
 	t        testing.TB

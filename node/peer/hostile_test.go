@@ -75,9 +75,8 @@ func announce(t *testing.T, c net.Conn, total, n int) {
 	}
 }
 
-// TestAnnouncedBytesCostNothing: connections under invented store ids that each announce
-// the largest message hold next to nothing, are few, and end by themselves. Members
-// do not notice.
+// Connections with forged store ids that announce huge messages use almost no memory, are limited in
+// number, and expire. Members are unaffected.
 func TestAnnouncedBytesCostNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		budget := intake.New(defaultUnfinished, nil)
@@ -114,8 +113,8 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 	})
 }
 
-// TestHalfMessagesGiveWay: a budget full of messages that nobody goes on with does not keep
-// out one that comes, and what is never finished ends its connection.
+// Stalled partial messages that fill the budget do not block a new message, and their connections are
+// closed.
 func TestHalfMessagesGiveWay(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		budget := intake.New(4<<20, nil)
@@ -150,7 +149,7 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 	})
 }
 
-// TestSilentCallsKeepNobodyOut: a control call takes its place when its request is there.
+// A control call occupies a slot only once its request has arrived.
 func TestSilentCallsKeepNobodyOut(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		echo := func(c *Config) {

@@ -69,7 +69,7 @@ func TestANodeKnowsItself(t *testing.T) {
 	}
 }
 
-// An address that swallows everything is told from a node that is slow.
+// An address that drops packets is distinguished from a slow node.
 func TestCallIntoNowhere(t *testing.T) {
 	a := start(t, 1, func(c *Config) {
 		c.Dial = func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
@@ -100,7 +100,7 @@ func TestCheckRefuses(t *testing.T) {
 	}
 }
 
-// Garbage in every stage costs its sender the connection, and nobody else anything.
+// Garbage at any stage closes only the sender's connection.
 func TestGarbage(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
@@ -144,7 +144,7 @@ func TestGarbage(t *testing.T) {
 	})
 }
 
-// More silent strangers than there is room for do not keep a peer out.
+// Idle connections beyond the limit do not lock a peer out.
 func TestStrangersDoNotKeepPeersOut(t *testing.T) {
 	b := start(t, 2)
 	var strangers []net.Conn

@@ -36,7 +36,7 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 	}
 }
 
-// One connection does for both directions, however many messages there are.
+// One connection serves both directions, however many messages there are.
 func TestOneConnectionForAPair(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
@@ -65,7 +65,7 @@ func (c *countingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// While one write runs, everything that is sent gathers and leaves with the next.
+// Messages sent during one write are coalesced into the next.
 func TestSendsCoalesce(t *testing.T) {
 	var writes atomic.Int64
 	block := make(chan struct{})
@@ -202,7 +202,7 @@ func TestSendNeverWaitsAndNeverFailsAfterClose(t *testing.T) {
 	b.waitDown(a.sid)
 }
 
-// A process that starts anew says so with its boot count: what the old one had is lost.
+// A higher boot count shows that the peer has restarted and lost its requests.
 func TestLaterBootReplacesConnections(t *testing.T) {
 	frozen := make(chan struct{})
 	a, old := start(t, 1), start(t, 2)

@@ -146,8 +146,8 @@ func TestControllerChooses(t *testing.T) {
 	}
 }
 
-// F27, F28: a store whose disk hangs gives up all that it leads at once, and is not
-// named again until it has been well for a while, unless there is nobody else.
+// F27, F28: a store with a stalled disk loses all its primaries at once. Until the cool-off ends it is
+// chosen only as a last resort.
 func TestControllerLeavesHangingDisksOut(t *testing.T) {
 	b := newFixture(t, 6, 3, "abc")
 	b.say(0, strong.Stalled, "a", "")

@@ -9,9 +9,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// busy is a cluster in which every store lives and is starved: each is not scheduled for
-// 2 to 4 seconds now and then, takes a while to take a role, and is called silent when the
-// others have not heard it for two seconds.
+// busy is a cluster of live but CPU-starved stores. Each pauses for 2 to 4 seconds at random, is slow to
+// activate, and is reported silent after two seconds.
 type busy struct {
 	*fixture
 	rng     *rand.Rand
@@ -63,9 +62,8 @@ func (w *busy) speak(p int, part *hashring.Partition) {
 	}
 }
 
-// Stores that are slow and alive must not be deposed again and again: each change costs
-// more work than it saves, so that all of them get slower still. It was six changes of
-// every partition in 80 s.
+// Slow but live stores must not be deposed repeatedly, since each change slows them further. Without a
+// grace period each partition changed six times in 80 s.
 func TestControllerDoesNotThrash(t *testing.T) {
 	for seed := range uint64(5) {
 		w := newBusy(t, seed, 64)
@@ -105,8 +103,7 @@ func TestControllerReplacesTheDeadUnderLoad(t *testing.T) {
 	}
 }
 
-// A store that was deposed and had lived all the time is waited for the next time, twice
-// as long after each false alarm; not one that had died, and has restarted since.
+// The grace period doubles with each false alarm. A store that really died and restarted gets none.
 func TestControllerDoubts(t *testing.T) {
 	for name, c := range map[string]struct {
 		since func(b *fixture) // what is heard of a, deposed

@@ -138,7 +138,7 @@ func (w *cluster) step() {
 	}
 }
 
-// due tells whether a store may say something again.
+// due reports whether a store may say something again.
 func (w *cluster) due(key string, every time.Duration) bool {
 	at, ok := w.said[key]
 	if ok && w.b.now < at+every {
@@ -158,8 +158,8 @@ func (w *cluster) tell(report strong.Report) {
 	}
 }
 
-// speak is what the stores of a partition do in a step: a primary that lives leads once
-// majorities live and it did not start in this epoch; the others listen.
+// speak sends one step's reports for a partition. A live primary leads if majorities are alive and it has
+// not restarted in this epoch.
 func (w *cluster) speak(p uint32, part *hashring.Partition) {
 	cfg, lead := part.Strong, nameOf(part.Primary)
 	lives := !w.b.dead[lead]
@@ -193,7 +193,7 @@ func (w *cluster) speak(p uint32, part *hashring.Partition) {
 	}
 }
 
-// commit is the Raft group: what it takes is the truth, and that is looked at.
+// commit applies changes as the Raft group would, and checks the invariants.
 func (w *cluster) commit(changes []hashring.StrongChange) {
 	if len(changes) == 0 {
 		return
@@ -236,7 +236,7 @@ func (w *cluster) heal() {
 	}
 }
 
-// served tells whether every partition has a live, active primary.
+// served reports whether every partition has a live, active primary.
 func (w *cluster) served() bool {
 	return !slices.ContainsFunc(w.b.st.Partitions, func(p hashring.Partition) bool {
 		return !p.Strong.Activated || !w.b.alive(p.Primary)

@@ -80,8 +80,8 @@ func TestControllerReplacesMembers(t *testing.T) {
 	}
 }
 
-// A joint configuration that nobody activates, whoever is named, or whose new store is
-// gone, is given up; the store learns again.
+// A joint configuration is rolled back if no primary activates it or its new store fails. The store then
+// becomes a learner again.
 func TestControllerAborts(t *testing.T) {
 	b := newFixture(t, 1, 3, "abc")
 	b.lead("a")
@@ -169,7 +169,7 @@ func TestControllerLeavesLostStoresOut(t *testing.T) {
 	}
 }
 
-// The settled set may not have the primary: another is named with it, one that lives.
+// If the final set lacks the primary, the same change names a live one.
 func TestControllerSettlesOnALivePrimary(t *testing.T) {
 	b := newFixture(t, 1, 3, "abc")
 	b.lead("c")

@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// authority is the Raft group: it takes commands one by one, and holds T1 to T4.
+// authority models the Raft group. It applies commands one at a time, following T1 to T4.
 type authority struct {
 	w       *world
 	cfg     Config

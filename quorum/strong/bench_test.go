@@ -22,7 +22,7 @@ func (v values) Value(_ uint64, _ hashring.BucketID, key []byte) (*Value, error)
 }
 func (v values) Completion(uint64, RequestID) (*Completion, error) { return nil, nil }
 
-// trio are three replicas whose syncs are at once.
+// trio is three replicas whose syncs are instant.
 type trio struct {
 	r   [3]*Replica
 	seq uint64

@@ -49,8 +49,8 @@ func one(t *testing.T, replies []Reply, outcome Outcome, code Code) Reply {
 	return replies[0]
 }
 
-// What waits is bounded, by partition and by key, and past the bounds the answer is a
-// sure no. A repeat is no new work: it is never refused.
+// Waiting requests are bounded per partition and per key; the excess gets a definite no. A retry is not
+// new work and is never refused.
 func TestBoundsOfWaiting(t *testing.T) {
 	a := solo(t, Options{Pending: 10, KeyInFlight: 4})
 	first := put("hot", "0")
@@ -88,8 +88,7 @@ func TestBoundOfBytes(t *testing.T) {
 	}
 }
 
-// Without a majority deadlines pass and entries stay. They are bounded sooner then, in each
-// of many partitions; with a majority they are not.
+// Without a majority, entries outlive their deadlines, so a lower limit applies.
 func TestBoundAlone(t *testing.T) {
 	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 1 << 20}, quiet: true}
 	st.stores([]string{"a", "b", "c"})
@@ -129,8 +128,7 @@ func TestBoundAlone(t *testing.T) {
 	}
 }
 
-// Past its deadline an operation that may be carried out is unknown; what was not
-// sequenced is a no.
+// After its deadline, a sequenced operation is unknown and any other is a no.
 func TestDeadlines(t *testing.T) {
 	a := solo(t, Options{})
 	op := put("k", "v")
@@ -166,7 +164,7 @@ func TestCounterRange(t *testing.T) {
 	}
 }
 
-// Ids from the future would be kept for ever.
+// Ids from the future would be kept forever.
 func TestStampAhead(t *testing.T) {
 	a := solo(t, Options{})
 	op := put("k", "v")
@@ -194,7 +192,7 @@ func TestCorruptValue(t *testing.T) {
 	}
 }
 
-// What a store reads at its start must fit together.
+// Inconsistent saved state is refused at startup.
 func TestRestore(t *testing.T) {
 	e := &Entry{Epoch: 1, Index: 1, Kind: Barrier}
 	for name, c := range map[string]struct {
@@ -255,8 +253,7 @@ func TestSets(t *testing.T) {
 	}
 }
 
-// A store whose log cannot be read from some entry on gives nothing more. Who pulls from it
-// asks again at its pace, and then looks for another majority.
+// If the best log is unreadable, the new primary retries the pull and then seals another majority.
 func TestPullOfNothing(t *testing.T) {
 	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 100, CutEntries: 50}, quiet: true}
 	st.stores([]string{"a", "b", "c"})
@@ -282,8 +279,7 @@ func TestPullOfNothing(t *testing.T) {
 	}
 }
 
-// What was deleted leaves nothing behind once its log entry is cut off, at a store that has
-// it from a snapshot neither: the log there begins behind it.
+// A deleted key leaves nothing behind once its entry is cut, even at a store that installed a snapshot.
 func TestDeletedLeavesNothing(t *testing.T) {
 	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2}, quiet: true}
 	st.stores([]string{"a", "b", "c"})

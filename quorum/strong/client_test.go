@@ -266,7 +266,7 @@ func (h *history) replied(n *node, reply Reply) {
 	w.after(w.between(ms/10, 3*ms), func() { a.op.result(a, reply) })
 }
 
-// primarys tells that the primary carries it out.
+// primarys reports whether the primary carries it out.
 func (o *operation) primarys() bool {
 	return o.read == nil || (o.read.Level == Leader || o.read.Level == Lease) && !o.quorum
 }
@@ -293,7 +293,7 @@ func (h *history) holds(n *node, o *operation, reply Reply) {
 	}
 }
 
-// result is the end of one copy for its client: an answer, or its patience.
+// result ends one attempt, by a reply or a timeout.
 func (o *operation) result(a *attempt, reply Reply) {
 	w := o.c.w
 	if a.done {
@@ -405,7 +405,7 @@ func (o *operation) record(reply Reply) {
 	h.counts = append(h.counts, op)
 }
 
-// judge holds the clients' history to linearizability.
+// judge checks that the clients' history is linearizable.
 func (h *history) judge() error {
 	if err := h.judgeCounters(); err != nil {
 		return err

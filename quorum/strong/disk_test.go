@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// disk is the dumb storage of one partition: maps.
+// disk stores one partition in maps.
 type disk struct {
 	hard    Hard
 	entries map[uint64]*Entry
@@ -151,7 +151,7 @@ func (v *view) Completion(g uint64, id RequestID) (*Completion, error) {
 	return nil, nil
 }
 
-// sameState compares what two replicas hold; tombstones are nothing.
+// sameState compares two replicas' state, ignoring tombstones.
 func sameState(a, b *state) string {
 	keys := map[string]bool{}
 	for _, s := range []*state{a, b} {

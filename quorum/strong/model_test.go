@@ -166,8 +166,7 @@ func (w *world) heal() {
 	w.ring.tellAll()
 }
 
-// alive: once it is calm the partition serves, everybody has everything, and all states
-// are those of the log.
+// alive checks that after the faults end, the partition serves and every replica's state matches the log.
 func (w *world) alive() error {
 	p := w.at(w.ring.cfg.Primary)
 	if !w.hist.leadsAt(p) || !w.ring.cfg.Activated {

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// nemesis starts what goes wrong, each at its own pace.
+// nemesis starts the faults, each at its own rate.
 func (w *world) nemesis() {
 	every := func(d time.Duration, do func()) {
 		if d == 0 {
@@ -241,7 +241,7 @@ func (w *world) burst() {
 	w.after(at+w.between(10*ms, 200*ms), func() { clear(w.link) })
 }
 
-// lagSome makes what goes into one node late.
+// lagSome delays one node's inbound messages.
 func (w *world) lagSome() {
 	clear(w.lags)
 	n, lag := w.anyNode(), w.between(10*ms, 180*ms)

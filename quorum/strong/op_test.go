@@ -2,7 +2,7 @@ package strong
 
 import "testing"
 
-// A condition speaks of what the key holds now; a tombstone is nothing.
+// A condition refers to the key's current value. A tombstone counts as absent.
 func TestConditions(t *testing.T) {
 	v := func(i uint64) Version { return Version{1, 2, i} }
 	held, gone := &Value{Version: v(7)}, &Value{Version: v(7), Tombstone: true}

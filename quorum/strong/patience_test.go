@@ -45,9 +45,9 @@ func (t *trio) untilSent(tb testing.TB) time.Duration {
 	}
 }
 
-// A large value that takes its time is not sent again for a heartbeat that came before
-// it, nor soon for want of an ack: that would keep the road or the disk busy that it
-// waits for. A small one is, by and by. Either way the follower hears from its primary.
+// A slow large value is not resent because a heartbeat overtook it or its ack is a little late, since that
+// would add to the load. A small one is resent sooner. Either way the follower keeps hearing from its
+// primary.
 func TestLargeValuesAreWaitedFor(t *testing.T) {
 	const beat, slack = 250 * time.Millisecond, 20 * time.Millisecond
 	for _, c := range []struct {
@@ -84,7 +84,7 @@ func TestLargeValuesAreWaitedFor(t *testing.T) {
 	}
 }
 
-// Rounds of reads do not put off what a store that is felt for is asked.
+// Confirmation rounds do not postpone probes.
 func TestReadsDoNotStarveAProbe(t *testing.T) {
 	trio := newTrio(t)
 	trio.told(func(r *Replica) {

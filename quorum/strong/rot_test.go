@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Values that change by themselves (D5): only of keys that no client reads, since what
-// is read of them before it is found is wrong, of course.
+// Silent corruption (D5) is injected only into keys that no client reads, since reads before its detection
+// would be wrong.
 
 // coldKeys are written now and then, without a condition.
 const coldKeys = 5
@@ -51,7 +51,7 @@ func (w *world) rot() {
 	}
 }
 
-// sound tells that all is well again after the last value that rotted: one fault at a
+// sound reports whether all is well again after the last value that rotted: one fault at a
 // time, since two stores of three that are wrong outvote the third.
 func (w *world) sound() bool {
 	for _, n := range w.nodes {

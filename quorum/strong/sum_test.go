@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// What is summed up tells keys, buckets, versions and data apart, and knows no tombstones.
+// The sum depends on key, bucket, version and data, and ignores tombstones.
 func TestSumOf(t *testing.T) {
 	v := Value{Version: Version{1, 2, 3}, Data: []byte("data"), Sum: 4}
 	seen := map[uint64]string{}
@@ -35,8 +35,8 @@ func TestSumOf(t *testing.T) {
 	}
 }
 
-// An idle follower writes nothing, and all heartbeats to it fall on multiples of an interval
-// that is longer than that of those who lack something.
+// An idle follower writes nothing. Its heartbeats fall on multiples of a longer interval than a lagging
+// follower's.
 func TestIdleFollowersSyncNothing(t *testing.T) {
 	trio := newTrio(t)
 	trio.step(0, func(r *Replica) {

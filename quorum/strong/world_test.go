@@ -408,7 +408,7 @@ func (n *node) receive(from hashring.SID, m *Message) {
 	})
 }
 
-// create holds every entry ever made to S3 and S4.
+// create checks every new entry against S3 and S4.
 func (w *world) create(n *node, e *Entry) {
 	old := w.created[e.At()]
 	if old == nil {
@@ -418,7 +418,7 @@ func (w *world) create(n *node, e *Entry) {
 	}
 }
 
-// committed holds what a replica takes for committed to the one sequence.
+// committed checks that all replicas commit the same sequence.
 func (n *node) committed() {
 	w, r := n.w, n.r
 	n.seen = max(n.seen, r.log.base.Index)
@@ -466,7 +466,7 @@ func (w *world) valueAt(key string, index uint64) *Value {
 	return nil
 }
 
-// run plays the whole story; what it finds is returned.
+// run executes the whole scenario and returns any violation.
 func (w *world) run(upto time.Duration) (err error) {
 	defer func() {
 		switch x := recover().(type) {

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is the dumb twin of an Object: plain sets of dots. Seen holds every dot a
-// replica knows of, one by one, where a Vector only keeps the highest.
+// model is a naive Object made of sets of dots. Seen holds every dot, where a Vector keeps only the
+// highest.
 type model struct {
 	seen map[Dot]bool
 	live map[Dot]bool
@@ -345,7 +345,7 @@ func TestReduceLWWBreaksTiesByDot(t *testing.T) {
 	}
 }
 
-// Equal versions hash alike, others do not (by 64 bits), and absence is 0.
+// Equal versions have equal hashes, different ones do not, and an absent object hashes to 0.
 func TestHashIsTheVersion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := objects(t, 3)
