@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log"
@@ -12,154 +11,307 @@ import (
 	"github.com/quoratedb/quorate/client"
 )
 
-// connect makes a client of the tests' cluster and waits until it serves; outside of
-// examples it is client.New with the addresses of some nodes.
-func connect() *client.Client {
-	endpoints, err := client.Endpoints()
-	if err != nil {
-		log.Fatal(err)
-	}
-	c, err := client.New(client.Config{Endpoints: endpoints})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := c.Ready(ctx); err != nil {
-		log.Fatal(err)
-	}
-	return c
+func Example() {
+	// In all examples, connect calls client.New for a cluster of three nodes,
+	// and must stops the program if a call fails.
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	must(b.Put(ctx, "cart:17", []byte("bread")))
+	v := must(b.Get(ctx, "cart:17"))
+	// With makes the write replace exactly what the read saw.
+	must(b.Put(ctx, "cart:17", append(v.Data, ", salt"...), client.With(v.Context)))
+	fmt.Printf("%s\n", must(b.Get(ctx, "cart:17")).Data)
+	// Output: bread, salt
 }
 
-func Example() {
-	c := connect() // client.New(client.Config{Endpoints: []string{"http://127.0.0.1:7400"}})
+func ExampleBucket() {
+	c := connect()
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
+	b := c.Bucket("default")
 
-	carts := c.Bucket("default")
-	if _, err := carts.Put(ctx, "cart:17", []byte("bread"), client.ContentType("text/plain")); err != nil {
-		log.Fatal(err)
-	}
-	v, err := carts.Get(ctx, "cart:17")
-	if err != nil {
-		log.Fatal(err)
-	}
-	// The write carries what the read saw: it replaces that, and nothing else.
-	r, err := carts.Put(ctx, "cart:17", append(v.Data, ", salt"...), client.With(v.Context), client.W(2))
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println(r.Receipt.Synced >= 2)
-	v, err = carts.Get(ctx, "cart:17", client.Strict())
-	fmt.Println(string(v.Data), err)
-	_, err = carts.Get(ctx, "cart:18")
-	fmt.Println(errors.Is(err, client.ErrNotFound))
+	must(b.Put(ctx, "greeting", []byte("hello")))
+	fmt.Printf("%s\n", must(b.Get(ctx, "greeting")).Data)
+
+	must(b.Delete(ctx, "greeting"))
+	_, err := b.Get(ctx, "greeting")
+	fmt.Println("not found:", errors.Is(err, client.ErrNotFound))
 	// Output:
-	// true
-	// bread, salt <nil>
-	// true
+	// hello
+	// not found: true
 }
 
 func ExampleBucket_Update() {
 	c := connect()
 	defer c.Close()
-	tags := c.Bucket("default")
-	add := func(tag string) error {
-		_, err := tags.Update(context.Background(), "tags:1", func(v *client.Value) ([]byte, error) {
-			all := strings.Fields(string(v.Data) + " " + tag)
-			for _, s := range v.Siblings { // concurrent writes: their union
-				all = append(all, strings.Fields(string(s.Data))...)
+	b := c.Bucket("default")
+
+	for _, tag := range []string{"red", "blue", "red"} {
+		must(b.Update(ctx, "tags", func(v *client.Value) ([]byte, error) {
+			tags := append(strings.Fields(string(v.Data)), tag)
+			for _, s := range v.Siblings { // merge concurrent writes
+				tags = append(tags, strings.Fields(string(s.Data))...)
 			}
-			slices.Sort(all)
-			return []byte(strings.Join(slices.Compact(all), " ")), nil
-		})
-		return err
+			slices.Sort(tags)
+			return []byte(strings.Join(slices.Compact(tags), " ")), nil
+		}))
 	}
-	fmt.Println(add("red"), add("blue"), add("red"))
-	v, err := tags.Get(context.Background(), "tags:1")
-	fmt.Println(string(v.Data), err)
-	// Output:
-	// <nil> <nil> <nil>
-	// blue red <nil>
+	fmt.Printf("%s\n", must(b.Get(ctx, "tags")).Data)
+	// Output: blue red
 }
 
-func ExampleBucket_List() {
+func ExampleValue() {
 	c := connect()
 	defer c.Close()
-	ctx := context.Background()
 	b := c.Bucket("default")
-	if _, err := b.Batch(ctx, []client.Operation{{Key: "user:1", Data: []byte("Ada")}, {Key: "user:2", Data: []byte("Alan")}}, client.All()); err != nil {
-		log.Fatal(err)
+
+	must(b.Put(ctx, "motd", []byte("welcome"), client.ContentType("text/plain")))
+	v := must(b.Get(ctx, "motd"))
+	fmt.Printf("%s (%s, %d bytes), conflicting: %v\n", v.Data, v.ContentType, v.Size, v.Conflicting())
+	// Output: welcome (text/plain, 7 bytes), conflicting: false
+}
+
+func ExampleResult() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	// A writer can replace its own write without reading it first.
+	r := must(b.Put(ctx, "essay", []byte("draft")))
+	must(b.Put(ctx, "essay", []byte("final"), client.With(r.Context)))
+	fmt.Printf("%s\n", must(b.Get(ctx, "essay")).Data)
+	// Output: final
+}
+
+func ExampleReceipt() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	r := must(b.Put(ctx, "invoice", []byte("paid"), client.W(3)))
+	fmt.Println(r.Receipt)
+	// Output: n=3, need=3, acks=3, owners=3, fallbacks=0, synced=3
+}
+
+func ExampleContext() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	// A context is text, so it can travel to another process, for example in a cookie.
+	cookie := string(must(b.Put(ctx, "theme", []byte("dark"))).Context)
+
+	v := must(b.Get(ctx, "theme", client.R(1), client.ReadAfter(client.Context(cookie))))
+	fmt.Printf("%s\n", v.Data)
+	// Output: dark
+}
+
+func ExampleSibling() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	// Two writers replace the same version without seeing each other.
+	base := must(b.Put(ctx, "drink", []byte("water")))
+	must(b.Put(ctx, "drink", []byte("tea"), client.With(base.Context)))
+	must(b.Put(ctx, "drink", []byte("milk"), client.With(base.Context)))
+
+	v := must(b.Get(ctx, "drink"))
+	var drinks []string
+	for _, s := range v.Siblings {
+		drinks = append(drinks, string(s.Data))
 	}
+	slices.Sort(drinks)
+	// The read's context covers both siblings, so this write replaces them.
+	must(b.Put(ctx, "drink", []byte(strings.Join(drinks, " and ")), client.With(v.Context)))
+	fmt.Printf("%s\n", must(b.Get(ctx, "drink")).Data)
+	// Output: milk and tea
+}
+
+func ExampleSession() {
+	c := connect()
+	defer c.Close()
+
+	b := c.Session().Bucket("default")
+	must(b.Put(ctx, "profile", []byte("new"), client.W(1)))
+	// The session reads its own write even though R+W <= N.
+	fmt.Printf("%s\n", must(b.Get(ctx, "profile", client.R(1))).Data)
+	// Output: new
+}
+
+func ExampleOption() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	// Strict majorities overlap, so the read sees the write.
+	must(b.Put(ctx, "plan", []byte("pro"), client.Majority(), client.Strict()))
+	v := must(b.Get(ctx, "plan", client.Majority(), client.Strict()))
+	fmt.Printf("%s, from %d of %d owners\n", v.Data, v.Receipt.Need, v.Receipt.N)
+	// Output: pro, from 2 of 3 owners
+}
+
+func ExampleGetOption() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	must(b.Put(ctx, "logo", []byte("<svg/>")))
+	cached := must(b.Get(ctx, "logo", client.R(3)))
+	_, err := b.Get(ctx, "logo", client.R(3), client.IfNoneMatch(cached.ETag))
+	fmt.Println(err)
+	// Output: value not modified
+}
+
+func ExamplePutOption() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	must(b.Put(ctx, "forecast", []byte(`{"rain":true}`), client.ContentType("application/json"), client.TTL(time.Hour)))
+	fmt.Println(must(b.Head(ctx, "forecast")).ContentType)
+	// Output: application/json
+}
+
+func ExampleDeleteOption() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	old := must(b.Put(ctx, "note", []byte("old")))
+	must(b.Put(ctx, "note", []byte("new"), client.With(old.Context)))
+	// A delete with a context removes only the versions that the context covers.
+	must(b.Delete(ctx, "note", client.With(old.Context)))
+	fmt.Printf("%s\n", must(b.Get(ctx, "note")).Data)
+	// Output: new
+}
+
+func ExampleWriteOption() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	durable := client.W(3)
+	fmt.Println("put synced on", must(b.Put(ctx, "order", []byte("open"), durable)).Receipt.Synced)
+	fmt.Println("delete synced on", must(b.Delete(ctx, "order", durable)).Receipt.Synced)
+	// Output:
+	// put synced on 3
+	// delete synced on 3
+}
+
+func ExampleOperation() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	// Operations on one key run in order.
+	for _, d := range must(b.Batch(ctx, []client.Operation{
+		{Key: "job:1", Data: []byte("queued")},
+		{Key: "job:2", Data: []byte("queued"), TTL: time.Hour},
+		{Key: "job:1", Delete: true},
+	})) {
+		fmt.Println(d.Key, d.Err)
+	}
+	// Output:
+	// job:1 <nil>
+	// job:2 <nil>
+	// job:1 <nil>
+}
+
+func ExampleGot() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	must(b.Put(ctx, "price:tea", []byte("3")))
+	for _, g := range must(b.GetMany(ctx, []string{"price:tea", "price:cake"})) {
+		switch {
+		case errors.Is(g.Err, client.ErrNotFound):
+			fmt.Println(g.Key, "is missing")
+		case g.Err != nil:
+			log.Fatal(g.Err)
+		default:
+			fmt.Printf("%s is %s\n", g.Key, g.Value.Data)
+		}
+	}
+	// Output:
+	// price:tea is 3
+	// price:cake is missing
+}
+
+func ExampleListOptions() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	for _, key := range []string{"day:1", "day:2", "day:3", "day:4"} {
+		must(b.Put(ctx, key, nil, client.All())) // List reads only one replica
+	}
+	for item, err := range b.List(ctx, client.ListOptions{Prefix: "day:", Start: "day:2", Limit: 2}) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(item.Key)
+	}
+	// Output:
+	// day:2
+	// day:3
+}
+
+func ExampleItem() {
+	c := connect()
+	defer c.Close()
+	b := c.Bucket("default")
+
+	must(b.Put(ctx, "user:1", []byte("Ada"), client.All()))
+	must(b.Put(ctx, "user:2", []byte("Alan"), client.All()))
 	for item, err := range b.List(ctx, client.ListOptions{Prefix: "user:", Values: true}) {
 		if err != nil {
-			log.Fatal(err) // client.ErrIncomplete: keys are missing
+			log.Fatal(err) // client.ErrIncomplete means that keys are missing
 		}
-		fmt.Println(item.Key, string(item.Data))
+		fmt.Printf("%s %s\n", item.Key, item.Data)
 	}
 	// Output:
 	// user:1 Ada
 	// user:2 Alan
 }
 
-func ExampleBucket_PutIf() {
-	c := connect()
-	defer c.Close()
-	ctx := context.Background()
-	if _, err := c.Buckets().Create(ctx, client.BucketConfig{Name: "locks", Mode: "strong"}); err != nil {
-		log.Fatal(err)
-	}
-	locks := c.Bucket("locks")
-	held, err := locks.PutIf(ctx, "job", []byte("me"), "") // only if nobody holds it
-	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = locks.PutIf(ctx, "job", []byte("you"), "")
-	fmt.Println(errors.Is(err, client.ErrPreconditionFailed))
-	_, err = locks.DeleteIf(ctx, "job", held.ETag) // only if it is still mine
-	fmt.Println(err)
-
-	_, err = locks.Swap(ctx, "seats", func(v *client.Value) ([]byte, error) {
-		return append(v.Data, "A7 "...), nil // called again if somebody else was faster
-	})
-	fmt.Println(err)
-	n, err := locks.Increment(ctx, "jobs", 2)
-	fmt.Println(n.Value, err)
-	// Output:
-	// true
-	// <nil>
-	// <nil>
-	// 2 <nil>
-}
-
-func ExampleClient_Session() {
-	c := connect()
-	defer c.Close()
-	ctx := context.Background()
-	mine := c.Session().Bucket("default")
-	if _, err := mine.Put(ctx, "profile:9", []byte("new"), client.W(1)); err != nil {
-		log.Fatal(err)
-	}
-	// One replica is asked, and still it is at least what this session wrote.
-	v, err := mine.Get(ctx, "profile:9", client.R(1))
-	fmt.Println(string(v.Data), err)
-	// Output: new <nil>
-}
-
 func ExampleError() {
 	c := connect()
 	defer c.Close()
-	_, err := c.Bucket("default").Put(context.Background(), "k", []byte("v"), client.W(7))
-	if f := new(client.Error); errors.As(err, &f) {
-		switch {
-		case f.Outcome == client.Unknown:
-			// It may be there. The same write again, as often as needed:
-			// Put(ctx, "k", v, client.IdempotencyKey(f.IdempotencyKey))
-		case f.Retryable:
-			// Nothing happened; later it may.
-		}
-		fmt.Println(f.Code, f.Outcome, f.Retryable)
+	b := c.Bucket("default")
+
+	_, err := b.Put(ctx, "k", []byte("v"), client.W(7)) // there are only three owners
+	fmt.Println("invalid:", errors.Is(err, client.ErrInvalid))
+	if e, ok := errors.AsType[*client.Error](err); ok {
+		fmt.Println(e.Status, e.Code, e.Outcome, "retryable:", e.Retryable)
 	}
-	// Output: quorum_impossible not_applied false
+	// Output:
+	// invalid: true
+	// 422 quorum_impossible not_applied retryable: false
+}
+
+func ExampleQuorumReport() {
+	c := connectDegraded() // n3 is down
+	defer c.Close()
+
+	_, err := c.Bucket("default").Get(ctx, "k", client.R(3))
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Quorum != nil {
+		fmt.Printf("needed %d of %d owners, but %d failed\n", e.Quorum.Need, e.Quorum.N, len(e.Quorum.Failed))
+	}
+	// Output: needed 3 of 3 owners, but 1 failed
+}
+
+func ExampleFailure() {
+	c := connectDegraded() // n3 is down
+	defer c.Close()
+
+	_, err := c.Bucket("default").Get(ctx, "k", client.All())
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Quorum != nil {
+		for _, f := range e.Quorum.Failed {
+			fmt.Println(f.Node, "did not count") // f.Reason says why
+		}
+	}
+	// Output: n3 did not count
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,14 +13,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/freeport"
 	"github.com/quoratedb/quorate/internal/leaktest"
-	server "github.com/quoratedb/quorate/node"
+	"github.com/quoratedb/quorate/internal/testcluster"
 )
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	stopCluster()
+	for _, c := range started {
+		if err := c.Stop(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+	}
 	leaktest.Exit(code)
 }
 
@@ -252,88 +254,38 @@ func fault(t *testing.T, err error) *Error {
 	return f
 }
 
-// realCluster is three real nodes that all tests share; it is started by the first.
-var realCluster struct {
-	once  sync.Once
-	nodes []*server.Node
-	dir   string
-	err   error
-}
-
-func startCluster() error {
-	dir, err := os.MkdirTemp("", "quorate-client")
-	if err != nil {
-		return err
-	}
-	realCluster.dir = dir
-	var join []string
-	for i := range 3 {
-		gossip, err1 := freeport.Addr()
-		peer, err2 := freeport.Addr()
-		if err1 != nil || err2 != nil {
-			return fmt.Errorf("%v, %v", err1, err2)
-		}
-		cfg := server.Config{Name: fmt.Sprintf("n%d", i+1), Data: fmt.Sprintf("%s/n%d", dir, i+1), API: "127.0.0.1:0", Gossip: gossip, Peer: peer, Frames: "127.0.0.1:0",
-			Join: join, BootstrapExpect: 3, Partitions: 16, Replicas: 3, Shards: 1, MaxValueBytes: 1 << 20, MaxInFlight: 4096, HintBytesMax: 16 << 20,
-			NameWait: time.Second}
-		if i == 0 {
-			cfg.Join = []string{gossip}
-		}
-		n, err := server.Start(context.Background(), cfg, slog.New(slog.DiscardHandler))
+// Clusters of three real nodes, shared by all tests and examples and started on first use.
+var (
+	HealthyCluster = sync.OnceValues(startCluster)
+	// In DegradedCluster, n3 is stopped.
+	DegradedCluster = sync.OnceValues(func() (*testcluster.Cluster, error) {
+		c, err := startCluster()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		realCluster.nodes = append(realCluster.nodes, n)
-		join = append(join, gossip)
+		n3 := c.Nodes[2]
+		c.Nodes = c.Nodes[:2]
+		return c, n3.Stop(context.Background())
+	})
+	started []*testcluster.Cluster
+)
+
+func startCluster() (*testcluster.Cluster, error) {
+	c, err := testcluster.Start(3)
+	if err == nil {
+		started = append(started, c)
 	}
-	return nil
+	return c, err
 }
 
-func stopCluster() {
-	for _, n := range realCluster.nodes {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		if err := n.Stop(ctx); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-		}
-		cancel()
-	}
-	if realCluster.dir != "" {
-		_ = os.RemoveAll(realCluster.dir)
-	}
-	http.DefaultClient.CloseIdleConnections()
-}
-
-// Endpoints gives those of the real cluster, which may still be starting.
-func Endpoints() (out []string, err error) {
-	realCluster.once.Do(func() { realCluster.err = startCluster() })
-	for _, n := range realCluster.nodes {
-		out = append(out, "http://"+n.APIAddr())
-	}
-	return out, realCluster.err
-}
-
-// cluster gives the endpoints of the real cluster, once it is ready.
+// cluster returns the endpoints of the healthy cluster.
 func cluster(t testing.TB) []string {
 	t.Helper()
-	out, err := Endpoints()
+	c, err := HealthyCluster()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range out {
-		until(t, "ready", func() error {
-			res, err := http.Get(e + "/readyz")
-			if err != nil {
-				return err
-			}
-			b, _ := io.ReadAll(res.Body)
-			_ = res.Body.Close()
-			if res.StatusCode != 200 {
-				return fmt.Errorf("%s", b)
-			}
-			return nil
-		})
-	}
-	return out
+	return slices.Clone(c.Endpoints)
 }
 
 // realTransport is what the clients of the real cluster use.

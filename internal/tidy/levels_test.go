@@ -67,6 +67,8 @@ var table = []unit{
 	{dir: "node", level: 7, class: adapter},
 	{dir: "client", level: 7, class: adapter},
 	{dir: "sim/check", level: 7, class: pure},
+	{dir: "internal/testcluster", level: 8, class: forTest},
+	{dir: "examples", level: 8, class: adapter, tree: true},
 	{dir: "sim/report", level: 8, class: pure},
 	{dir: "sim", level: 8, class: adapter, tree: true},
 	{dir: "cmd/quorate", level: 9, class: adapter, tree: true},
