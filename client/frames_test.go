@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Everything that is tested of a client at a real cluster holds by frames too.
+// The tests against a real cluster also pass over frames.
 func TestOverFrames(t *testing.T) {
 	realTransport = Frames
 	defer func() { realTransport = HTTP }()
@@ -27,7 +27,7 @@ func TestOverFrames(t *testing.T) {
 	}
 }
 
-// By frames means by frames: nothing of a single key goes by HTTP once the ring is known.
+// Once the ring is known, no single-key request uses HTTP.
 func TestFramesAreUsed(t *testing.T) {
 	c := realClient(t, func(c *Config) { c.Transport = Frames })
 	link := c.link.(*framesTransport)
@@ -54,8 +54,7 @@ func TestFramesAreUsed(t *testing.T) {
 	})
 }
 
-// A node that cannot be reached by frames is told of at once, and not dialed for
-// every request.
+// An unreachable frames port fails requests at once and is not dialed for each of them.
 func TestFramesBackOff(t *testing.T) {
 	var mu sync.Mutex
 	dials := 0
@@ -95,8 +94,7 @@ func TestFramesWithoutTLS(t *testing.T) {
 	}
 }
 
-// Both transports give the same response, member by member, to requests that change
-// nothing.
+// Both transports return identical responses to requests that change nothing.
 func TestTransportsAgree(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
@@ -106,7 +104,7 @@ func TestTransportsAgree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range []string{"a", "b", ""} { // on a context that each of them leaves behind
+	for _, v := range []string{"a", "b", ""} { // all with the same stale context
 		if _, err := b.Put(ctx, "several", []byte(v), With(must(b.Put(ctx, "several", nil, W(3))).Context), W(3)); err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +139,7 @@ func TestTransportsAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		var h, f response
-		for again := true; again; again = h.ring != f.ring { // it changes by itself, too
+		for again := true; again; again = h.ring != f.ring { // the ring also changes in the background
 			h, f = response{}, response{}
 			if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
 				t.Fatalf("%s %s: %v", q.op, q.key, err)
@@ -149,7 +147,7 @@ func TestTransportsAgree(t *testing.T) {
 		}
 		byFrames.close()
 		for _, p := range []*response{&h, &f} {
-			if p.status >= 400 { // a problem's own type
+			if p.status >= 400 { // errors have their own content type
 				p.contentType, p.size = "", 0
 			}
 			if p.fault != nil {

@@ -16,7 +16,7 @@ import (
 
 var buckets atomic.Int64 // made so far
 
-// bucketOf makes a bucket of the test's own.
+// bucketOf creates a bucket for one test.
 func bucketOf(t testing.TB, c *Client, cfg BucketConfig) *Bucket {
 	t.Helper()
 	cfg.Name = fmt.Sprintf("b%d", buckets.Add(1))
@@ -26,7 +26,7 @@ func bucketOf(t testing.TB, c *Client, cfg BucketConfig) *Bucket {
 	return c.Bucket(cfg.Name)
 }
 
-// A value goes in, comes out with what belongs to it, is replaced and deleted.
+// A value is written, read with its metadata, replaced and deleted.
 func TestRoundTrip(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
@@ -86,7 +86,7 @@ func TestRoundTrip(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// Any bytes are a key, whatever proxies or URLs make of them.
+// Any bytes form a valid key, including those that are special in URLs.
 func TestAnyKey(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
@@ -167,7 +167,7 @@ func TestPlacementAgrees(t *testing.T) {
 	}
 }
 
-// Concurrent writes of one context become siblings, which Update makes one again.
+// Concurrent writes with one context become siblings, which Update merges.
 func TestSiblings(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
@@ -224,8 +224,8 @@ func TestSiblings(t *testing.T) {
 	}
 }
 
-// The error of a key that is not there has the context of having seen nothing. Whoever writes
-// with it replaces nobody who did the same; the client does not use it by itself.
+// ErrNotFound carries an empty context. Writes that use it do not replace each other, and Put does not use
+// it implicitly.
 func TestFirstWritesByContext(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
@@ -270,7 +270,7 @@ func TestFirstWritesByContext(t *testing.T) {
 	}
 }
 
-// In a bucket whose values expire a write may want its own for good, by each way.
+// Every kind of write can override the bucket's default TTL with Forever.
 func TestForever(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{TTL: time.Millisecond})
@@ -285,7 +285,7 @@ func TestForever(t *testing.T) {
 		}
 	}
 	for _, expires := range []string{"default", "batch default"} {
-		for _, err := b.Get(ctx, expires); !errors.Is(err, ErrNotFound); _, err = b.Get(ctx, expires) { // a millisecond is soon over
+		for _, err := b.Get(ctx, expires); !errors.Is(err, ErrNotFound); _, err = b.Get(ctx, expires) { // it expires after a millisecond
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -330,7 +330,7 @@ func TestSession(t *testing.T) {
 	}
 }
 
-// Who writes a key twice in one batch means the second to last, however the batch is cut up.
+// The last write to a key in a batch wins, however the batch is split.
 func TestBatchWritesAKeyInOrder(t *testing.T) {
 	b := bucketOf(t, realClient(t), BucketConfig{})
 	ctx := context.Background()
@@ -399,7 +399,7 @@ func TestBatch(t *testing.T) {
 		t.Errorf("%d keys, want 25", n)
 	}
 	for range b.List(ctx, ListOptions{}) {
-		break // the walk may be left
+		break // stopping early is allowed
 	}
 	for _, bad := range [][]WriteOption{{With("x")}, {IdempotencyKey("1-x")}} {
 		if _, err := b.Batch(ctx, ops, bad...); !errors.Is(err, ErrInvalid) {

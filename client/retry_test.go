@@ -16,9 +16,7 @@ import (
 	"time"
 )
 
-// verdicts is what is done about every code of the contract. Letters: r a read is
-// retried, w a write, o a write that must not be repeated where it may have been
-// applied.
+// verdicts lists what is retried for each error code: r a read, w a write, o a write with Once.
 var verdicts = []struct {
 	codes   string
 	status  int
@@ -48,11 +46,11 @@ var verdicts = []struct {
 	{"read_quorum_timeout", 504, "", "r"},
 	{"write_quorum_timeout", 504, "unknown", "rw"},
 	{"insufficient_storage", 507, "not_applied", ""},
-	{"a_code_of_tomorrow", 503, "not_applied", "rwo"}, // it says itself that it may be retried
-	{"another_of_tomorrow", 499, "unknown", ""},       // and this one that it may not
+	{"a_code_of_tomorrow", 503, "not_applied", "rwo"}, // an unknown code marked retryable
+	{"another_of_tomorrow", 499, "unknown", ""},       // an unknown code not marked retryable
 }
 
-// retryableToday is what the server says in the member retryable.
+// retryableToday mirrors the server's retryable field.
 func retryableToday(status int, code string) bool {
 	return status == 421 || status == 429 || status == 503 || status == 504
 }
@@ -82,8 +80,8 @@ func TestEveryCodeHasItsVerdict(t *testing.T) {
 	}
 }
 
-// eachVerdict sends a read, a write and a write that must not be repeated, whose
-// first answer is the code and whose second is good.
+// eachVerdict sends a read, a write and a write with Once. Each gets the error code first and success
+// second.
 func eachVerdict(t *testing.T, code string, status int, outcome, again string) {
 	f := newFake(t, 3)
 	c := f.client()
@@ -157,8 +155,7 @@ func TestUnknownIsRepeatedAsTheSameWrite(t *testing.T) {
 	}
 }
 
-// Whoever forbids it is told that the outcome is unknown, and under which key the
-// write can be repeated.
+// With Once, the caller gets an unknown outcome and the idempotency key for a retry.
 func TestOnceIsNotRepeated(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client()
@@ -184,8 +181,8 @@ func TestUnknownStays(t *testing.T) {
 	}
 }
 
-// A refused connection means that nothing was sent: even a write that must not be
-// repeated goes to the next owner, and the node is left alone.
+// A refused connection means that nothing was sent, so even a write with Once goes to the next owner. The
+// node is then avoided.
 func TestRefusedConnections(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client()
@@ -236,7 +233,7 @@ func TestProbe(t *testing.T) {
 	_ = n
 }
 
-// Retry-After of the cluster is kept; one that is beyond the deadline ends the call.
+// The client honors Retry-After, and ends the call if it exceeds the deadline.
 func TestRetryAfter(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client()
@@ -292,8 +289,7 @@ func TestRetriesAreBounded(t *testing.T) {
 	}
 }
 
-// The node is told how long it has; a node that says nothing does not take all of
-// the time.
+// The node receives a timeout, and a silent node does not use up the whole deadline.
 func TestDeadlines(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client(func(c *Config) { c.Timeout = 2 * time.Second; c.HedgeShare = -1 })
@@ -345,7 +341,7 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// Answers that are no answers of a node are errors, never values.
+// Malformed responses become errors, never values.
 func TestBadAnswers(t *testing.T) {
 	for name, text := range map[string]string{
 		"not http":        "SSH-2.0-x\r\n\r\n",
@@ -377,7 +373,7 @@ func TestBadAnswers(t *testing.T) {
 			}
 		})
 	}
-	// What stands in front of a node may send these.
+	// A proxy may send these.
 	for name, text := range map[string]string{
 		"chunked": "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
 		"to end":  "HTTP/1.0 200 OK\r\n\r\nabc",

@@ -106,8 +106,7 @@ func TestNotOwner(t *testing.T) {
 	}
 }
 
-// Nodes that leave the ring are not asked any more; those that stay keep what is
-// known of them.
+// Nodes that leave the ring get no more requests. The others keep their statistics.
 func TestNodesComeAndGo(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client()
@@ -148,7 +147,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	}
 }
 
-// Reads are spread over the owners, and go away from one that is slow.
+// Reads are spread over the owners and avoid a slow one.
 func TestBalance(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client(func(c *Config) { c.HedgeShare = -1 })
@@ -230,7 +229,7 @@ func TestHedge(t *testing.T) {
 	if after.Hedges != before.Hedges+1 || after.HedgeWins != before.HedgeWins+1 || after.Retries != before.Retries || after.NodesDown != 0 {
 		t.Errorf("%+v", after)
 	}
-	// Not for writes, nor where it is forbidden.
+	// Writes and reads with NoHedge are not hedged.
 	first.Store(nil)
 	f.set(func(n *fakeNode, w http.ResponseWriter, r *http.Request) {
 		if first.CompareAndSwap(nil, n) {
@@ -352,7 +351,7 @@ func TestAClosedConnectionIsNotUsed(t *testing.T) {
 	}
 }
 
-// A node that dies in the middle of a load costs no call.
+// No call fails when a node dies under load.
 func TestANodeDies(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client(func(c *Config) { c.Timeout = 20 * time.Second })
@@ -387,7 +386,7 @@ func TestANodeDies(t *testing.T) {
 	}
 }
 
-// With https everything goes by TLS, and a certificate that does not fit is refused.
+// With https all requests use TLS, and an invalid certificate is rejected.
 func TestTLS(t *testing.T) {
 	f := newFake(t, 1)
 	srv := httptest.NewTLSServer(f.nodes[0])
@@ -413,7 +412,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// Requests to one node at a time are bounded.
+// Concurrent requests per node are limited.
 func TestConnectionsAreBounded(t *testing.T) {
 	f := newFake(t, 1)
 	c := f.client(func(c *Config) { c.MaxConns = 4; c.HedgeShare = -1; c.Timeout = 20 * time.Second })

@@ -113,8 +113,7 @@ func TestStrongRepeats(t *testing.T) {
 	}
 }
 
-// Many at once: of those that compare with one version one wins, and nothing that was
-// swapped or added is lost.
+// Of concurrent writers with the same ETag one wins, and no swap or increment is lost.
 func TestStrongRaces(t *testing.T) {
 	c := realClient(t, func(c *Config) { c.Timeout = 30 * time.Second })
 	b := bucketOf(t, c, BucketConfig{Mode: "strong"})
@@ -189,7 +188,7 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 			if p.fault != nil {
 				p.requestID, p.fault.RequestID = "", ""
 			}
-			// How far the write had got by then, and what a repeat knows of that.
+			// The receipt depends on timing, and a retry may report a different one.
 			p.receipt.Acks, p.receipt.Owners, p.receipt.Synced = 0, 0, 0
 			if p.fault != nil && p.fault.Quorum != nil {
 				p.fault.Quorum.Acks, p.fault.Quorum.Owners = 0, 0

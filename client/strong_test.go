@@ -55,8 +55,8 @@ func (f *fake) last() seen {
 	return all[len(all)-1]
 }
 
-// What only a primary can answer goes straight to it, from the first call that says
-// that the bucket is strong, or the first answer that does.
+// Requests that need the primary go directly to it, once a call or a response has shown that the bucket is
+// strong.
 func TestThePrimaryIsAsked(t *testing.T) {
 	f := newStrongFake(t)
 	c := f.client()
@@ -120,8 +120,8 @@ func TestOtherReadsAreSpread(t *testing.T) {
 	}
 }
 
-// When a partition gets another primary, whoever notices fetches the ring and asks
-// that one; a write does so under the id it had.
+// After a primary change, a call fetches the ring and retries at the new primary with the same idempotency
+// key.
 func TestThePrimaryChanges(t *testing.T) {
 	for code, outcome := range map[string]string{"primary_unavailable": "not_applied", "primary_changed": "unknown"} {
 		t.Run(code, func(t *testing.T) {
@@ -165,8 +165,7 @@ func TestThePrimaryChanges(t *testing.T) {
 	}
 }
 
-// A primary that cannot be reached is not waited for: others know when there is a new
-// one.
+// If the primary is unreachable, the client asks other nodes, which learn of its successor.
 func TestADeadPrimary(t *testing.T) {
 	f := newStrongFake(t)
 	c := f.client()
@@ -183,8 +182,8 @@ func TestADeadPrimary(t *testing.T) {
 	}
 }
 
-// The refusal of a comparison holds for every copy of the write, as it is kept with the
-// write's id; without an id nothing is sent twice.
+// A failed precondition is recorded under the idempotency key, so it holds for every attempt. Without a
+// key nothing is sent twice.
 func TestARefusalSpeaksForEveryCopy(t *testing.T) {
 	refuse := func(w http.ResponseWriter) {
 		w.Header().Set("Etag", `"1.5.90"`)
@@ -254,7 +253,7 @@ func TestCounters(t *testing.T) {
 	f := newStrongFake(t)
 	b := f.client().Bucket("b")
 	ctx := context.Background()
-	var hungUp atomic.Bool // an answer that never comes orders nothing
+	var hungUp atomic.Bool // atomic, because a lost response does not synchronize
 	f.set(func(_ *fakeNode, w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost && hungUp.CompareAndSwap(false, true) {
 			hangUp(w)
@@ -287,7 +286,7 @@ func TestCounters(t *testing.T) {
 	}
 }
 
-// Swap goes on with what somebody else has written meanwhile.
+// Swap retries with the value of a concurrent write.
 func TestSwap(t *testing.T) {
 	f := newStrongFake(t)
 	b := f.client().Bucket("b")
@@ -371,8 +370,8 @@ func FuzzVersion(f *testing.F) {
 	})
 }
 
-// In a batch on a strong bucket every operation has a name of its own, so that what is
-// unknown is repeated as the same write.
+// In a strong bucket each batch operation has its own idempotency key, so an unknown outcome can be
+// retried.
 func TestBatchOfAStrongBucket(t *testing.T) {
 	f := newStrongFake(t)
 	b := f.client().Bucket("b")

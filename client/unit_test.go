@@ -45,7 +45,7 @@ func TestQuantile(t *testing.T) {
 	q.add(-1)
 }
 
-// However many take at once, a budget gives no more than it has.
+// Concurrent callers cannot overdraw a budget.
 func TestBudget(t *testing.T) {
 	b := newBudget(0.1, 5)
 	var wg sync.WaitGroup

@@ -22,7 +22,7 @@ type canned struct {
 	net.Conn
 	answer []byte
 	left   []byte
-	last   *lastSent // nil: nobody wants to know
+	last   *lastSent // may be nil
 }
 
 // lastSent is the last request over any of a client's connections.
@@ -90,8 +90,7 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 	return c, last
 }
 
-// TestAllocations guards the path of one request: encoding costs nothing, a call
-// what its comment says.
+// TestAllocations limits the allocations of one request. Encoding makes none.
 func TestAllocations(t *testing.T) {
 	to := &target{addr: "10.0.0.1:7400"}
 	q := &request{op: opPut, bucket: "carts", key: "user:1234/ü", contentType: "text/plain", context: "AQEAAAAAAAAAB7nJ", w: 2, pw: 1, sloppy: no, ttl: time.Second,
@@ -142,14 +141,14 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// What a Get and a Put may cost, transport included: half of it is the context of the
-// attempt with its timer, the rest what the caller is given, and the hedge's timer.
+// Allocation limits for Get and Put, including the transport. Half are for the attempt's context and
+// timer, the rest for the result and the hedge timer.
 const (
 	getAllocs = 22
 	putAllocs = 16
 )
 
-// What is sent is what net/http reads, for every choice there is.
+// net/http parses every option as the client meant it.
 func TestRequestsAsAServerReadsThem(t *testing.T) {
 	c, conn := cannedClient(t, cannedPut)
 	cg, conng := cannedClient(t, cannedGet)
@@ -227,8 +226,8 @@ func TestReceipt(t *testing.T) {
 	}
 }
 
-// FuzzReceive: no answer, however broken, makes the client panic, hang or take more
-// than its bounds; what net/http reads too, it reads as the same status and body.
+// No response makes the client panic, hang or exceed its limits. If net/http accepts a response too, both
+// see the same status and body.
 func FuzzReceive(f *testing.F) {
 	for _, seed := range []string{cannedGet, cannedPut, "HTTP/1.1 409 X\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n", "HTTP/1.0 200 OK\r\n\r\nx", "HTTP/1.1 100 C\r\n\r\nHTTP/1.1 204 N\r\n\r\n"} {
