@@ -18,7 +18,7 @@ import (
 	"github.com/quoratedb/quorate/internal/buildinfo"
 )
 
-// app is the process as the commands see it. Data goes to stdout, talk to stderr.
+// app holds the process state that commands use. Results go to stdout, messages to stderr.
 type app struct {
 	stdin                 io.Reader
 	stdout, stderr        io.Writer
@@ -28,10 +28,10 @@ type app struct {
 	addrs   []string
 	output  string
 	timeout time.Duration
-	running bool // a command's arguments were in order and it began
+	running bool // the arguments were valid and the command has started
 }
 
-// run is one invocation; it returns the exit code.
+// run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
 	root.SetArgs(args)
@@ -59,11 +59,11 @@ func (a *app) run(ctx context.Context, args []string) int {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorate",
-		Short: "A distributed key-value store that says what it did",
+		Short: "A distributed key-value store that reports the outcome of every request",
 		Long: `quorate is a distributed key-value store: equal nodes, one binary, plain HTTP.
 
-  quorate demo     five nodes on this machine, and something to look at
-  quorate serve    one node
+  quorate demo     run five nodes on this machine, with sample data
+  quorate serve    run one node
 
 ` + exitHelp,
 		Version:           buildinfo.Version,
@@ -77,39 +77,39 @@ func (a *app) root() *cobra.Command {
 	return root
 }
 
-// group is a command that only holds others.
+// group returns a command that only has subcommands.
 func group(use, short string, subs ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, RunE: func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return usagef("unknown command %q for %q", args[0], c.CommandPath())
 		}
-		return usagef("%q needs one of its commands", c.CommandPath())
+		return usagef("%q needs a subcommand", c.CommandPath())
 	}}
 	c.AddCommand(subs...)
 	return c
 }
 
-// interruptible ends ctx on the first INT or TERM.
+// interruptible returns a context that is cancelled by the first SIGINT or SIGTERM.
 func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 }
 
 const defaultAddr = "127.0.0.1:7400"
 
-// clientFlags gives c the flags of everything that talks to nodes.
+// clientFlags adds the flags shared by all commands that contact nodes.
 func (a *app) clientFlags(c *cobra.Command, formats string) {
-	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, asked in this order (env QUORATE_ADDRS)")
-	c.Flags().DurationVar(&a.timeout, "timeout", 5*time.Second, "deadline of the request")
+	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order (env QUORATE_ADDRS)")
+	c.Flags().DurationVar(&a.timeout, "timeout", 5*time.Second, "request timeout")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmpty(c) }
 	a.outputFlag(c, formats)
 }
 
-// refuseEmpty refuses flags that are given and say nothing, as the API refuses such headers:
-// a variable that a script has not set must not turn a compare-and-set into a plain write.
+// refuseEmpty rejects flags that are set to an empty string, as the API rejects empty headers. An unset
+// shell variable must not turn a compare-and-set into an unconditional write.
 func refuseEmpty(c *cobra.Command) error {
 	for _, name := range []string{"if-match", "if-none-match", "idempotency-key", "context", "read-after", "consistency", "sloppy"} {
 		if f := c.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
-			return usagef("--%s is given and empty", name)
+			return usagef("--%s must not be empty", name)
 		}
 	}
 	return nil
@@ -149,7 +149,7 @@ func (a *app) ask(ctx context.Context, r rest.Request) (*rest.Reply, error) {
 	return c.Do(ctx, r)
 }
 
-// read asks for a document of JSON; see decode.
+// read sends a request and decodes its JSON reply. See decode.
 func (a *app) read(ctx context.Context, r rest.Request, into any) (json.RawMessage, error) {
 	reply, err := a.ask(ctx, r)
 	if err != nil {

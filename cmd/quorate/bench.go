@@ -14,47 +14,48 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-const benchHelp = `Drive nodes over HTTP and measure latency and throughput.
+const benchHelp = `Send load to nodes over HTTP and measure latency and throughput.
 
-Closed loop (the default): --concurrency workers, each sends its next request when the
-last one is answered; latency is the time of one operation with its retries.
-Open loop (--rate): requests are due at a fixed rate whatever the answers do, and latency
-counts from the time a request was due, so a stall shows in full.
+Closed loop (the default): each of --concurrency workers sends its next request when the
+previous one completes. Latency covers one operation, including its retries.
+Open loop (--rate): requests are scheduled at a fixed rate, however slow the replies are.
+Latency is measured from the scheduled time, so stalls show in full.
 
-A request that failed without effect, or is safe to repeat, goes to another node with the
-same bytes, context and idempotency key; retries are counted. What still fails after
---op-timeout is an error.
+A failed request that had no effect, or is safe to repeat, is retried on another node with
+the same body, context and idempotency key. Retries are counted. An operation that still
+fails after --op-timeout counts as an error.
 
---verify gives every key one writer with rising numbers, reads all keys at the end with
-consistency=all and reports every acknowledged write that is gone. Reads during the run
-must not be behind what was acknowledged when R+W>N without stand-ins (--sloppy=false).
-In a strong bucket each write is a compare-and-set over the version before it, no read may be
-behind, and the final one asks a majority and no primary.
-The exit code is 1 if anything was lost or failed.`
+With --verify, each key has one writer that writes increasing sequence numbers. At the end
+all keys are read with consistency=all, and every lost acknowledged write is reported. If
+R+W>N and --sloppy=false, a stale read during the run is also a failure. In a strong bucket
+each write is a compare-and-set on the previous version, no read may be stale, and the final
+read asks a majority instead of the primary.
+
+The exit code is 1 if a write was lost or an operation failed.`
 
 func newBench(a *app) *cobra.Command {
 	o := bench.Default()
-	c := &cobra.Command{Use: "bench", Short: "Drive nodes over HTTP, measure, and verify", Long: benchHelp, Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "bench", Short: "Measure latency and throughput over HTTP, and verify writes", Long: benchHelp, Args: cobra.NoArgs}
 	f := c.Flags()
-	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, used in turn (env QUORATE_ADDRS)")
+	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, used round-robin (env QUORATE_ADDRS)")
 	f.StringVarP(&o.Bucket, "bucket", "b", o.Bucket, "bucket")
-	f.IntVarP(&o.Concurrency, "concurrency", "c", o.Concurrency, "workers; with --rate the most requests in flight")
-	f.Float64Var(&o.Rate, "rate", 0, "operations a second in open loop; 0: closed loop")
+	f.IntVarP(&o.Concurrency, "concurrency", "c", o.Concurrency, "number of workers; with --rate, the maximum number of requests in flight")
+	f.Float64Var(&o.Rate, "rate", 0, "operations per second (open loop); 0 selects a closed loop")
 	f.IntVar(&o.Keys, "keys", o.Keys, "number of keys")
-	f.StringVar(&o.Dist, "dist", o.Dist, "distribution of keys: uniform or zipfian (theta 0.99)")
-	f.IntVar(&o.ReadPercent, "mix", o.ReadPercent, "percent of reads")
-	f.IntVar(&o.ValueSize, "value-size", o.ValueSize, "bytes of a value")
-	f.DurationVar(&o.Duration, "duration", o.Duration, "length of the run, warm-up included")
-	f.DurationVar(&o.Warmup, "warmup", o.Warmup, "time at the start that is not measured")
-	f.IntVar(&o.R, "r", 0, "replicas that must answer a read; 0: the bucket's default")
-	f.IntVar(&o.W, "w", 0, "replicas that must acknowledge a write; 0: the bucket's default")
-	f.StringVar(&o.Sloppy, "sloppy", "", "true or false: whether stand-ins count (default: the bucket's)")
-	f.BoolVar(&o.Preload, "preload", o.Preload, "write every key once before the run (not with --verify)")
+	f.StringVar(&o.Dist, "dist", o.Dist, "key distribution: uniform or zipfian (theta 0.99)")
+	f.IntVar(&o.ReadPercent, "mix", o.ReadPercent, "percentage of operations that are reads")
+	f.IntVar(&o.ValueSize, "value-size", o.ValueSize, "value size in bytes")
+	f.DurationVar(&o.Duration, "duration", o.Duration, "length of the run, including the warm-up")
+	f.DurationVar(&o.Warmup, "warmup", o.Warmup, "initial period that is not measured")
+	f.IntVar(&o.R, "r", 0, "replicas that must answer a read; 0 uses the bucket's default")
+	f.IntVar(&o.W, "w", 0, "replicas that must acknowledge a write; 0 uses the bucket's default")
+	f.StringVar(&o.Sloppy, "sloppy", "", "whether fallback nodes count toward the quorum: true or false (default: the bucket's setting)")
+	f.BoolVar(&o.Preload, "preload", o.Preload, "write every key once before the run (ignored with --verify)")
 	f.BoolVar(&o.Verify, "verify", false, "check that no acknowledged write is lost")
-	f.DurationVar(&o.AttemptTimeout, "timeout", o.AttemptTimeout, "deadline of one request to one node")
-	f.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "deadline of an operation with its retries")
-	f.DurationVar(&o.SettleTimeout, "settle-timeout", o.SettleTimeout, "deadline of the final read of all keys")
-	f.Uint64Var(&o.Seed, "seed", 0, "seed of keys and mix; 0: a random one")
+	f.DurationVar(&o.AttemptTimeout, "timeout", o.AttemptTimeout, "timeout for one request to one node")
+	f.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "timeout for one operation, including its retries")
+	f.DurationVar(&o.SettleTimeout, "settle-timeout", o.SettleTimeout, "timeout for the final read of all keys")
+	f.Uint64Var(&o.Seed, "seed", 0, "seed for choosing keys and operations; 0 picks a random seed")
 	_ = c.RegisterFlagCompletionFunc("dist", cobra.FixedCompletions([]string{bench.Uniform, bench.Zipfian}, cobra.ShellCompDirectiveNoFileComp)) // added above
 	a.outputFlag(c, asTable)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.bench(c.Context(), o) }
@@ -67,7 +68,7 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 		return usagef("--addrs: %w", err)
 	}
 	if o.Duration <= 0 {
-		return usagef("--duration: %v is not above zero", o.Duration)
+		return usagef("--duration: %v is not positive", o.Duration)
 	}
 	if o.Sloppy != "" && o.Sloppy != "true" && o.Sloppy != "false" {
 		return usagef("--sloppy: %q is neither true nor false", o.Sloppy)
@@ -92,8 +93,8 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 	return r.Failed()
 }
 
-// benchRaw is the three figures that scripts want: operations a second, and the p99
-// of reads and writes in microseconds.
+// benchRaw prints three figures for scripts: operations per second, and the p99 latency of reads and of
+// writes in microseconds.
 func benchRaw(w io.Writer, r *bench.Report) error {
 	_, err := fmt.Fprintf(w, "%.1f\t%d\t%d\n", r.OpsPerS, r.Read.P99US, r.Write.P99US)
 	return err
@@ -133,13 +134,13 @@ func verifyText(v *bench.Verify) string {
 	g.add("verified", fmt.Sprintf("%d acknowledged writes to %d keys (%d attempts of unknown outcome)", v.Acked, v.KeysWritten, v.Unknown))
 	g.add("lost", v.Lost)
 	g.add("wrong values", v.Wrong)
-	stale := "allowed: R+W>N without stand-ins was not asked for"
+	stale := "allowed unless R+W>N without fallbacks"
 	if v.Strict {
-		stale = "none allowed: R+W>N without stand-ins, or a strong bucket"
+		stale = "none allowed: R+W>N without fallbacks, or a strong bucket"
 	}
 	g.add("stale reads", fmt.Sprintf("%d (%s)", v.Stale, stale))
 	g.add("unread keys", v.Unread)
-	g.add("siblings", fmt.Sprintf("%d keys; %d keys were right only on a later read", v.Siblings, v.SettledLate))
+	g.add("siblings", fmt.Sprintf("%d keys; %d keys were correct only on a later read", v.Siblings, v.SettledLate))
 	text := g.String()
 	for _, f := range v.Faults {
 		text += "  " + printable(f.String()) + "\n"

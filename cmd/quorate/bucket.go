@@ -61,7 +61,7 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		if b.TTLMS > 0 {
 			ttl = (time.Duration(b.TTLMS) * time.Millisecond).String()
 		}
-		if b.Mode == "strong" { // nothing conflicts there
+		if b.Mode == "strong" { // strong buckets have no conflicts
 			b.Conflict = "-"
 		}
 		if b.Resizing > 0 {
@@ -89,7 +89,7 @@ func newBucketShow(a *app) *cobra.Command {
 
 func bucketPath(name string) string { return "/v1/buckets/" + url.PathEscape(name) }
 
-// bucketCall sends a request that a bucket answers.
+// bucketCall sends a request and prints the bucket that it returns.
 func (a *app) bucketCall(ctx context.Context, r rest.Request) error {
 	reply, err := a.ask(ctx, r)
 	if err != nil {
@@ -98,18 +98,18 @@ func (a *app) bucketCall(ctx context.Context, r rest.Request) error {
 	return a.showBuckets(reply.Body, []json.RawMessage{reply.Body})
 }
 
-// bucketFlags are the properties; only those that the user set are sent, so that the
-// server's defaults and the bucket's present values stand.
+// bucketFlags adds a flag for each bucket property. Only flags that the user sets are sent, so the other
+// properties keep their default or current values.
 func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	if !mutableOnly {
 		fs.String("mode", "", "eventual or strong (linearizable; compare-and-set, counters; no r, w, ttl)")
 		fs.String("conflict", "", "siblings or lww (last write wins; concurrent writes may be lost)")
 	}
-	fs.Int("n", 0, "replicas of every key")
-	fs.Int("r", 0, "replicas that must answer a read; 0: a majority")
-	fs.Int("w", 0, "replicas that must acknowledge a write; 0: a majority")
-	fs.Bool("sloppy", true, "stand-ins count while owners are away")
-	fs.Duration("ttl", 0, "time until values expire; 0: never")
+	fs.Int("n", 0, "number of replicas of each key")
+	fs.Int("r", 0, "replicas that must answer a read; 0 means a majority")
+	fs.Int("w", 0, "replicas that must acknowledge a write; 0 means a majority")
+	fs.Bool("sloppy", true, "count fallback nodes toward the quorum while owners are unreachable")
+	fs.Duration("ttl", 0, "time until values expire; 0 means never")
 }
 
 func bucketBody(fs *pflag.FlagSet) map[string]any {
@@ -129,7 +129,7 @@ func bucketBody(fs *pflag.FlagSet) map[string]any {
 	}
 	if fs.Changed("ttl") {
 		ttl, _ := fs.GetDuration("ttl")
-		body["ttl_ms"] = cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(ttl, 0))) // less than one is not 0, which is never
+		body["ttl_ms"] = cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(ttl, 0))) // do not round to 0, which means never
 	}
 	return body
 }
@@ -159,7 +159,7 @@ func newBucketSet(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults or its number of replicas", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		body := bucketBody(c.Flags())
 		if len(body) == 0 {
-			return usagef("nothing to set; give --n, --r, --w, --sloppy or --ttl")
+			return usagef("nothing to set; use --n, --r, --w, --sloppy or --ttl")
 		}
 		r, err := jsonRequest(http.MethodPatch, bucketPath(args[0]), body)
 		if err != nil {
@@ -177,7 +177,7 @@ func newBucketDelete(a *app) *cobra.Command {
 	var sure bool
 	c := &cobra.Command{Use: "delete NAME", Short: "Delete a bucket and everything in it", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		if !sure && !a.confirm(args[0]) {
-			return usagef("deleting a bucket deletes all its keys; give --yes")
+			return usagef("deleting a bucket deletes all its keys; confirm with --yes")
 		}
 		_, err := a.ask(c.Context(), rest.Request{Method: http.MethodDelete, Path: bucketPath(args[0]), Write: true})
 		if err == nil {
@@ -185,17 +185,17 @@ func newBucketDelete(a *app) *cobra.Command {
 		}
 		return err
 	}}
-	c.Flags().BoolVar(&sure, "yes", false, "do not ask")
+	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-// confirm asks for the name once more, on a terminal only.
+// confirm asks the user to retype the name. It returns false if there is no terminal.
 func (a *app) confirm(name string) bool {
 	if !a.inTTY || !a.errTTY {
 		return false
 	}
-	fmt.Fprintf(a.stderr, "This deletes all keys of bucket %s. Type its name to go on: ", printable(name))
+	fmt.Fprintf(a.stderr, "This deletes all keys of bucket %s. Type its name to confirm: ", printable(name))
 	line, err := bufio.NewReader(a.stdin).ReadString('\n')
 	return err == nil && strings.TrimSpace(line) == name
 }

@@ -16,57 +16,58 @@ import (
 	"github.com/quoratedb/quorate/sim/live"
 )
 
-const checkHelp = `Start real nodes as child processes on loopback, break what is around them, read and
-write through all of them, and hold what clients saw against the promises of
-docs/GUARANTEES.md. With --addrs, do the same to a running cluster, without faults.
+const checkHelp = `Start real nodes as child processes on loopback, inject faults, read and write through all
+nodes, and check the results against docs/GUARANTEES.md. With --addrs, check a running
+cluster instead, without faults.
 
 Faults (--faults, all by default):
-  kill, kill-all       kill -9, and start again after a while
-  pause                SIGSTOP, SIGCONT
-  partition, one-way   links cut: one node or half of them from the others; one direction
-  slow, reset          links with a delay; streams broken
-  disk-full            nodes that refuse values for want of space
-  disk-hang            nodes whose disk does not finish a sync
-  clock                wall clocks that jump, up to a day
-  raft-pause           the Raft group without its traffic
-  membership           two nodes join, later three are drained and removed: 5, 7, 4 nodes
-  none                 nothing
+  kill, kill-all       kill -9, then restart after a delay
+  pause                SIGSTOP, then SIGCONT
+  partition, one-way   cut off one node or half of the nodes; cut one direction only
+  slow, reset          delay traffic; reset connections
+  disk-full            nodes reject values for lack of space
+  disk-hang            disk syncs do not complete
+  clock                wall clocks jump by up to a day
+  raft-pause           stop all Raft traffic
+  membership           two nodes join, then three are drained and removed: 5, 7, 4 nodes
+  none                 no faults
 
 Workloads (--workload, all by default):
-  siblings   add, overwrite, delete with fresh and stale contexts, some without
+  siblings   add, overwrite and delete with fresh, stale and missing contexts
   strict     R+W>N, owners only
-  session    reads that carry a token
-  lww        a bucket where the last write wins
-and on strong buckets, where the cluster has them, with all kinds of reads on the same keys
-(the nodes lend leases, where the system has a clock for them), some writes with an
-Idempotency-Key, and some of those sent twice:
-  register   writes, compare-and-set, deletes, with and without conditions
+  session    reads that carry a session token
+  lww        a last-write-wins bucket
+
+These workloads run if the cluster supports strong buckets. They mix all read modes on the
+same keys, including lease reads if the system has a suitable clock. Some writes carry an
+Idempotency-Key, and some of those are sent twice.
+  register   conditional and unconditional writes and deletes
   append     lists that grow by compare-and-set
-  create     races for keys that do not exist
-  counter    increments, each once
-  lock       taken, given back, forgotten and broken; versions are fencing tokens
+  create     races to create a key
+  counter    increments, each applied once
+  lock       locks acquired, released, abandoned and broken; versions are fencing tokens
 
-A fault schedule follows from --seed; what the clients do in the gaps of real time does
-not, so a run is repeated in kind, not bit for bit: "quorate sim" does that.
+--seed determines the fault schedule but not the timing of the clients, so a run cannot be
+reproduced exactly. Use "quorate sim" for that.
 
-Faults and progress go to standard error, the verdicts to standard output. Exit code 0:
-every promise held; 1: a violation, and logs, history and report are kept in a directory
-that is named; 2: usage.`
+Faults and progress go to standard error, results to standard output. Exit codes: 0 all
+guarantees held, 1 violation, 2 usage error. After a violation the logs, history and report
+are kept, and their directory is printed.`
 
 func newCheck(a *app) *cobra.Command {
 	o := live.Default()
 	var addrs []string
-	c := &cobra.Command{Use: "check", Short: "Break real nodes and check every promise", Long: checkHelp, Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "check", Short: "Inject faults into real nodes and check every guarantee", Long: checkHelp, Args: cobra.NoArgs}
 	f := c.Flags()
-	f.DurationVar(&o.Duration, "duration", o.Duration, "length of the load")
-	f.IntVar(&o.Nodes, "nodes", o.Nodes, "nodes to start")
+	f.DurationVar(&o.Duration, "duration", o.Duration, "how long to run the load")
+	f.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes to start")
 	f.StringSliceVar(&o.Faults, "faults", nil, "fault classes: "+strings.Join(live.Faults(), ", ")+", none (default: all)")
 	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads: "+strings.Join(live.Workloads(), ", ")+" (default: all)")
-	f.Uint64Var(&o.Seed, "seed", 0, "seed of the faults; 0: a random one")
+	f.Uint64Var(&o.Seed, "seed", 0, "seed for the fault schedule; 0 picks a random seed")
 	f.StringSliceVar(&addrs, "addrs", nil, "API addresses of a running cluster to check instead, without faults")
-	f.IntVar(&o.Clients, "clients", o.Clients, "clients, each with one operation at a time")
-	f.Float64Var(&o.Rate, "rate", o.Rate, "operations a second in all")
-	f.StringVar(&o.Dir, "dir", "", "directory of data, logs and histories, kept; default: a temporary one")
+	f.IntVar(&o.Clients, "clients", o.Clients, "number of clients, each running one operation at a time")
+	f.Float64Var(&o.Rate, "rate", o.Rate, "total operations per second")
+	f.StringVar(&o.Dir, "dir", "", "directory in which to keep data, logs and histories (default: a temporary directory)")
 	a.outputFlag(c, asTable)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.Changed("addrs") {
@@ -108,17 +109,17 @@ func (a *app) check(ctx context.Context, o live.Options) error {
 	return nil
 }
 
-var errViolated = errors.New("promises were broken")
+var errViolated = errors.New("guarantees were violated")
 
 func checkGrid(r *live.Report) *grid {
-	g := &grid{head: []string{"check", "verdict", "looked at", "detail"}, nums: []int{3}}
+	g := &grid{head: []string{"check", "verdict", "checked", "detail"}, nums: []int{3}}
 	for _, v := range r.Checks {
 		g.add(v.Check, v.Verdict, v.Looked, v.Detail)
 	}
 	return g
 }
 
-// violationsShown is how many violations the table names; the report has them all.
+// violationsShown limits the violations printed in table output. The report contains all of them.
 const violationsShown = 10
 
 func checkText(r *live.Report, g *grid) string {
@@ -133,7 +134,7 @@ func checkText(r *live.Report, g *grid) string {
 	head.add("faults", orNone(strings.Trim(byReason(widen(r.Faults)), " ()")))
 	_, _ = io.WriteString(&b, head.String()+"\n"+g.String()) // a Builder never fails
 	for _, v := range r.Violations[:min(len(r.Violations), violationsShown)] {
-		b.WriteString("\n  " + v.String()) // keys and values of our own making
+		b.WriteString("\n  " + v.String()) // safe to print: the check generated the keys and values
 	}
 	if len(r.Violations) > 0 {
 		b.WriteString("\n")

@@ -57,7 +57,7 @@ type clusterDoc struct {
 }
 
 func newCluster(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster on one screen", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: "cluster", Short: "Show a summary of the cluster's state", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		d, doc, err := a.clusterDoc(c.Context())
 		if err != nil {
 			return err
@@ -72,14 +72,14 @@ func newCluster(a *app) *cobra.Command {
 	return c
 }
 
-// clusterDoc asks a node for the state of the cluster, and gives it as it came too.
+// clusterDoc fetches the cluster state and returns it both decoded and raw.
 func (a *app) clusterDoc(ctx context.Context) (*clusterDoc, json.RawMessage, error) {
 	var d clusterDoc
 	doc, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster"}, &d)
 	return &d, doc, err
 }
 
-// inactive are the partitions without an active primary that the node lists.
+// inactive returns the partitions listed as having no active primary.
 func (d *clusterDoc) inactive() (out []inactive) {
 	if d.Strong != nil {
 		for _, p := range d.Strong.Inactive {
@@ -106,11 +106,11 @@ func (d *clusterDoc) head() string {
 		g.add("primaries", fmt.Sprintf("%d: %d active, %d not", d.Strong.Partitions, d.Strong.Active, d.Strong.Partitions-d.Strong.Active))
 	}
 	if l := d.PossibleLoss; l != nil {
-		g.add("possible loss", lossText(l.Eventual, "eventual")+lossText(l.Strong, "strong")+"given up by an operator")
+		g.add("possible loss", lossText(l.Eventual, "eventual")+lossText(l.Strong, "strong")+"accepted by an operator")
 	}
 	hints := fmt.Sprintf("%d pending (%s)", d.Hints.Pending, bytesText(d.Hints.Bytes))
 	if d.Hints.Dirty > 0 {
-		hints += fmt.Sprintf("; %d partitions to be compared in full, which are not in the repair debt", d.Hints.Dirty)
+		hints += fmt.Sprintf("; %d partitions await a full comparison (not included in the repair debt)", d.Hints.Dirty)
 	}
 	g.add("hints", hints)
 	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys))
@@ -126,7 +126,7 @@ func (d *clusterDoc) head() string {
 	return g.String()
 }
 
-// diskText adds up the space of all nodes that reported it; empty if none did.
+// diskText sums the disk usage that the nodes reported. It returns "" if none did.
 func (d *clusterDoc) diskText() string {
 	var all, dead int64
 	var reclaiming []string
@@ -148,7 +148,7 @@ func (d *clusterDoc) diskText() string {
 	return text
 }
 
-// lossText names the partitions in which something was given up, the first of many.
+// lossText lists the first few partitions that may have lost data.
 func lossText(partitions []int, mode string) string {
 	const most = 12
 	if len(partitions) == 0 {
@@ -181,10 +181,10 @@ type nodeRow struct {
 	Note       string `json:"note"`
 }
 
-// state is the node's state, and since when where it does not run.
+// state returns the node's state and, if the node is down, since when.
 func (n *nodeRow) state() string {
 	state := n.State
-	if state == "up" && n.Alive != nil && !*n.Alive { // the word of an older node
+	if state == "up" && n.Alive != nil && !*n.Alive { // as reported by older versions
 		state = "down"
 	}
 	if n.DownSince != "" {
@@ -235,9 +235,9 @@ func newRing(a *app) *cobra.Command {
 	}}
 	a.clientFlags(c, asTable)
 	c.AddCommand(newLocate(a), newPrimaries(a), newMovePrimary(a), newRecover(a), newPlan(a), newApply(a), newReplicas(a), newMoves(a),
-		newMovesAction(a, "pause", "pause", "Begin no further moves; those on their way end"),
-		newMovesAction(a, "resume", "resume", "Begin moves again"),
-		newMovesAction(a, "abort", "cancel", "Give up the moves that are on their way, and begin no further ones"))
+		newMovesAction(a, "pause", "pause", "Stop starting new moves; moves in progress finish"),
+		newMovesAction(a, "resume", "resume", "Resume starting moves"),
+		newMovesAction(a, "abort", "cancel", "Cancel the moves in progress and start no new ones"))
 	return c
 }
 
@@ -251,7 +251,7 @@ func dash(s string) string {
 func newLocate(a *app) *cobra.Command {
 	var bucket string
 	var key64 bool
-	c := &cobra.Command{Use: "locate KEY", Short: "Show where a key lives", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+	c := &cobra.Command{Use: "locate KEY", Short: "Show which nodes hold a key", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		q := url.Values{"bucket": {bucket}, "key": {args[0]}}
 		if key64 {
 			q = url.Values{"bucket": {bucket}, "key64": {args[0]}}
@@ -272,7 +272,7 @@ func newLocate(a *app) *cobra.Command {
 		return a.show(view{doc: doc, table: g.String, raw: g.raw})
 	}}
 	c.Flags().StringVarP(&bucket, "bucket", "b", "default", "bucket")
-	c.Flags().BoolVar(&key64, "key64", false, "KEY is base64url, for keys of any bytes")
+	c.Flags().BoolVar(&key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 	a.clientFlags(c, asTable)
 	return c
 }

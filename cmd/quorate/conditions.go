@@ -10,23 +10,23 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// conditions are the flags of writes that compare first, and of their name.
+// conditions holds the flags for conditional writes and the idempotency key.
 type conditions struct {
 	match, noneMatch, key string
 }
 
 func (f *conditions) add(c *cobra.Command) {
 	fl := c.Flags()
-	fl.StringVar(&f.match, "if-match", "", "strong buckets: only if the key holds this version (an ETag, with or without its quotes; *: anything)")
-	fl.StringVar(&f.noneMatch, "if-none-match", "", "strong buckets: *, only if the key holds nothing")
-	fl.StringVar(&f.key, "idempotency-key", "", "`UNIX_MS-RANDOM`: a repeat under the same key acts once (default: a new one)")
+	fl.StringVar(&f.match, "if-match", "", "strong buckets: apply only if the key has this version (an ETag, quotes optional; * matches any version)")
+	fl.StringVar(&f.noneMatch, "if-none-match", "", "strong buckets: with *, apply only if the key does not exist")
+	fl.StringVar(&f.key, "idempotency-key", "", "`UNIX_MS-RANDOM`: requests with the same key are applied only once (default: a new key)")
 }
 
-// header is what the flags say.
+// header converts the flags to request headers.
 func (f *conditions) header() (http.Header, error) {
 	h := http.Header{}
 	if f.match != "" && f.noneMatch != "" {
-		return nil, usagef("--if-match and --if-none-match are both given")
+		return nil, usagef("--if-match and --if-none-match cannot be used together")
 	}
 	if f.noneMatch != "" && f.noneMatch != "*" {
 		return nil, usagef("--if-none-match: %q is not *", f.noneMatch)
@@ -45,7 +45,7 @@ func (f *conditions) header() (http.Header, error) {
 	return h, nil
 }
 
-// quoted puts quotes around an ETag that has lost its own to a shell.
+// quoted restores the quotes of an ETag if the shell removed them.
 func quoted(etag string) string {
 	if etag == "*" || strings.Contains(etag, `"`) {
 		return etag

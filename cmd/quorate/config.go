@@ -27,7 +27,7 @@ type keyRow struct {
 func newConfigPrint(a *app) *cobra.Command {
 	var file string
 	var markdown bool
-	c := &cobra.Command{Use: "print", Short: "List every key with its default, meaning, and the value in force here", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "print", Short: "List every configuration key with its default, meaning and effective value", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if markdown {
 				_, err := io.WriteString(a.stdout, conf.Markdown())
@@ -37,7 +37,7 @@ func newConfigPrint(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.warnStrangers(l)
+			a.warnUnknownEnv(l)
 			return a.showConfig(l)
 		}}
 	c.Flags().StringVarP(&file, "config", "c", "", "YAML file")
@@ -72,15 +72,15 @@ func newConfigCheck(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			a.warnStrangers(l)
-			fmt.Fprintln(a.stderr, "the configuration is in order")
+			a.warnUnknownEnv(l)
+			fmt.Fprintln(a.stderr, "the configuration is valid")
 			return nil
 		}}
 	return c
 }
 
-func (a *app) warnStrangers(l *conf.Loaded) {
-	for _, name := range l.Strangers {
-		fmt.Fprintf(a.stderr, "quorate: warning: no key has the environment variable %s; it is ignored\n", name)
+func (a *app) warnUnknownEnv(l *conf.Loaded) {
+	for _, name := range l.UnknownEnv {
+		fmt.Fprintf(a.stderr, "quorate: warning: ignoring unknown environment variable %s\n", name)
 	}
 }

@@ -18,10 +18,10 @@ func newCounter(a *app) *cobra.Command {
 	return group("counter", "Read and change counters of strong buckets", newCounterGet(a), newCounterAdd(a))
 }
 
-// counterKey are the flags that name a counter.
+// counterKey adds the flags that identify a counter.
 func counterKey(c *cobra.Command, f *kvFlags) {
-	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket, of mode strong")
-	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url, for keys of any bytes")
+	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket (must be strong)")
+	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 }
 
 func newCounterGet(a *app) *cobra.Command {
@@ -47,11 +47,14 @@ func newCounterGet(a *app) *cobra.Command {
 func newCounterAdd(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
-	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print what it is then", Args: cobra.RangeArgs(1, 2),
-		Long: `Add DELTA, by default 1, to a counter of a strong bucket, and print what it is then. A key that
-holds nothing counts as 0. A DELTA below zero stands behind "--": counter add -b BUCKET KEY -- -5.
-A lost answer is asked for again at the next of --addrs under the same idempotency key, so
-that it is added once.`,
+	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print the new value", Args: cobra.RangeArgs(1, 2),
+		Long: `Add DELTA (default 1) to a counter in a strong bucket and print the new value. A missing key
+counts as 0. Put "--" before a negative DELTA:
+
+  quorate counter add -b BUCKET KEY -- -5
+
+If the reply is lost, the request is retried on the next address in --addrs with the same
+idempotency key, so DELTA is added only once.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/counter/", args[0])
 			if err != nil {
@@ -60,7 +63,7 @@ that it is added once.`,
 			delta := int64(1)
 			if len(args) == 2 {
 				if delta, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-					return usagef("DELTA: %q is no whole number of 64 bits", args[1])
+					return usagef("DELTA: %q is not a 64-bit integer", args[1])
 				}
 			}
 			r, err := jsonRequest(http.MethodPost, path, map[string]int64{"delta": delta})
@@ -91,7 +94,7 @@ type counterResult struct {
 	Node        string `json:"node"`
 }
 
-// counter sends a request that a counter answers, and shows it.
+// counter sends a request and prints the counter that it returns.
 func (a *app) counter(ctx context.Context, key string, r rest.Request) error {
 	reply, err := a.ask(ctx, r)
 	if err != nil {
@@ -105,7 +108,7 @@ func (a *app) counter(ctx context.Context, key string, r rest.Request) error {
 	}
 	n, err := body.Value.Int64()
 	if err != nil {
-		return fmt.Errorf("answer is no counter: %w", err)
+		return fmt.Errorf("the reply is not a counter: %w", err)
 	}
 	h := reply.Header
 	res := counterResult{Key: key, Value: n, ETag: h.Get("ETag"), Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale"),

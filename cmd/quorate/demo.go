@@ -14,22 +14,22 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/demo"
 )
 
-const demoHelp = `Start real nodes as child processes on loopback, write some keys, keep a light load
-running, and print lines to try. Node i listens on --api-port+10(i-1), its gossip one
-port above, its peer port two above. Data is in a fresh temporary directory that is
-removed at the end, unless --dir is given.
+const demoHelp = `Start real nodes as child processes on loopback, write some keys, run a light load, and
+print example requests. Node i serves its API on port --api-port+10(i-1) and uses the next
+two ports for gossip and peer traffic. Unless --dir is set, data goes to a temporary
+directory that is removed on exit.
 
-On a terminal, keys kill, pause, continue, start and isolate nodes, add one, and drain one:
-the status line shows what moves. --script does the same at given times, for automation:
+On a terminal, press keys to kill, pause, resume, start, isolate, add and drain nodes. The
+status line shows replica moves. --script performs the same actions at set times:
 
   quorate demo --duration 20s --script "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"
   quorate demo --duration 20s --script "5s isolate n2; 12s heal n2"
   quorate demo --nodes 3 --duration 60s --script "5s add n4; 25s drain n2"
 
-To isolate nodes, the traffic between them passes through this process, and they run with
-QUORATE_TESTING=1, which /v1/cluster shows; --isolation=false leaves that out.
+To make isolation possible, traffic between nodes passes through this process and the nodes
+run with QUORATE_TESTING=1, as /v1/cluster shows. --isolation=false turns this off.
 
-However this process ends, its nodes end too.`
+The nodes exit when this process exits, even if it is killed.`
 
 func newDemo(a *app) *cobra.Command {
 	o := demo.Options{}
@@ -47,10 +47,10 @@ func newDemo(a *app) *cobra.Command {
 		}}
 	f := c.Flags()
 	f.IntVar(&o.Nodes, "nodes", 5, "number of nodes")
-	f.StringVar(&o.Dir, "dir", "", "directory of data and logs, kept; default: a temporary one")
+	f.StringVar(&o.Dir, "dir", "", "directory in which to keep data and logs (default: a temporary directory)")
 	f.IntVar(&o.APIPort, "api-port", 7400, "API port of the first node")
-	f.DurationVar(&o.Duration, "duration", 0, "end after this time; 0: when told to")
-	f.BoolVar(&o.Isolation, "isolation", true, "on a terminal, route the traffic between nodes so that keys can isolate them")
+	f.DurationVar(&o.Duration, "duration", 0, "stop after this time; 0 runs until you quit")
+	f.BoolVar(&o.Isolation, "isolation", true, "on a terminal, proxy the traffic between nodes so that you can isolate them")
 	f.StringVar(&script, "script", "", `steps such as "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"`)
 	return c
 }
@@ -66,18 +66,18 @@ func (a *app) demo(ctx context.Context, o demo.Options) error {
 		o.Term.In = in
 		o.Term.Raw = func() (func(), error) { return demo.SingleKeys(in) }
 	}
-	// The end of the terminal is an end as well.
+	// Closing the terminal (SIGHUP) also stops the demo.
 	ctx, cancel := signal.NotifyContext(ctx, append([]os.Signal{os.Interrupt, syscall.SIGTERM}, reloadSignals...)...)
 	defer cancel()
 	err = demo.Run(ctx, o, a.stderr)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return nil // ended by the user while starting
+		return nil // the user quit during startup
 	}
 	return err
 }
 
-// withoutConfig keeps the user's QUORATE_ variables from the nodes of the demo: they
-// would beat nothing that it sets, and surprise in what it does not.
+// withoutConfig removes the user's QUORATE_ variables from the environment of child nodes, where they
+// would unexpectedly change any setting that is not passed as a flag.
 func withoutConfig(environ []string) []string {
 	var out []string
 	for _, kv := range environ {

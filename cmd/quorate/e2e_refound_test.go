@@ -28,7 +28,7 @@ func awaitLost(t *testing.T, n *tnode, states map[string]string) {
 	t.Helper()
 	waitFor(t, "the plan of a recovery", 2*readyWithin, func() error {
 		r := quorate(t, "ring", "recover", "--addrs", n.api)
-		if r.code != 0 || !strings.Contains(r.err, "nothing was changed; --yes does it") {
+		if r.code != 0 || !strings.Contains(r.err, "nothing was changed; --yes applies this plan") {
 			return fmt.Errorf("exit %d: %s%s", r.code, r.out, r.err)
 		}
 		for _, line := range strings.Split(r.out, "\n") {
@@ -113,7 +113,7 @@ func TestE2ERecoverARollingBackup(t *testing.T) {
 		wg.Go(func() { results[i] = quorate(t, "ring", "recover", "--yes", "--addrs", via.api) })
 	}
 	wg.Wait()
-	done := slices.IndexFunc(results, func(r result) bool { return strings.Contains(r.err, "founded anew") })
+	done := slices.IndexFunc(results, func(r result) bool { return strings.Contains(r.err, "was re-created") })
 	if done < 0 {
 		waitFor(t, "a recovery alone", time.Minute, func() error {
 			r := quorate(t, "ring", "recover", "--yes", "--addrs", nodes[1].api)

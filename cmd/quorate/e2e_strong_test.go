@@ -359,7 +359,7 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 		to = nodes[1].name
 	}
 	r := quorate(t, "ring", "move-primary", "--partition", "5", "--to", to, "--addrs", apis(nodes))
-	if r.code != 0 || !strings.Contains(r.out, "partition 5: "+to+" leads it since epoch") {
+	if r.code != 0 || !strings.Contains(r.out, "partition 5: "+to+" is primary as of epoch") {
 		t.Fatalf("%+v", r)
 	}
 	t.Log(strings.TrimSpace(r.out))

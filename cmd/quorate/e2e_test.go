@@ -48,7 +48,7 @@ func TestE2EServeWithNoFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, "the reload", 10*time.Second, func() error {
-		if !strings.Contains(n.log.String(), "configuration read again") {
+		if !strings.Contains(n.log.String(), "configuration reloaded") {
 			return fmt.Errorf("log %s", n.log.String())
 		}
 		return nil

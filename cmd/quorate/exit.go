@@ -9,22 +9,23 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// Exit codes are part of the contract.
+// Exit codes are part of the public interface.
 const (
 	exitOK          = 0
 	exitOther       = 1
 	exitUsage       = 2
 	exitNotFound    = 3
 	exitConflict    = 4
-	exitUnavailable = 5 // and nothing was applied
+	exitUnavailable = 5 // nothing was applied
 	exitUnknown     = 6 // a write may or may not have happened
 	exitAuth        = 7
 )
 
-const exitHelp = `Exit codes: 0 ok, 1 other, 2 usage or a request that can never work, 3 not found,
-4 precondition or conflict, 5 unavailable (not applied), 6 outcome unknown, 7 authentication.`
+const exitHelp = `Exit codes: 0 ok, 1 other error, 2 usage error or invalid request, 3 not found,
+4 precondition failed or conflict, 5 unavailable (not applied), 6 outcome unknown,
+7 authentication failed.`
 
-// usageError is a command line that cannot be right.
+// usageError reports an invalid command line.
 type usageError struct{ err error }
 
 func (e *usageError) Error() string { return e.err.Error() }
@@ -32,13 +33,13 @@ func (e *usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
-// reported is an error that was printed already, in a better form.
+// reported wraps an error that the command has already printed.
 type reported struct{ err error }
 
 func (e *reported) Error() string { return e.err.Error() }
 func (e *reported) Unwrap() error { return e.err }
 
-// coded gives an error its exit code.
+// coded attaches an exit code to an error.
 type coded struct {
 	code int
 	err  error
@@ -47,7 +48,7 @@ type coded struct {
 func (e *coded) Error() string { return e.err.Error() }
 func (e *coded) Unwrap() error { return e.err }
 
-// exitCode maps every error; the fate of a write beats the status.
+// exitCode maps an error to an exit code. An unknown write outcome takes precedence over the HTTP status.
 func exitCode(err error) int {
 	var usage *usageError
 	var config *conf.Error

@@ -20,7 +20,7 @@ type replicaRow struct {
 
 func newInspect(a *app) *cobra.Command {
 	var f kvFlags
-	c := &cobra.Command{Use: "inspect KEY", Short: "Show what every replica holds of a key", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "inspect KEY", Short: "Show the state of a key on each replica", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/inspect/", args[0])
 			if err != nil {
@@ -44,7 +44,7 @@ func newInspect(a *app) *cobra.Command {
 			return a.show(view{doc: doc, rows: items(body.Replicas), table: g.String, raw: g.raw})
 		}}
 	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
-	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url, for keys of any bytes")
+	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 	a.clientFlags(c, asTable)
 	return c
 }

@@ -19,12 +19,12 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// valueMax is the API's hard cap; more is refused before it is sent.
+// valueMax is the API's hard limit. Larger values are rejected before they are sent.
 const valueMax = 4 << 20
 
-const consistencyHelp = "one, quorum or all; reads of strong buckets: leader, lease, quorum, replica or stale"
+const consistencyHelp = "one, quorum or all; for reads in strong buckets: leader, lease, quorum, replica or stale"
 
-// kvFlags are what get, put and delete share.
+// kvFlags holds the flags shared by get, put and delete.
 type kvFlags struct {
 	bucket, context, consistency, sloppy string
 	quorum                               int
@@ -34,19 +34,19 @@ type kvFlags struct {
 func (f *kvFlags) add(c *cobra.Command, quorum string) {
 	fl := c.Flags()
 	fl.StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
-	fl.BoolVar(&f.key64, "key64", false, "KEY is base64url, for keys of any bytes")
-	fl.IntVar(&f.quorum, quorum, 0, "replicas that must answer (0: the bucket's default)")
+	fl.BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
+	fl.IntVar(&f.quorum, quorum, 0, "replicas that must answer; 0 uses the bucket's default")
 	fl.StringVar(&f.consistency, "consistency", "", consistencyHelp)
-	fl.StringVar(&f.sloppy, "sloppy", "", "true or false: whether stand-ins count (default: the bucket's)")
+	fl.StringVar(&f.sloppy, "sloppy", "", "whether fallback nodes count toward the quorum: true or false (default: the bucket's setting)")
 }
 
-// path is the path of KEY.
+// path returns the URL path for the KEY argument.
 func (f *kvFlags) path(prefix, arg string) (string, error) {
 	key := arg
 	if f.key64 {
 		raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(arg, "="))
 		if err != nil {
-			return "", usagef("KEY is no base64url: %v", err)
+			return "", usagef("KEY is not valid base64url: %v", err)
 		}
 		key = string(raw)
 	}
@@ -73,11 +73,14 @@ func newGet(a *app) *cobra.Command {
 	var f kvFlags
 	var newest bool
 	c := &cobra.Command{Use: "get KEY", Short: "Read a key", Args: cobra.ExactArgs(1),
-		Long: `Read a key. The value goes to standard output as it is; -o table or json also show its
-version, its causal context and the receipt, also of a key that has no value (exit code
-3). Give that context to put or delete, and they replace nothing but what you have seen.
-A key with siblings ends with exit code 4 in raw output; see them with -o table or json,
-or take one with --newest.`,
+		Long: `Read a key and write its value, unchanged, to standard output. The exit code is 3 if the key
+does not exist.
+
+-o table and -o json also show the version, the causal context and the receipt, even for a
+missing key. Pass that context to put or delete to replace only the values you have read.
+
+If the key has siblings, raw output fails with exit code 4. Use -o table or -o json to see
+all siblings, or --newest to pick one.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/kv/", args[0])
 			if err != nil {
@@ -101,8 +104,8 @@ or take one with --newest.`,
 			return a.showValue(args[0], r)
 		}}
 	f.add(c, "r")
-	c.Flags().StringVar(&f.context, "read-after", "", "context that the answer must include")
-	c.Flags().BoolVar(&newest, "newest", false, "of several siblings, the newest")
+	c.Flags().StringVar(&f.context, "read-after", "", "return a result at least as recent as this context")
+	c.Flags().BoolVar(&newest, "newest", false, "if the key has siblings, return the newest")
 	a.clientFlags(c, asRaw)
 	return c
 }
@@ -114,10 +117,13 @@ func newPut(a *app) *cobra.Command {
 	var ttl time.Duration
 	var pw int
 	c := &cobra.Command{Use: "put KEY [VALUE]", Short: "Write a key", Args: cobra.RangeArgs(1, 2),
-		Long: `Write a key: VALUE, or the bytes of --file, or of standard input. With --context the write
-overwrites exactly what that read or write saw. In a strong bucket --if-match writes only
-over the version it names, --if-none-match '*' only a key that holds nothing; else exit
-code 4. A lost answer is asked for again at the next of --addrs under the same
+		Long: `Write a key. The value comes from VALUE, --file or standard input.
+
+With --context, the write replaces exactly the values that the context covers. In a strong
+bucket, --if-match writes only if the key has the given version, and --if-none-match '*'
+only if the key does not exist. If the condition fails, the exit code is 4.
+
+If the reply is lost, the request is retried on the next address in --addrs with the same
 idempotency key.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/kv/", args[0])
@@ -144,11 +150,11 @@ idempotency key.`,
 		}}
 	f.add(c, "w")
 	cond.add(c)
-	c.Flags().StringVar(&f.context, "context", "", "context of what this write overwrites")
-	c.Flags().IntVar(&pw, "pw", 0, "of the acknowledgements, how many must be owners'")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "time until the value expires; 0: never (default: the bucket's)")
+	c.Flags().StringVar(&f.context, "context", "", "causal context of the values to overwrite")
+	c.Flags().IntVar(&pw, "pw", 0, "acknowledgements that must come from owners")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "time until the value expires; 0 means never (default: the bucket's ttl)")
 	c.Flags().StringVarP(&file, "file", "f", "", "read the value from this file; - is standard input")
-	c.Flags().StringVar(&contentType, "content-type", "application/octet-stream", "kept with the value")
+	c.Flags().StringVar(&contentType, "content-type", "application/octet-stream", "content type to store with the value")
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -170,21 +176,21 @@ func newDelete(a *app) *cobra.Command {
 		}}
 	f.add(c, "w")
 	cond.add(c)
-	c.Flags().StringVar(&f.context, "context", "", "context of what this delete covers")
+	c.Flags().StringVar(&f.context, "context", "", "causal context of the values to delete")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-// valueOf finds the value of a put; only one source may be given.
+// valueOf returns the value for put, which must come from exactly one source.
 func (a *app) valueOf(args []string, file string) ([]byte, error) {
 	switch {
 	case len(args) == 2 && file != "":
-		return nil, usagef("VALUE and --file are both given")
+		return nil, usagef("VALUE and --file cannot be used together")
 	case len(args) == 2:
 		return []byte(args[1]), nil
 	case file == "" || file == "-":
 		if a.inTTY && file == "" {
-			return nil, usagef("no VALUE; give it, or --file, or pipe it in")
+			return nil, usagef("no VALUE; pass it as an argument, with --file, or on standard input")
 		}
 		return readValue(a.stdin, "standard input")
 	}
@@ -207,7 +213,7 @@ func readValue(r io.Reader, name string) ([]byte, error) {
 	return b, nil
 }
 
-// write sends a PUT or DELETE so that it may be repeated, and shows its receipt.
+// write sends a PUT or DELETE with retries and prints its receipt.
 func (a *app) write(ctx context.Context, key string, r rest.Request, causal string) error {
 	if causal != "" {
 		r.Header.Set("Quorate-Context", causal)

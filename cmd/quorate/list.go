@@ -16,7 +16,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// listPageSize is one request's worth of keys.
+// listPageSize is the number of keys fetched per request.
 const listPageSize = 1000
 
 type listPage struct {
@@ -33,11 +33,11 @@ type listRow struct {
 	Value    []byte `json:"value"`
 }
 
-// listing walks the pages of a bucket.
+// listing iterates over a bucket page by page.
 type listing struct {
 	a                     *app
 	bucket, prefix, start string
-	limit                 int // 0: all
+	limit                 int // 0 means no limit
 	values                bool
 	incomplete            bool
 	more                  bool
@@ -46,21 +46,21 @@ type listing struct {
 func newList(a *app) *cobra.Command {
 	l := listing{a: a}
 	c := &cobra.Command{Use: "list", Short: "List keys in order", Args: cobra.NoArgs,
-		Long: `List the keys of a bucket in order. A list asks one replica of each partition. Raw output is
-one key a line; keys that are not UTF-8 show as key64:BASE64URL. Where a partition could
-not be read the list is incomplete, says so, and ends with exit code 5.`,
+		Long: `List the keys of a bucket in order, reading one replica of each partition. Raw output has
+one key per line. Keys that are not UTF-8 appear as key64:BASE64URL. If a partition cannot
+be read, the command reports that the list is incomplete and exits with code 5.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if l.limit < 0 {
-				return usagef("--limit: %d is below zero", l.limit)
+				return usagef("--limit: %d is negative", l.limit)
 			}
 			return l.run(c.Context())
 		}}
 	f := c.Flags()
 	f.StringVarP(&l.bucket, "bucket", "b", "default", "bucket")
-	f.StringVar(&l.prefix, "prefix", "", "only keys that begin so")
-	f.StringVar(&l.start, "start", "", "begin at this key")
-	f.IntVar(&l.limit, "limit", listPageSize, "at most so many keys; 0: all")
-	f.BoolVar(&l.values, "values", false, "with the values")
+	f.StringVar(&l.prefix, "prefix", "", "list only keys with this prefix")
+	f.StringVar(&l.start, "start", "", "start at this key")
+	f.IntVar(&l.limit, "limit", listPageSize, "maximum number of keys; 0 means no limit")
+	f.BoolVar(&l.values, "values", false, "include the values")
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -97,7 +97,7 @@ func (l *listing) run(ctx context.Context) error {
 		fmt.Fprintf(a.stderr, "more keys follow; --limit 0 lists all\n")
 	}
 	if l.incomplete {
-		return &coded{exitUnavailable, errors.New("the list is incomplete: some partition could not be read")}
+		return &coded{exitUnavailable, errors.New("the list is incomplete: at least one partition could not be read")}
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (r *listRow) name() string {
 	return r.Key
 }
 
-// rawKeys prints one key a line; a key with a line end in it shows as base64url too.
+// rawKeys prints one key per line. Keys with control characters are also printed as base64url.
 func rawKeys(w io.Writer, page []json.RawMessage) error {
 	for _, raw := range page {
 		row, err := readRow(raw)

@@ -7,7 +7,7 @@ import (
 	"github.com/quoratedb/quorate/node"
 )
 
-// logger writes to standard error: text for people, JSON for machines.
+// logger returns a logger that writes text or JSON to standard error.
 func (a *app) logger(cfg *node.Config, level *slog.LevelVar) *slog.Logger {
 	level.Set(logLevel(cfg.LogLevel))
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: readable}
@@ -18,7 +18,7 @@ func (a *app) logger(cfg *node.Config, level *slog.LevelVar) *slog.Logger {
 	return slog.New(h).With("node", cfg.Name)
 }
 
-// readable writes lengths of time as 3s, which JSON has as a number of nanoseconds.
+// readable formats durations like "3s". The JSON handler would print nanoseconds.
 func readable(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		a.Value = slog.StringValue(a.Value.Duration().String())
@@ -26,7 +26,7 @@ func readable(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// logLevel reads a level that the configuration has checked.
+// logLevel converts a level name that has already been validated.
 func logLevel(name string) slog.Level {
 	switch name {
 	case "debug":
@@ -39,7 +39,7 @@ func logLevel(name string) slog.Level {
 	return slog.LevelInfo
 }
 
-// waitEOF reads until the end or an error.
+// waitEOF discards input until EOF or an error.
 func waitEOF(r io.Reader) {
-	_, _ = io.Copy(io.Discard, r) // an error ends standard input as well
+	_, _ = io.Copy(io.Discard, r) // treat an error like EOF
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The last resorts: each shows what it would give up, and does it with --yes.
+// These commands are last resorts. Each shows what it would discard and acts only with --yes.
 
-// lastResort is what both of them take and are answered.
+// lastResort holds the flags shared by "repair force-full" and "ring recover".
 type lastResort struct {
 	partitions []int
 	yes        bool
 }
 
 func (l *lastResort) flags(c *cobra.Command) {
-	c.Flags().IntSliceVar(&l.partitions, "partition", nil, "only these, comma separated; without it every partition that needs it")
-	c.Flags().BoolVar(&l.yes, "yes", false, "do it; without it nothing is changed and the plan is shown")
+	c.Flags().IntSliceVar(&l.partitions, "partition", nil, "comma-separated partitions (default: all affected partitions)")
+	c.Flags().BoolVar(&l.yes, "yes", false, "apply the plan instead of only showing it")
 }
 
-// lossDoc is the answer: a row for each partition, as it comes.
+// lossDoc is the reply, with one raw row per partition.
 type lossDoc struct {
 	Applied    bool              `json:"applied"`
 	Partitions []json.RawMessage `json:"partitions"`
@@ -34,7 +34,7 @@ type lossDoc struct {
 	Cluster *refoundDoc `json:"cluster"`
 }
 
-// send asks for the plan, or for it to be carried out.
+// send requests the plan and, with --yes, applies it.
 func (l *lastResort) send(c *cobra.Command, a *app, path string, body map[string]any) (doc any, d lossDoc, err error) {
 	if len(l.partitions) > 0 {
 		body["partitions"] = l.partitions
@@ -49,10 +49,10 @@ func (l *lastResort) send(c *cobra.Command, a *app, path string, body map[string
 	return doc, d, err
 }
 
-// show prints the rows, and says what has happened, or would.
+// show prints the rows and says whether the plan was applied.
 func (l *lastResort) show(a *app, doc any, d *lossDoc, g *grid, none, done string) error {
 	for _, r := range d.Refused {
-		fmt.Fprintf(a.stderr, "partition %d is left out: %s\n", r.Partition, r.Reason)
+		fmt.Fprintf(a.stderr, "partition %d is skipped: %s\n", r.Partition, r.Reason)
 	}
 	switch {
 	case len(d.Partitions) == 0 && len(d.Refused) == 0:
@@ -60,7 +60,7 @@ func (l *lastResort) show(a *app, doc any, d *lossDoc, g *grid, none, done strin
 	case d.Applied:
 		fmt.Fprintf(a.stderr, "%d partitions: %s; \"quorate cluster\" shows them under possible loss from now on\n", len(d.Partitions), done)
 	case len(d.Partitions) > 0:
-		fmt.Fprintln(a.stderr, "nothing was changed; --yes does it, and it cannot be taken back")
+		fmt.Fprintln(a.stderr, "nothing was changed; --yes applies this plan, which cannot be undone")
 	}
 	return a.show(view{doc: doc, rows: items(d.Partitions), raw: g.raw, table: g.String})
 }
@@ -71,7 +71,7 @@ type lossOwner struct {
 	Answers bool   `json:"answers"`
 }
 
-// String is the node and why its word does not count.
+// String returns the node's name and the reason why its replica is unusable.
 func (o lossOwner) String() string {
 	if o.Answers || o.State == "suspect" {
 		return o.Node + " (" + o.State + ")"
@@ -81,14 +81,14 @@ func (o lossOwner) String() string {
 
 func newRepairForceFull(a *app) *cobra.Command {
 	var l lastResort
-	c := &cobra.Command{Use: "force-full", Short: "Give up lost owners where no full one is left (last resort)", Args: cobra.NoArgs,
-		Long: `For partitions of eventual buckets of which every full replica is lost: damaged, or on a
-machine that never comes back. What other replicas had been filled with so far becomes all
-there is; where there is none the partition begins empty. Acknowledged writes may be gone,
-and deleted keys may come back. That is recorded for ever.
+	c := &cobra.Command{Use: "force-full", Short: "Accept data loss in partitions with no full replica left (last resort)", Args: cobra.NoArgs,
+		Long: `Recover partitions of eventual buckets in which every full replica is damaged or permanently
+lost. The replicas that were still being filled are declared full, with whatever data they
+have. If there are none, the partition starts empty. Acknowledged writes may be lost and
+deleted keys may reappear. The possible loss is recorded permanently.
 
-First try everything that may bring a full replica back: it is only safe to give up what
-is really lost. Without --yes nothing is changed.`,
+First try everything that could bring a full replica back: this command is safe only if the
+replicas are really lost. Without --yes nothing is changed.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			doc, d, err := l.send(c, a, "/v1/repair", map[string]any{"force_full": true})
 			if err != nil {
@@ -111,8 +111,8 @@ is really lost. Without --yes nothing is changed.`,
 				}
 				g.add(p.Partition, p.N, owners(p.GivesUp), full)
 			}
-			return l.show(a, doc, &d, &g, "every partition has a full owner that answers, or waits for new stores: there is nothing to give up",
-				"their lost owners are given up, what is left is filled from the rest")
+			return l.show(a, doc, &d, &g, "every partition has a reachable full owner or is waiting for new stores: there is nothing to give up",
+				"their lost owners were given up, and the replicas are being filled from the remaining data")
 		}}
 	l.flags(c)
 	a.clientFlags(c, asTable)
@@ -130,14 +130,14 @@ func owners(list []lossOwner) string {
 func newRecover(a *app) *cobra.Command {
 	var l lastResort
 	var from []string
-	c := &cobra.Command{Use: "recover", Short: "Go on with what is left of strong partitions without a majority (last resort)", Args: cobra.NoArgs,
-		Long: `For partitions of strong buckets of which a majority of the members is lost for good. The
-log of one or two members that still answer becomes all there is, under a new incarnation:
-acknowledged writes may be gone, ETags from before never match again. That is recorded for
-ever. It is refused while a majority can be reached.
+	c := &cobra.Command{Use: "recover", Short: "Recover strong partitions that have lost their majority (last resort)", Args: cobra.NoArgs,
+		Long: `Recover partitions of strong buckets that have permanently lost a majority of their members.
+Each partition restarts, as a new incarnation, from the logs of one or two reachable
+members. Acknowledged writes may be lost, and earlier ETags never match again. The possible
+loss is recorded permanently. The command is refused while a majority is reachable.
 
-The members that are left out must really be gone: while they are only cut off they may go
-on serving, and what they acknowledge is lost. They come back with an empty directory only.
+The excluded members must really be gone. If they are only cut off, they may keep serving,
+and the writes they acknowledge are lost. They can rejoin only with an empty data directory.
 Without --yes nothing is changed.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			body := map[string]any{}
@@ -151,19 +151,19 @@ Without --yes nothing is changed.`,
 			if d.Cluster != nil {
 				return a.showRefound(doc, &d)
 			}
-			g := grid{head: []string{"partition", "epoch", "members", "goes on with", "gives up"}, nums: []int{1, 2}}
+			g := grid{head: []string{"partition", "epoch", "members", "recovers from", "gives up"}, nums: []int{1, 2}}
 			for _, raw := range d.Partitions {
 				var p recoverRow
 				if _, err := decode(raw, &p); err != nil {
 					return err
 				}
-				g.add(p.Partition, p.Epoch, p.members(), p.goesOn(), dash(strings.Join(p.GivesUp, " ")))
+				g.add(p.Partition, p.Epoch, p.members(), p.sources(), dash(strings.Join(p.GivesUp, " ")))
 			}
 			return l.show(a, doc, &d, &g, "every partition has a majority of its members: there is nothing to recover",
-				"they go on with what was left, under a new incarnation")
+				"they continue from the surviving logs, as a new incarnation")
 		}}
 	l.flags(c)
-	c.Flags().StringSliceVar(&from, "from", nil, "go by the logs of these nodes, at most two; without it by the furthest that answer")
+	c.Flags().StringSliceVar(&from, "from", nil, "recover from the logs of these nodes, at most two (default: the most up-to-date reachable ones)")
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -184,7 +184,7 @@ type recoverRow struct {
 	Empty   bool     `json:"empty"`
 }
 
-// members shows each with where its log ends.
+// members lists each member with the last position in its log.
 func (p *recoverRow) members() string {
 	var out []string
 	for _, m := range p.Members {
@@ -200,7 +200,7 @@ func (p *recoverRow) members() string {
 	return strings.Join(out, ", ")
 }
 
-func (p *recoverRow) goesOn() string {
+func (p *recoverRow) sources() string {
 	if p.Empty {
 		return strings.Join(p.From, " ") + ", without keys"
 	}

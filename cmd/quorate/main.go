@@ -1,4 +1,4 @@
-// Command quorate is the one binary: a node, its clients, its benchmark and its demo.
+// Command quorate contains the server, the client commands, the benchmark and the demo.
 package main
 
 import (

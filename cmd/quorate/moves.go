@@ -32,7 +32,7 @@ type operationsDoc struct {
 }
 
 func (d *operationsDoc) grid() *grid {
-	g := &grid{head: []string{"operation", "state", "replicas left", "on their way", "bytes left", "rate", "time left", "note"}, nums: []int{3, 4, 5, 6, 7}}
+	g := &grid{head: []string{"operation", "state", "replicas left", "in progress", "bytes left", "rate", "time left", "note"}, nums: []int{3, 4, 5, 6, 7}}
 	for _, o := range d.Operations {
 		g.add(o.ID, o.State, o.Left, o.Moving, bytesText(o.BytesLeft), bytesText(o.RateBytes)+"/s", leftText(o.ETAMS), o.Note)
 	}
@@ -58,7 +58,7 @@ func (a *app) showOperations(r *rest.Reply) error {
 
 func newMoves(a *app) *cobra.Command {
 	var wait bool
-	c := &cobra.Command{Use: "moves", Short: "Show which replicas move between nodes, and how far it is", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: "moves", Short: "Show the progress of replica moves between nodes", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		if wait {
 			_, err := a.await(c.Context(), "moves")
 			return err
@@ -69,12 +69,12 @@ func newMoves(a *app) *cobra.Command {
 		}
 		return a.showOperations(r)
 	}}
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until nothing is left; Ctrl-C leaves it to go on")
+	c.Flags().BoolVar(&wait, "wait", false, "show progress until all moves finish; Ctrl-C stops waiting, but the moves continue")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-// newMovesAction is one of pause, resume and abort.
+// newMovesAction returns the pause, resume or abort command.
 func newMovesAction(a *app, use, action, short string) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodPost, Path: "/v1/operations/moves:" + action, Write: true, Repeat: true})
@@ -97,23 +97,25 @@ type planDoc struct {
 	Exposed     int               `json:"exposed"`
 	Refused     string            `json:"refused"`
 	Nodes       []struct {
-		Name        string `json:"name"`
-		Zone        string `json:"zone"`
-		Places      int    `json:"places"`
-		PlacesThen  int    `json:"places_then"`
-		Receives    int64  `json:"receives_bytes"`
-		Sends       int64  `json:"sends_bytes"`
-		RoomAtWorst *int64 `json:"room_worst_bytes"`
+		Name       string `json:"name"`
+		Zone       string `json:"zone"`
+		Places     int    `json:"places"`
+		PlacesThen int    `json:"places_then"`
+		Receives   int64  `json:"receives_bytes"`
+		Sends      int64  `json:"sends_bytes"`
+		MinFree    *int64 `json:"room_worst_bytes"`
 	} `json:"nodes"`
 }
 
 func newPlan(a *app) *cobra.Command {
 	var drain []string
 	var fewerZones bool
-	c := &cobra.Command{Use: "plan", Short: "Show what would move between nodes, and what it would cost", Args: cobra.NoArgs,
-		Long: `Show what would move so that every node has its share, how long it takes at the present pace, and
-the disk space left on each node at the worst moment. Nothing is changed. "ring apply" carries the
-plan out; without --rebalance manual the cluster does so by itself, but for what --drain adds.`,
+	c := &cobra.Command{Use: "plan", Short: "Show the moves needed to rebalance, and their cost", Args: cobra.NoArgs,
+		Long: `Show the moves needed to balance the nodes, how long they would take at the current rate,
+and the minimum free disk space on each node during the moves. This command changes nothing.
+
+"ring apply" executes the plan. Unless the nodes run with --rebalance manual, the cluster
+makes these moves automatically, except for those that --drain adds.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			body := map[string]any{"fewer_zones": fewerZones}
 			if len(drain) > 0 {
@@ -132,8 +134,8 @@ plan out; without --rebalance manual the cluster does so by itself, but for what
 			g := d.grid()
 			return a.show(view{doc: doc, rows: items(d.Moves), raw: g.raw, table: func() string { return d.head() + "\n" + g.String() + d.tail() }})
 		}}
-	c.Flags().StringSliceVar(&drain, "drain", nil, "as if these nodes were to be emptied, comma separated; only a plan for one can be applied")
-	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "partitions may end in fewer zones than now")
+	c.Flags().StringSliceVar(&drain, "drain", nil, "plan as if these comma-separated nodes were drained; a plan that drains several nodes cannot be applied")
+	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "allow partitions to span fewer zones than they do now")
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -143,16 +145,16 @@ func (d *planDoc) head() string {
 	g.add("ring version", d.RingVersion)
 	g.add("replicas that move", len(d.Moves))
 	g.add("bytes", bytesText(d.Bytes))
-	g.add("time at the present pace", leftText(d.TakesMS))
+	g.add("time at the current rate", leftText(d.TakesMS))
 	g.add("partitions in fewer zones", d.FewerZones)
-	g.add("without a quorum if a node is lost then", d.Exposed)
+	g.add("partitions left one failure from losing quorum", d.Exposed)
 	return g.String()
 }
 
 func (d *planDoc) grid() *grid {
-	g := &grid{head: []string{"node", "zone", "replicas", "then", "receives", "sends", "least room"}, nums: []int{3, 4, 5, 6, 7}}
+	g := &grid{head: []string{"node", "zone", "replicas", "after", "receives", "sends", "min free"}, nums: []int{3, 4, 5, 6, 7}}
 	for _, n := range d.Nodes {
-		g.add(n.Name, dash(n.Zone), n.Places, n.PlacesThen, bytesText(n.Receives), bytesText(n.Sends), roomText(n.RoomAtWorst))
+		g.add(n.Name, dash(n.Zone), n.Places, n.PlacesThen, bytesText(n.Receives), bytesText(n.Sends), freeText(n.MinFree))
 	}
 	return g
 }
@@ -160,7 +162,7 @@ func (d *planDoc) grid() *grid {
 func (d *planDoc) tail() string {
 	switch {
 	case d.Refused != "":
-		return "\nit cannot be carried out: " + d.Refused + "\n"
+		return "\nthe plan cannot be applied: " + d.Refused + "\n"
 	case len(d.Moves) == 0:
 		return "\nnothing has to move\n"
 	}
@@ -168,10 +170,10 @@ func (d *planDoc) tail() string {
 }
 
 func newApply(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "apply PLAN", Short: "Carry out a plan of \"ring plan\"", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+	c := &cobra.Command{Use: "apply PLAN", Short: "Apply a plan from \"ring plan\"", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		version, _, ok := strings.Cut(args[0], ".")
 		if !ok {
-			return usagef("%q is no plan; \"ring plan\" ends with one", args[0])
+			return usagef("%q is not a plan ID; \"ring plan\" prints one on its last line", args[0])
 		}
 		r, err := a.ask(c.Context(), rest.Request{Method: http.MethodPost, Path: "/v1/cluster/plans/" + url.PathEscape(args[0]) + ":apply",
 			Header: http.Header{"If-Match": {`"` + version + `"`}}, Write: true})
@@ -186,11 +188,11 @@ func newApply(a *app) *cobra.Command {
 
 const (
 	awaitPoll  = 500 * time.Millisecond
-	awaitLines = 10 * time.Second // between two lines where no terminal shows a bar
+	awaitLines = 10 * time.Second // interval between progress lines when there is no terminal
 	barWidth   = 30
 )
 
-// await shows how an operation goes until it is done; false: the user has left it to go on.
+// await shows an operation's progress until it finishes. done is false if the user stopped waiting.
 func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
@@ -200,7 +202,7 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 		r, err := a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/operations/" + url.PathEscape(id)})
 		if ctx.Err() != nil {
 			a.endBar()
-			fmt.Fprintln(a.stderr, "it goes on without this command; \"quorate ring moves\" shows it")
+			fmt.Fprintln(a.stderr, "the operation continues in the background; \"quorate ring moves\" shows its progress")
 			return false, nil
 		}
 		if err != nil {
@@ -230,8 +232,8 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 	}
 }
 
-// slowTo raises the time left to what the pace seen so far implies. The node counts only bytes,
-// but a small replica takes its time for ring changes.
+// slowTo raises the estimated time left to match the progress observed so far. The node estimates from
+// bytes alone, but even a small replica has to wait for ring changes.
 func (o *operationRow) slowTo(moved int, took time.Duration) {
 	if moved == 0 {
 		return

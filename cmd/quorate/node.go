@@ -14,7 +14,7 @@ import (
 )
 
 func newNodes(a *app) *cobra.Command {
-	return group("node", "List nodes, drain them, remove them", newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a))
+	return group("node", "List, drain and remove nodes", newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a))
 }
 
 func newNodeList(a *app) *cobra.Command {
@@ -23,16 +23,16 @@ func newNodeList(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		g := grid{head: []string{"name", "state", "zone", "partitions", "disk", "room", "raft vote", "note"}, nums: []int{4, 5, 6}}
+		g := grid{head: []string{"name", "state", "zone", "partitions", "disk", "free", "raft vote", "note"}, nums: []int{4, 5, 6}}
 		for _, raw := range d.Nodes {
 			var n struct {
 				nodeRow
-				Room *int64 `json:"room_bytes"`
+				Free *int64 `json:"room_bytes"`
 			}
 			if _, err := decode(raw, &n); err != nil {
 				return err
 			}
-			g.add(n.Name, n.state(), dash(n.Zone), n.Partitions, bytesText(n.Disk), roomText(n.Room), yes(n.Voter), n.Note)
+			g.add(n.Name, n.state(), dash(n.Zone), n.Partitions, bytesText(n.Disk), freeText(n.Free), yes(n.Voter), n.Note)
 		}
 		return a.show(view{doc: d.Nodes, rows: items(d.Nodes), table: g.String, raw: g.raw})
 	}}
@@ -40,14 +40,14 @@ func newNodeList(a *app) *cobra.Command {
 	return c
 }
 
-func roomText(n *int64) string {
+func freeText(n *int64) string {
 	if n == nil {
 		return "-"
 	}
 	return bytesText(*n)
 }
 
-// nodeAnswer is what the node that was asked says of a change.
+// nodeAnswer is the reply to a request that changes a node.
 type nodeAnswer struct {
 	Node      string `json:"node"`
 	State     string `json:"state"`
@@ -55,7 +55,7 @@ type nodeAnswer struct {
 	Operation string `json:"operation"`
 }
 
-// changeNode asks for a change of a node. All of them can be asked for twice.
+// changeNode requests a change to a node. All such changes are idempotent.
 func (a *app) changeNode(ctx context.Context, name, action string, body map[string]bool) (*nodeAnswer, json.RawMessage, error) {
 	if body == nil {
 		body = map[string]bool{}
@@ -70,7 +70,7 @@ func (a *app) changeNode(ctx context.Context, name, action string, body map[stri
 	return &d, doc, err
 }
 
-// showNode prints the answer; text is for people.
+// showNode prints the reply, using text for table output.
 func (a *app) showNode(d *nodeAnswer, doc json.RawMessage, text string) error {
 	g := grid{}
 	g.add(d.Node, d.State, d.Places)
@@ -79,36 +79,35 @@ func (a *app) showNode(d *nodeAnswer, doc json.RawMessage, text string) error {
 
 func newNodeDrain(a *app) *cobra.Command {
 	var fewerZones, wait bool
-	c := &cobra.Command{Use: "drain NODE", Short: "Move everything that a node holds to others, while it serves", Args: cobra.ExactArgs(1),
-		Long: `Move everything that a node holds to other nodes. It serves all the while, no request fails, and
-"node undrain" takes it back at any time. When it is done, "node remove" takes the node out.
+	c := &cobra.Command{Use: "drain NODE", Short: "Move all data off a node while it keeps serving", Args: cobra.ExactArgs(1),
+		Long: `Move all of a node's data to other nodes. The node keeps serving and no request fails. "node
+undrain" cancels the drain at any time. When the drain is complete, run "node remove".
 
-It is refused, and nothing changes, if the other nodes could not take the data, or while another
-node is draining.`,
+The drain is refused if the other nodes cannot hold the data or another node is draining.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			d, doc, err := a.changeNode(c.Context(), args[0], "drain", map[string]bool{"fewer_zones": fewerZones})
 			if err != nil {
 				return err
 			}
-			if err := a.showNode(d, doc, fmt.Sprintf("node %s drains: %d replicas move to other nodes; \"quorate ring moves\" shows how far it is", d.Node, d.Places)); err != nil || !wait {
+			if err := a.showNode(d, doc, fmt.Sprintf("node %s is draining: %d replicas move to other nodes; \"quorate ring moves\" shows the progress", d.Node, d.Places)); err != nil || !wait {
 				return err
 			}
 			_, err = a.await(c.Context(), d.Operation)
 			return err
 		}}
-	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "partitions may end in fewer zones than now")
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until it is done; Ctrl-C leaves it to go on")
+	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "allow partitions to span fewer zones than they do now")
+	c.Flags().BoolVar(&wait, "wait", false, "show progress until the drain finishes; Ctrl-C stops waiting, but the drain continues")
 	a.clientFlags(c, asTable)
 	return c
 }
 
 func newNodeUndrain(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "undrain NODE", Short: "Take a drain back", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+	c := &cobra.Command{Use: "undrain NODE", Short: "Cancel a drain", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		d, doc, err := a.changeNode(c.Context(), args[0], "undrain", nil)
 		if err != nil {
 			return err
 		}
-		return a.showNode(d, doc, fmt.Sprintf("node %s takes its share again; it still has %d replicas", d.Node, d.Places))
+		return a.showNode(d, doc, fmt.Sprintf("node %s is no longer draining; it still has %d replicas", d.Node, d.Places))
 	}}
 	a.clientFlags(c, asTable)
 	return c
@@ -116,10 +115,10 @@ func newNodeUndrain(a *app) *cobra.Command {
 
 func newNodeRemove(a *app) *cobra.Command {
 	var sure bool
-	c := &cobra.Command{Use: "remove NODE", Short: "Take a drained or a lost node out of the cluster for good", Args: cobra.ExactArgs(1),
-		Long: `Take a node out of the cluster for good. A drained node loses nothing with it, and its process ends.
-A lost one may have acknowledged writes that nobody else has: it is removed with --yes only.
-A node that runs and has data is refused: drain it first.`,
+	c := &cobra.Command{Use: "remove NODE", Short: "Permanently remove a drained or lost node from the cluster", Args: cobra.ExactArgs(1),
+		Long: `Permanently remove a node from the cluster. Removing a drained node loses no data, and its
+process exits. A lost node may hold the only copy of acknowledged writes, so removing it
+requires --yes. A running node that still has data must be drained first.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			d, doc, err := a.changeNode(c.Context(), args[0], "decommission", map[string]bool{"accept_loss": sure})
 			if err != nil {
@@ -127,23 +126,26 @@ A node that runs and has data is refused: drain it first.`,
 			}
 			return a.showNode(d, doc, removedText(d))
 		}}
-	c.Flags().BoolVar(&sure, "yes", false, "remove a lost node though it may hold what nobody else has")
+	c.Flags().BoolVar(&sure, "yes", false, "remove a lost node even though it may hold the only copy of some writes")
 	a.clientFlags(c, asTable)
 	return c
 }
 
 func removedText(d *nodeAnswer) string {
 	if d.Places > 0 {
-		return fmt.Sprintf("node %s is removed; its %d replicas are rebuilt on other nodes", d.Node, d.Places)
+		return fmt.Sprintf("node %s is removed; its %d replicas are being rebuilt on other nodes", d.Node, d.Places)
 	}
 	return fmt.Sprintf("node %s is removed; its data directory can be deleted", d.Node)
 }
 
 func newNodeReplace(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "replace NODE", Short: "Drain a node, wait until it is empty, and remove it", Args: cobra.ExactArgs(1),
-		Long: `For a machine that another one has taken over from: start the new node first, under another name,
-and wait for nothing. The data goes from the old node to where there is room, which is mostly the
-new one. Ctrl-C leaves the drain to go on; then call it again, or "node remove" at the end.`,
+		Long: `Retire a node in favour of a new machine. First start the new node under a different name;
+you need not wait for it to fill. The old node's data moves to nodes with spare capacity,
+mostly to the new one.
+
+After Ctrl-C the drain continues. Run this command again, or run "node remove" when the
+drain is complete.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			d, _, err := a.changeNode(c.Context(), args[0], "drain", nil)
 			if err != nil {
@@ -164,9 +166,10 @@ new one. Ctrl-C leaves the drain to go on; then call it again, or "node remove" 
 }
 
 func newStopCheck(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "stop-check NODE...", Short: "Say whether everything is served while these nodes are stopped", Args: cobra.MinimumNArgs(1),
-		Long: `Say whether everything can be read and written while these nodes are stopped together.
-Exit code 0: yes. 4: no, with the partitions that would suffer and the nodes to wait for.`,
+	c := &cobra.Command{Use: "stop-check NODE...", Short: "Check whether these nodes can be stopped safely", Args: cobra.MinimumNArgs(1),
+		Long: `Check whether all data stays readable and writable if these nodes are stopped together. The
+exit code is 0 if it does. Otherwise it is 4, and the output lists the affected partitions
+and the nodes to wait for.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var d stopDoc
 			doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/cluster/safe-to-stop", Query: url.Values{"nodes": {strings.Join(args, ",")}}}, &d)
@@ -199,7 +202,7 @@ type stopDoc struct {
 func (d *stopDoc) String() string {
 	nodes := strings.Join(d.Nodes, ", ")
 	if d.Safe {
-		return "yes: everything is served without " + nodes + "\n"
+		return "yes: all data stays available without " + nodes + "\n"
 	}
 	const most = 10
 	var b strings.Builder
@@ -214,7 +217,7 @@ func (d *stopDoc) String() string {
 		fmt.Fprintf(&b, "  %s\n", why)
 	}
 	if len(d.Until) > 0 {
-		fmt.Fprintf(&b, "wait until %s serves all that it owns\n", strings.Join(d.Until, ", "))
+		fmt.Fprintf(&b, "wait until %s serves all of its partitions\n", strings.Join(d.Until, ", "))
 	}
 	return b.String()
 }

@@ -60,7 +60,7 @@ func TestNodeCommands(t *testing.T) {
 		code int
 		says string
 	}{
-		{"node drain n4", 0, "node n4 drains: 12 replicas move"},
+		{"node drain n4", 0, "node n4 is draining: 12 replicas move"},
 		{"node drain n4 --wait", 0, "done: 12 replicas moved"},
 		{"node undrain n4", 0, "still has 5 replicas"},
 		{"node remove n4 --yes", 0, "its data directory can be deleted"},
@@ -72,7 +72,7 @@ func TestNodeCommands(t *testing.T) {
 		{"ring abort", 0, "running"},
 		{"ring plan --drain n4", 0, "quorate ring apply 7.ab..n4"},
 		{"ring apply 7.ab..n4", 0, "drain-n4"},
-		{"ring apply now", exitUsage, "is no plan"},
+		{"ring apply now", exitUsage, "is not a plan"},
 	} {
 		r := invoke(t, "", nil, append(strings.Split(c.line, " "), "--addrs", srv.URL)...)
 		if r.code != c.code || !strings.Contains(r.out+r.err, c.says) {

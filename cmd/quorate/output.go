@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Formats of -o.
+// Output formats for -o.
 const (
 	asTable  = "table"
 	asJSON   = "json"
@@ -25,14 +25,14 @@ var formats = []string{asTable, asJSON, asNDJSON, asRaw}
 
 func (a *app) outputFlag(c *cobra.Command, def string) {
 	c.Flags().StringVarP(&a.output, "output", "o", def, "output format: "+strings.Join(formats, ", "))
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // the flag was added just now
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag exists
 	inner := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if !c.Flags().Changed("output") {
-			a.output = def // all commands share the variable, each has its own default
+			a.output = def // the variable is shared, but each command has its own default
 		}
 		if !slices.Contains(formats, a.output) {
-			return usagef("--output: %q is none of %s", a.output, strings.Join(formats, ", "))
+			return usagef("--output: %q is not one of %s", a.output, strings.Join(formats, ", "))
 		}
 		if inner != nil {
 			return inner(c, args)
@@ -41,12 +41,12 @@ func (a *app) outputFlag(c *cobra.Command, def string) {
 	}
 }
 
-// view is one result in all its formats.
+// view holds a result in every output format.
 type view struct {
 	doc   any                   // json, and ndjson when rows is nil
 	rows  []any                 // ndjson: one line each
-	table func() string         // for people
-	raw   func(io.Writer) error // for scripts; nil: the table's cells, tab-separated, without a head
+	table func() string         // human-readable
+	raw   func(io.Writer) error // for scripts; usually the table's cells, tab-separated, without the header
 }
 
 func (a *app) show(v view) error {
@@ -80,11 +80,11 @@ func (a *app) lines(rows []any) error {
 	return nil
 }
 
-// grid is rows of cells under a head.
+// grid is a table with an optional header.
 type grid struct {
 	head []string
 	rows [][]string
-	nums []int // columns of numbers, right-aligned; counted from 1
+	nums []int // right-aligned numeric columns, numbered from 1
 }
 
 func (g *grid) add(cells ...any) {
@@ -95,8 +95,7 @@ func (g *grid) add(cells ...any) {
 	g.rows = append(g.rows, row)
 }
 
-// String renders the table without borders or colour, so that it can be cut and
-// compared like any text.
+// String renders the table without borders or colour, so that tools such as cut and diff work on it.
 func (g *grid) String() string {
 	t := table.NewWriter()
 	style := table.StyleDefault
@@ -122,7 +121,7 @@ func (g *grid) String() string {
 	return b.String()
 }
 
-// raw is the cells, tab-separated.
+// raw writes the cells, tab-separated.
 func (g *grid) raw(w io.Writer) error {
 	for _, r := range g.rows {
 		if _, err := fmt.Fprintln(w, strings.Join(r, "\t")); err != nil {
@@ -140,7 +139,7 @@ func cells(list []string) table.Row {
 	return row
 }
 
-// printable keeps bytes of keys and values from steering a terminal.
+// printable escapes control characters, so that keys and values cannot control the terminal.
 func printable(s string) string {
 	clean := func(r rune) bool { return r < ' ' || r == 0x7f || r == '\uFFFD' || (r >= 0x80 && r < 0xa0) }
 	if strings.IndexFunc(s, clean) < 0 {
@@ -150,16 +149,16 @@ func printable(s string) string {
 	return quoted[1 : len(quoted)-1]
 }
 
-// decode reads a reply of JSON into what the tables need, and the document as it came
-// for -o json, members of newer servers included.
+// decode unmarshals a JSON reply. It also returns the raw document, so that -o json shows fields added by
+// newer servers.
 func decode(body []byte, into any) (json.RawMessage, error) {
 	if err := json.Unmarshal(body, into); err != nil {
-		return nil, fmt.Errorf("answer is not the JSON that was expected: %w", err)
+		return nil, fmt.Errorf("the reply is not the expected JSON: %w", err)
 	}
 	return json.RawMessage(bytes.TrimSpace(body)), nil
 }
 
-// items turns the members of an array of the document into lines of ndjson.
+// items converts the elements of a JSON array to ndjson rows.
 func items(list []json.RawMessage) []any {
 	out := make([]any, len(list))
 	for i, r := range list {
@@ -168,7 +167,7 @@ func items(list []json.RawMessage) []any {
 	return out
 }
 
-// bytesText is a size for people.
+// bytesText formats a size in human-readable units.
 func bytesText(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	v, u := float64(n), 0

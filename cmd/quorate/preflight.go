@@ -10,8 +10,8 @@ import (
 	"github.com/quoratedb/quorate/node"
 )
 
-// preflight finds what would fail later with a less helpful message: addresses that
-// cannot be listened on.
+// preflight checks that all listen addresses are available. A later failure would have a less helpful
+// message.
 func preflight(ctx context.Context, cfg *node.Config) error {
 	for _, l := range listens(cfg) {
 		if err := tryListen(ctx, l); err != nil {
@@ -21,7 +21,7 @@ func preflight(ctx context.Context, cfg *node.Config) error {
 	return nil
 }
 
-// listen is one address to listen on, and the flag that names it.
+// listen is a listen address and the flag that sets it.
 type listen struct {
 	flag, addr string
 	networks   []string
@@ -62,14 +62,14 @@ func tryListen(ctx context.Context, l listen) error {
 }
 
 func listenError(l listen, network string, err error) error {
-	_, port, _ := net.SplitHostPort(l.addr) // checked with the configuration
+	_, port, _ := net.SplitHostPort(l.addr) // already validated
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("port %s (%s) of %s %s is in use: %w", port, network, l.flag, l.addr, err)
 	}
 	return fmt.Errorf("cannot listen on %s %s (%s): %w", l.flag, l.addr, network, err)
 }
 
-// explainStart names the flag where a start failed on an address after all.
+// explainStart adds the flag's name to a listen error that occurred despite preflight.
 func explainStart(err error, cfg *node.Config) error {
 	var op *net.OpError
 	if !errors.As(err, &op) || op.Op != "listen" || op.Addr == nil {
@@ -89,7 +89,7 @@ func sameAddr(configured, actual string) bool {
 	return err1 == nil && err2 == nil && p1 == p2
 }
 
-// beyondLoopback says whether others than this machine can reach addr.
+// beyondLoopback reports whether other machines can reach addr.
 func beyondLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil || host == "localhost" {

@@ -17,7 +17,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// strongRow is a partition of GET /v1/cluster/ring as strong mode has it.
+// strongRow holds the strong-mode fields of a partition in GET /v1/cluster/ring.
 type strongRow struct {
 	ID      int     `json:"id"`
 	Primary *string `json:"primary"`
@@ -51,7 +51,7 @@ func (a *app) strongRing(ctx context.Context) (*strongRing, error) {
 	return &ring, err
 }
 
-// nodePrimaries is what one node leads.
+// nodePrimaries counts one node's roles in strong partitions.
 type nodePrimaries struct {
 	Node      string `json:"node"`
 	Primaries int    `json:"primaries"`
@@ -60,7 +60,7 @@ type nodePrimaries struct {
 	Learning  int    `json:"learning"`
 }
 
-// inactive is a partition whose primary does not serve, and why.
+// inactive describes a partition whose primary is not serving.
 type inactive struct {
 	Partition int    `json:"partition"`
 	Epoch     uint64 `json:"epoch"`
@@ -70,14 +70,14 @@ type inactive struct {
 
 type primariesDoc struct {
 	RingVersion uint64          `json:"ring_version"`
-	Partitions  int             `json:"partitions"` // that have a primary
+	Partitions  int             `json:"partitions"` // partitions that have a primary
 	Active      int             `json:"active"`
 	Nodes       []nodePrimaries `json:"nodes"`
 	Inactive    []inactive      `json:"inactive"`
 }
 
-// primaries counts who leads what. The ring says who serves; whether it could be reached,
-// and enough of its members, only the node that was asked.
+// primaries counts each node's roles. The ring names the primaries. Whether a primary and enough members
+// are reachable comes from now, the view of the queried node.
 func (r *strongRing) primaries(now *clusterDoc) *primariesDoc {
 	why := map[int]string{}
 	for _, p := range now.inactive() {
@@ -135,7 +135,7 @@ func newPrimaries(a *app) *cobra.Command {
 			return err
 		}
 		d := ring.primaries(now)
-		g := grid{head: []string{"node", "primaries", "active", "member of", "learns"}, nums: []int{2, 3, 4, 5}}
+		g := grid{head: []string{"node", "primaries", "active", "member of", "learner of"}, nums: []int{2, 3, 4, 5}}
 		var rows []any
 		for _, n := range d.Nodes {
 			g.add(n.Node, n.Primaries, n.Active, n.Member, n.Learning)
@@ -149,16 +149,16 @@ func newPrimaries(a *app) *cobra.Command {
 
 func (d *primariesDoc) head() string {
 	if d.Partitions == 0 {
-		return fmt.Sprintf("ring version %d: no partition has a primary, there has been no strong bucket yet\n", d.RingVersion)
+		return fmt.Sprintf("ring version %d: no partition has a primary, because no strong bucket has been created yet\n", d.RingVersion)
 	}
 	return fmt.Sprintf("ring version %d: %d of %d partitions have an active primary\n", d.RingVersion, d.Active, d.Partitions)
 }
 
-// inactiveRows leaves the nodes on the screen: beyond it partitions that miss the same
-// primary for the same reason share a row.
+// inactiveRows keeps the output on one screen. Above this many partitions, those with the same primary and
+// reason share a row.
 const inactiveRows = 10
 
-// inactiveText lists partitions without an active primary; nothing when there are none.
+// inactiveText lists the partitions without an active primary, if there are any.
 func inactiveText(list []inactive) string {
 	if len(list) == 0 {
 		return ""
@@ -173,9 +173,9 @@ func inactiveText(list []inactive) string {
 	return "\n" + g.String()
 }
 
-// inactiveGroups is a row for each primary and reason, in the order of their first partitions.
+// inactiveGroups returns one row per primary and reason, ordered by first partition.
 func inactiveGroups(list []inactive) *grid {
-	const named = 6 // partitions of a row that are named
+	const named = 6 // partitions listed per row
 	type reason struct{ primary, why string }
 	var order []reason
 	groups := map[reason][]string{}
@@ -199,16 +199,16 @@ func inactiveGroups(list []inactive) *grid {
 }
 
 const (
-	movePoll = 50 * time.Millisecond // between two looks at the ring
-	moveAsks = 2 * time.Second       // between two requests: the leader may have changed
-	moveWait = 30 * time.Second      // at most, unless --wait says otherwise
+	movePoll = 50 * time.Millisecond // interval for polling the ring
+	moveAsks = 2 * time.Second       // interval for repeating the request, in case the Raft leader changed
+	moveWait = 30 * time.Second      // default for --wait
 )
 
 func newMovePrimary(a *app) *cobra.Command {
 	partition, to, wait := -1, "", moveWait
-	c := &cobra.Command{Use: "move-primary --partition P --to NODE", Short: "Hand a partition's primary over to another of its members", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: "move-primary --partition P --to NODE", Short: "Make another member the primary of a partition", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		if partition < 0 || to == "" {
-			return usagef("--partition and --to are needed")
+			return usagef("--partition and --to are required")
 		}
 		ctx, cancel := interruptible(c.Context())
 		defer cancel()
@@ -218,19 +218,19 @@ func newMovePrimary(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		line := fmt.Sprintf("partition %d: %s leads it since epoch %d, after %d ms; before: %s\n", m.Partition, m.To, m.Epoch, m.TookMS, dash(m.From))
+		line := fmt.Sprintf("partition %d: %s is primary as of epoch %d, after %d ms; previously %s\n", m.Partition, m.To, m.Epoch, m.TookMS, dash(m.From))
 		g := grid{}
 		g.add(m.Partition, m.From, m.To, m.Epoch, m.TookMS)
 		return a.show(view{doc: m, table: func() string { return line }, raw: g.raw})
 	}}
-	c.Flags().IntVar(&partition, "partition", -1, "the partition")
-	c.Flags().StringVar(&to, "to", "", "the node that shall lead it, one of its members")
-	c.Flags().DurationVar(&wait, "wait", wait, "how long to wait for it")
+	c.Flags().IntVar(&partition, "partition", -1, "partition number")
+	c.Flags().StringVar(&to, "to", "", "the new primary; must be a member of the partition")
+	c.Flags().DurationVar(&wait, "wait", wait, "how long to wait for the handover")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-// moved is a hand-over that is done.
+// moved describes a completed handover.
 type moved struct {
 	Partition int    `json:"partition"`
 	From      string `json:"from"`
@@ -239,8 +239,7 @@ type moved struct {
 	TookMS    int64  `json:"took_ms"`
 }
 
-// movePrimary asks for the hand-over and watches the ring until it is done. What it
-// sees goes to the error output, for a person who waits.
+// movePrimary requests the handover and polls the ring until it completes. It prints progress to stderr.
 func (a *app) movePrimary(ctx context.Context, partition int, to string) (*moved, error) {
 	body, err := json.Marshal(map[string]any{"partition": partition, "to": to})
 	if err != nil {
@@ -275,7 +274,7 @@ func (a *app) movePrimary(ctx context.Context, partition int, to string) (*moved
 		}
 		select {
 		case <-ctx.Done():
-			return nil, &coded{exitUnavailable, fmt.Errorf("node %s does not lead partition %d yet (%s); it may still come to: %w", to, partition, said, ctx.Err())}
+			return nil, &coded{exitUnavailable, fmt.Errorf("node %s is not yet the primary of partition %d (%s); the handover may still complete: %w", to, partition, said, ctx.Err())}
 		case <-time.After(movePoll):
 		}
 	}
@@ -288,13 +287,13 @@ func activeText(active bool) string {
 	return "taking over"
 }
 
-// askMove sends the request and gives the node that led when it was sent first.
+// askMove sends the request and returns the node that was primary when it was first sent.
 func (a *app) askMove(ctx context.Context, body []byte, from string) (string, error) {
 	r, err := a.ask(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/cluster/primaries", Body: body, Header: http.Header{"Content-Type": {"application/json"}}, Write: true, Repeat: true})
 	var problem *rest.Problem
 	switch {
 	case errors.As(err, &problem) && problem.Status >= 500 && from != "":
-		return from, nil // the first one was taken; an election may come between
+		return from, nil // the first request was accepted; an election may be in progress
 	case err != nil:
 		return "", err
 	case from != "":

@@ -60,7 +60,7 @@ func TestMovePrimaryWaitsForTheRing(t *testing.T) {
 		}})
 	defer srv.Close()
 	r := invoke(t, "", nil, "ring", "move-primary", "--partition", "2", "--to", "n2", "--addrs", srv.URL)
-	if r.code != 0 || !strings.HasPrefix(r.out, "partition 2: n2 leads it since epoch 7, after ") || !strings.HasSuffix(r.out, " ms; before: n1\n") {
+	if r.code != 0 || !strings.HasPrefix(r.out, "partition 2: n2 is primary as of epoch 7, after ") || !strings.HasSuffix(r.out, " ms; previously n1\n") {
 		t.Errorf("%+v", r)
 	}
 	if want := "partition 2: epoch 6, primary n1, active\npartition 2: epoch 7, primary n2, taking over\n"; r.err != want {

@@ -27,7 +27,7 @@ type refoundRow struct {
 	} `json:"log"`
 }
 
-// showRefound prints what each store holds, and what has happened, or would.
+// showRefound prints what each store holds and says whether the recovery was applied.
 func (a *app) showRefound(doc any, d *lossDoc) error {
 	g := grid{head: []string{"node", "store", "ring version", "keys", "size", "log ends at"}, nums: []int{3, 4, 5}}
 	for _, raw := range d.Cluster.Stores {
@@ -43,15 +43,15 @@ func (a *app) showRefound(doc any, d *lossDoc) error {
 	}
 	c := d.Cluster
 	fmt.Fprintln(a.stderr, "the Raft group has lost the majority of its voters")
-	fmt.Fprintf(a.stderr, "possible loss in %d of %d partitions of eventual buckets, and in %d of strong ones: acknowledged writes may be missing, and deleted keys may come back\n",
+	fmt.Fprintf(a.stderr, "possible loss in %d of %d partitions of eventual buckets, and in %d of strong ones: acknowledged writes may be missing, and deleted keys may reappear\n",
 		len(c.PossibleLoss), c.Partitions, len(c.PossibleLossStrong))
 	switch {
 	case d.Applied:
-		fmt.Fprintln(a.stderr, "the Raft group is founded anew; \"quorate cluster\" shows how the nodes come back")
+		fmt.Fprintln(a.stderr, "the Raft group was re-created; \"quorate cluster\" shows the nodes as they rejoin")
 	case c.Refused != "":
 		fmt.Fprintln(a.stderr, "it cannot be recovered now: "+c.Refused)
 	default:
-		fmt.Fprintln(a.stderr, "nothing was changed; --yes does it, and it cannot be taken back. First start every node that can still be started")
+		fmt.Fprintln(a.stderr, "nothing was changed; --yes applies this plan, which cannot be undone. First start every node that can still be started")
 	}
 	return a.show(view{doc: doc, rows: items(c.Stores), raw: g.raw, table: g.String})
 }

@@ -70,7 +70,7 @@ type repairPurge struct {
 }
 
 func newRepairStatus(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "status", Short: "Show what differs between replicas, and what purges of deleted keys wait for", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "status", Short: "Show replica differences and blocked tombstone purges", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var d repairDoc
 			doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/repair"}, &d)
@@ -100,15 +100,15 @@ func (d *repairDoc) head() string {
 	return g.String()
 }
 
-// progress is a count with its share.
+// progress formats a count and its percentage.
 func progress(done, of int) string {
 	if of == 0 {
-		return "no partition is compared"
+		return "no partitions to compare"
 	}
-	return fmt.Sprintf("%d of %d replicas of partitions (%d %%)", done, of, done*100/of)
+	return fmt.Sprintf("%d of %d partition replicas (%d %%)", done, of, done*100/of)
 }
 
-// ago is a length of time as people say it.
+// ago formats milliseconds as a rounded duration.
 func ago(ms int64) string {
 	d := time.Duration(ms) * time.Millisecond
 	if d >= time.Minute {
@@ -141,7 +141,7 @@ func (n *repairNode) omitted() string {
 	return strings.Join(out, ", ")
 }
 
-// repairRows are the pairs that are not known to be alike, and the purges, if any.
+// repairRows lists the replica pairs that are not known to be in sync, and any purges.
 func repairRows(nodes []repairNode) string {
 	pairs := grid{head: []string{"node", "peer", "partition", "n", "state", "keys", "behind", "sent", "received", "note"}, nums: []int{3, 4, 6, 7, 8, 9}}
 	purges := grid{head: []string{"node", "partition", "tombstones", "expiring", "purge", "waits for", "since"}, nums: []int{2, 3, 4}}
@@ -181,7 +181,7 @@ func (p *repairPair) note() string {
 	for _, x := range []struct {
 		is   bool
 		what string
-	}{{p.Building, "is being filled"}, {p.Dirty, "to be compared in full"}, {p.Never, "not compared since the start"}} {
+	}{{p.Building, "being filled"}, {p.Dirty, "needs a full comparison"}, {p.Never, "not compared since startup"}} {
 		if x.is {
 			out = append(out, x.what)
 		}
@@ -209,7 +209,7 @@ func (p *repairPurge) since() string {
 
 func newRepairStart(a *app) *cobra.Command {
 	partition := -1
-	c := &cobra.Command{Use: "start", Short: "Compare replicas now, beside what goes on anyway", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: "start", Short: "Compare replicas now, in addition to background repair", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		req := rest.Request{Method: http.MethodPost, Path: "/v1/repair", Write: true, Repeat: true}
 		if c.Flags().Changed("partition") {
 			req.Body, req.Header = []byte(`{"partition":`+strconv.Itoa(partition)+`}`), http.Header{"Content-Type": {"application/json"}}
@@ -241,7 +241,7 @@ func newRepairStart(a *app) *cobra.Command {
 }
 
 func newRepairHints(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "hints", Short: "Show what is kept for nodes that could not be reached", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: "hints", Short: "Show the hints stored for unreachable nodes", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 		var d struct {
 			Targets []json.RawMessage `json:"targets"`
 			Silent  []string          `json:"silent"`
@@ -271,7 +271,7 @@ func newRepairHints(a *app) *cobra.Command {
 		}
 		return a.show(view{doc: doc, rows: items(d.Targets), raw: g.raw, table: func() string {
 			if len(d.Silent) > 0 {
-				return g.String() + "\nwithout an answer: " + strings.Join(d.Silent, " ") + "\n"
+				return g.String() + "\nno reply from: " + strings.Join(d.Silent, " ") + "\n"
 			}
 			return g.String()
 		}})

@@ -10,12 +10,13 @@ import (
 
 func newReplicas(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "replicas N", Short: "Change how many replicas a partition has", Args: cobra.ExactArgs(1),
-		Long: `Change how many replicas a partition has, while clients read and write. Buckets that have all
-replicas go on having all; a strong bucket always does. "ring moves" shows how far it is.`,
+		Long: `Change the number of replicas per partition without interrupting clients. Buckets that use
+all replicas, as strong buckets always do, follow the new number. "ring moves" shows the
+progress.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			n, err := strconv.Atoi(args[0])
 			if err != nil {
-				return usagef("%q is no number of replicas", args[0])
+				return usagef("%q is not a valid number of replicas", args[0])
 			}
 			req, err := jsonRequest(http.MethodPost, "/v1/cluster/replicas", map[string]int{"replicas": n})
 			if err != nil {

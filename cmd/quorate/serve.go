@@ -19,13 +19,13 @@ func newServe(a *app) *cobra.Command {
 	var file string
 	var withStdin bool
 	c := &cobra.Command{Use: "serve", Short: "Run a node", Args: cobra.NoArgs,
-		Long: `Run a node. With no flags: a single node on loopback, data in ./quorate-data.
+		Long: `Run a node. Without flags, run a single node on loopback with its data in ./quorate-data.
 
-Three nodes: give each its --name, addresses and --data, and all of them
+For three nodes, give each its own --name, addresses and --data, and give all of them
   --join host1:7401,host2:7401,host3:7401 --bootstrap-expect 3
 
-TERM and INT drain and stop, a second one stops at once; HUP reads the configuration
-again and takes over the log level.`,
+SIGTERM and SIGINT stop the node after the requests in flight finish. A second signal stops
+it immediately. SIGHUP reloads the configuration and applies the log level.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s := conf.Sources{File: file, Env: a.environ, Flags: c.Flags()}
 			l, err := conf.Load(s)
@@ -36,18 +36,18 @@ again and takes over the log level.`,
 		}}
 	c.Flags().StringVarP(&file, "config", "c", "", "YAML file")
 	conf.AddFlags(c.Flags())
-	c.Flags().BoolVar(&withStdin, "stop-with-stdin", false, "stop when standard input ends")
+	c.Flags().BoolVar(&withStdin, "stop-with-stdin", false, "stop when standard input is closed")
 	_ = c.Flags().MarkHidden("stop-with-stdin") // added above
 	return c
 }
 
-// serve runs one node from start to stop.
+// serve runs a node until it is stopped, restarting it after recoverable store failures.
 func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStdin bool) error {
 	cfg := l.Config
 	level := new(slog.LevelVar)
 	log := a.logger(&cfg, level)
-	for _, name := range l.Strangers {
-		log.Warn("no key has this environment variable; it is ignored", "variable", name)
+	for _, name := range l.UnknownEnv {
+		log.Warn("ignoring unknown environment variable", "variable", name)
 	}
 	if err := preflight(ctx, &cfg); err != nil {
 		return err
@@ -57,45 +57,46 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	}
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()
-	for mends := 0; ; {
+	for recoveries := 0; ; {
 		err := a.runNode(stop, &cfg, log)
-		if errors.Is(err, membership.ErrRemoved) { // as was asked for: nothing is to start it again
-			log.Info("the node has ended", "reason", err)
+		if errors.Is(err, membership.ErrRemoved) { // removal is intentional: exit with 0 so that no supervisor restarts the node
+			log.Info("the node has stopped", "reason", err)
 			return nil
 		}
-		if err == nil || mends == maxMends || !mendable(err) || stop.ctx.Err() != nil {
+		if err == nil || recoveries == maxRecoveries || !recoverable(err) || stop.ctx.Err() != nil {
 			return err
 		}
-		if !errors.Is(err, membership.ErrRefounded) { // that sets nothing aside
-			mends++
+		if !errors.Is(err, membership.ErrRefounded) { // re-creating the Raft group sets no store aside
+			recoveries++
 		}
-		log.Error("the node ended for its store; starting again, which sees to that", "error", err)
+		log.Error("the node stopped because of its store; restarting to recover", "error", err)
 	}
 }
 
-// unstarted is why a node did not start: a start has seen to its store already.
-type unstarted struct{ error }
+// startError wraps a startup failure. A restart would not help, because startup already tries to recover
+// the store.
+type startError struct{ error }
 
-func (u unstarted) Unwrap() error { return u.error }
+func (u startError) Unwrap() error { return u.error }
 
-func mendable(err error) bool {
-	var not unstarted
-	return !errors.As(err, &not) && node.Recoverable(err)
+func recoverable(err error) bool {
+	var failed startError
+	return !errors.As(err, &failed) && node.Recoverable(err)
 }
 
-// maxMends bounds how often one process sees to its own store: a disk that damages
-// everything would fill with what is set aside.
-const maxMends = 2
+// maxRecoveries limits how often one process replaces its own store. Otherwise a failing disk would fill
+// up with stores that were set aside.
+const maxRecoveries = 2
 
-// runNode is one node from its start to its end.
+// runNode starts a node and waits until it stops.
 func (a *app) runNode(stop *stopper, cfg *node.Config, log *slog.Logger) error {
-	// The first signal ends a start that still waits; the second ends everything.
+	// The first signal cancels a startup in progress. The second exits the process.
 	n, err := node.Start(stop.ctx, *cfg, log)
 	if err != nil {
 		if stop.ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			return nil
 		}
-		return unstarted{explainStart(err, cfg)}
+		return startError{explainStart(err, cfg)}
 	}
 	fmt.Fprintf(a.stderr, "ready api=http://%s node=%s\n", n.APIAddr(), cfg.Name)
 	select {
@@ -107,8 +108,8 @@ func (a *app) runNode(stop *stopper, cfg *node.Config, log *slog.Logger) error {
 	}
 }
 
-// stopMargin is for what comes after the requests in flight: leaving gossip, closing
-// the store.
+// stopMargin multiplies the shutdown timeout, to allow for leaving gossip and closing the store after the
+// requests in flight finish.
 const stopMargin = 2
 
 func stopNode(n *node.Node, cfg *node.Config) error {
@@ -117,7 +118,7 @@ func stopNode(n *node.Node, cfg *node.Config) error {
 	return n.Stop(ctx)
 }
 
-// stopper turns signals and the end of standard input into the end of ctx.
+// stopper cancels ctx on a stop signal or when standard input is closed.
 type stopper struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -127,7 +128,7 @@ type stopper struct {
 func (s *stopper) reason() string { return context.Cause(s.ctx).Error() }
 func (s *stopper) close()         { close(s.quit); s.cancel(errors.New("stopped")) }
 
-// hardExit is the end without a stop: what is acknowledged is on disk already.
+// hardExit exits without a graceful shutdown. Acknowledged writes are already on disk.
 var hardExit = func() { os.Exit(exitOther) }
 
 func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, log *slog.Logger, withStdin bool) *stopper {
@@ -139,9 +140,9 @@ func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, lo
 		signal.Notify(hup, reloadSignals...)
 	}
 	if withStdin {
-		go func() { // ends with the process: a read of standard input cannot be interrupted
+		go func() { // may run until the process exits: reading standard input cannot be interrupted
 			waitEOF(a.stdin)
-			cancel(errors.New("standard input ended"))
+			cancel(errors.New("standard input closed"))
 		}()
 	}
 	go func() {
@@ -151,7 +152,7 @@ func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, lo
 			select {
 			case sig := <-end:
 				if ctx.Err() != nil {
-					log.Warn("second signal: stopping at once", "signal", sig.String())
+					log.Warn("second signal: stopping immediately", "signal", sig.String())
 					hardExit()
 					return
 				}
@@ -166,15 +167,15 @@ func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, lo
 	return s
 }
 
-// reload takes over what can change while running.
+// reload applies the settings that can change without a restart.
 func reload(src conf.Sources, running *conf.Loaded, level *slog.LevelVar, log *slog.Logger) {
 	next, err := conf.Load(src)
 	if err != nil {
-		log.Error("the configuration is not in order; nothing changed", "error", err)
+		log.Error("the configuration is invalid; nothing changed", "error", err)
 		return
 	}
 	level.Set(logLevel(next.Config.LogLevel))
 	running.Config.LogLevel = next.Config.LogLevel
 	waiting := conf.Changed(&running.Config, &next.Config)
-	log.Info("configuration read again", "log-level", next.Config.LogLevel, "waiting_for_restart", waiting)
+	log.Info("configuration reloaded", "log-level", next.Config.LogLevel, "waiting_for_restart", waiting)
 }

@@ -18,19 +18,20 @@ import (
 	"github.com/quoratedb/quorate/sim"
 )
 
-const simHelp = `Play a whole cluster on one goroutine, with a network, disks, clocks and liveness that
-misbehave as the seed says, and hold every step against the promises of
-docs/GUARANTEES.md. The nodes are the ones that serve; what surrounds them is a model.
-One seed gives one run, bit for bit: the trace hash tells.
+const simHelp = `Simulate a whole cluster on one goroutine, inject network, disk, clock and liveness faults,
+and check every step against docs/GUARANTEES.md. The nodes run the production code; only
+their environment is simulated. The same seed always produces the same run, which the trace
+hash confirms.
 
-Without --seed a fresh one is drawn and printed. What a seed draws (faults, workloads,
-delays, keys) can be narrowed with --faults and --workload.
+Without --seed, a random seed is chosen and printed. The seed determines the faults,
+workloads, delays and keys. --faults and --workload restrict the choice.
 
-A run that breaks a promise prints the one command that plays it again, looks for a
-smaller run that breaks the same one (--shrink=0: does not), prints that too, and writes
-quorate-sim-SEED.html into the directory of --report: the faults over the nodes, the
-operations, what was found and the whole history of its keys. Exit code 0: every promise
-held; 1: a violation; 2: usage.`
+If a run violates a guarantee, sim prints the command that replays it, then searches for a
+smaller run with the same violation (unless --shrink=0). It also writes
+quorate-sim-SEED.html to the --report directory, showing the faults on each node, the
+operations, the violations and the full history of the affected keys.
+
+Exit codes: 0 all guarantees held, 1 violation, 2 usage error.`
 
 // simFlags are the flags of quorate sim.
 type simFlags struct {
@@ -44,19 +45,19 @@ type simFlags struct {
 
 func newSim(a *app) *cobra.Command {
 	o := &simFlags{}
-	c := &cobra.Command{Use: "sim", Short: "Simulate a cluster under faults and check every promise", Long: simHelp, Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "sim", Short: "Simulate a cluster under faults and check every guarantee", Long: simHelp, Args: cobra.NoArgs}
 	f := c.Flags()
-	f.Uint64Var(&o.Seed, "seed", 0, "first seed; 0: a fresh one")
-	f.IntVar(&o.seeds, "seeds", 1, "how many seeds, one after the other")
-	f.IntVar(&o.Nodes, "nodes", sim.DefaultNodes, "nodes of the cluster")
-	f.DurationVar(&o.Duration, "duration", sim.DefaultDuration, "virtual time under faults; healing comes on top")
-	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads: "+strings.Join(sim.Workloads(), ", ")+" (default: drawn from all)")
-	f.StringSliceVar(&o.Faults, "faults", nil, "fault classes: "+strings.Join(sim.FaultClasses(), ", ")+" (default: drawn from those before none)")
-	f.StringVar(&o.keep, "keep", "", "ids of the only faults that happen, or none: for a replay")
-	f.IntVar(&o.MaxOps, "max-ops", 0, "end the clients after so many operations; 0: no bound")
-	f.IntVar(&o.shrink, "shrink", 200, "runs to spend on a smaller failure")
-	f.StringVar(&o.story, "story", "", "file for the story of the run, message by message (one seed)")
-	f.StringVar(&o.report, "report", ".", "directory for the pages of runs that broke a promise; empty: no pages")
+	f.Uint64Var(&o.Seed, "seed", 0, "first seed; 0 picks a random seed")
+	f.IntVar(&o.seeds, "seeds", 1, "number of consecutive seeds to run")
+	f.IntVar(&o.Nodes, "nodes", sim.DefaultNodes, "number of nodes")
+	f.DurationVar(&o.Duration, "duration", sim.DefaultDuration, "virtual time with faults, not counting the recovery afterwards")
+	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads: "+strings.Join(sim.Workloads(), ", ")+" (default: the seed chooses from all)")
+	f.StringSliceVar(&o.Faults, "faults", nil, "fault classes: "+strings.Join(sim.FaultClasses(), ", ")+" (default: the seed chooses from those listed before none)")
+	f.StringVar(&o.keep, "keep", "", "for replays: inject only the faults with these IDs, or none")
+	f.IntVar(&o.MaxOps, "max-ops", 0, "stop the clients after this many operations; 0 means no limit")
+	f.IntVar(&o.shrink, "shrink", 200, "maximum number of runs spent searching for a smaller failing run")
+	f.StringVar(&o.story, "story", "", "write a message-by-message log of the run to this file (one seed only)")
+	f.StringVar(&o.report, "report", ".", "directory for HTML reports of failed runs; empty disables them")
 	a.outputFlag(c, asTable)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.sim(c.Context(), o) }
 	return c
@@ -72,14 +73,14 @@ func (o *simFlags) parse() error {
 			for _, id := range strings.Split(o.keep, ",") {
 				n, err := strconv.Atoi(id)
 				if err != nil {
-					return usagef("--keep: %q is not the id of a fault", id)
+					return usagef("--keep: %q is not a fault ID", id)
 				}
 				o.Keep = append(o.Keep, n)
 			}
 		}
 	}
 	if o.Seed == 0 {
-		o.Seed = uint64(rand.Uint32()) + 1 // short enough to be typed
+		o.Seed = uint64(rand.Uint32()) + 1 // short enough to type
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func (a *app) sim(ctx context.Context, o *simFlags) (err error) {
 	}
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
-	debug.SetGCPercent(400) // a run lives on some ten MB: collecting less often is a third of the time
+	debug.SetGCPercent(400) // the live heap is only about 10 MB, and collecting less often saves a third of the time
 	sum := simSum{app: a, o: o, reached: map[string]int{}}
 	if err := sim.Campaign(ctx, o.Options, o.seeds, sum.add); err != nil {
 		var usage *sim.UsageError
@@ -111,7 +112,7 @@ func (a *app) sim(ctx context.Context, o *simFlags) (err error) {
 	return sum.end(ctx)
 }
 
-// simSum is what the seeds come to.
+// simSum accumulates the results of all seeds.
 type simSum struct {
 	app     *app
 	o       *simFlags
@@ -125,7 +126,7 @@ type simSum struct {
 	err     error
 }
 
-// add takes the result of one seed.
+// add records the result of one seed and reports whether to continue.
 func (s *simSum) add(r sim.Result) bool {
 	s.seeds++
 	s.ops += r.Operations
@@ -141,20 +142,19 @@ func (s *simSum) add(r sim.Result) bool {
 		s.err = s.failed(r)
 	}
 	if s.seeds%50 == 0 && s.seeds < s.o.seeds {
-		_, _ = fmt.Fprintf(s.app.stderr, "%d of %d seeds, %d with violations\n", s.seeds, s.o.seeds, s.bad) // talk
+		_, _ = fmt.Fprintf(s.app.stderr, "%d of %d seeds, %d with violations\n", s.seeds, s.o.seeds, s.bad)
 	}
 	return s.err == nil
 }
 
-// failed looks closer at a seed that broke a promise: a smaller run, for the first one,
-// and a page.
+// failed prints a failing seed and writes its HTML report. It shrinks the first failure.
 func (s *simSum) failed(r sim.Result) error {
 	s.bad++
 	o := s.o.Options
 	o.Seed = r.Seed
 	var smaller *sim.Shrunk
 	if s.bad == 1 && s.o.shrink > 0 && s.o.story == "" {
-		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: %s; looking for a smaller run\n", r.Seed, r.Violations[0].Kind) // talk
+		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: %s; looking for a smaller run\n", r.Seed, r.Violations[0].Kind)
 		small := sim.Shrink(o, r, s.o.shrink)
 		smaller, o = &small, small.Options
 	}
@@ -163,10 +163,10 @@ func (s *simSum) failed(r sim.Result) error {
 	}
 	files, err := simReport(s.o.report, o)
 	for _, f := range files {
-		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: %s\n", r.Seed, f) // talk
+		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: %s\n", r.Seed, f)
 	}
-	if err != nil { // the verdict stands without its page
-		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: no page: %v\n", r.Seed, err) // talk
+	if err != nil { // the result is valid without a report
+		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: cannot write the report: %v\n", r.Seed, err)
 	}
 	return nil
 }
@@ -209,14 +209,14 @@ func simLine(r *sim.Result) string {
 		r.Seed, r.TraceHash, r.Operations, r.Faults, r.VirtualSeconds, r.WallSeconds, verdict)
 }
 
-// simText is one run for a person.
+// simText formats the details of one run.
 func simText(r *sim.Result) string {
 	d := &r.Options
 	g := grid{}
 	g.add("seed", r.Seed)
 	g.add("trace hash", r.TraceHash)
 	g.add("cluster", fmt.Sprintf("%d nodes of %d shards, %d partitions, %d replicas", d.Nodes, d.Shards, d.Partitions, d.Replicas))
-	g.add("models", fmt.Sprintf("network %v (one in a hundred up to %v more), sync %v, event %v, dead after %v, hint budget %s",
+	g.add("models", fmt.Sprintf("network %v (1%% of messages up to %v more), sync %v, event %v, dead after %v, hint budget %s",
 		d.NetDelay, d.NetTail, d.SyncTime, d.StepTime, d.DeadAfter, orDefault(d.HintBytes)))
 	g.add("workloads", workloadsOf(d))
 	g.add("fault classes", orNone(strings.Join(d.Faults, ", ")))
@@ -229,7 +229,7 @@ func simText(r *sim.Result) string {
 		text += fmt.Sprintf("  %v\n", &r.FaultList[i])
 	}
 	if r.OK() {
-		text += "every promise held\n"
+		text += "all guarantees held\n"
 	}
 	return text
 }
@@ -246,14 +246,14 @@ func simViolations(r *sim.Result, smaller *sim.Shrunk) string {
 	for _, v := range r.Violations {
 		fmt.Fprintf(&b, "  %s\n", v)
 	}
-	fmt.Fprintf(&b, "play it again:  %s\n", r.Replay)
+	fmt.Fprintf(&b, "replay:  %s\n", r.Replay)
 	if smaller != nil {
 		fmt.Fprintf(&b, "smaller (%d faults, %d operations, after %d runs):  %s\n", smaller.Result.Faults, smaller.Result.Operations, smaller.Tries, smaller.Result.Replay)
 	}
 	return b.String()
 }
 
-// end tells what all seeds came to.
+// end prints the summary and returns an error if a seed failed.
 func (s *simSum) end(ctx context.Context) error {
 	if s.err != nil {
 		return s.err
@@ -265,12 +265,12 @@ func (s *simSum) end(ctx context.Context) error {
 		}
 	}
 	if s.o.seeds > 1 {
-		_, _ = fmt.Fprintf(s.app.stderr, "%d seeds from %d: %d operations, %d faults, %.0f virtual s in %.1f s of processors; %d with violations; reachable scenarios never reached: %s\n",
-			s.seeds, s.o.Seed, s.ops, s.faults, s.virtual, s.wall, s.bad, orNone(strings.Join(never, " "))) // talk
+		_, _ = fmt.Fprintf(s.app.stderr, "%d seeds from %d: %d operations, %d faults, %.0f virtual s in %.1f s of CPU time; %d with violations; reachable scenarios never reached: %s\n",
+			s.seeds, s.o.Seed, s.ops, s.faults, s.virtual, s.wall, s.bad, orNone(strings.Join(never, " ")))
 	}
 	switch {
 	case s.bad > 0:
-		return &coded{exitOther, fmt.Errorf("%d of %d seeds broke a promise", s.bad, s.seeds)}
+		return &coded{exitOther, fmt.Errorf("%d of %d seeds violated a guarantee", s.bad, s.seeds)}
 	case ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d of %d seeds", s.seeds, s.o.seeds)
 	}

@@ -19,7 +19,7 @@ func TestSimShowsAPlantedBug(t *testing.T) {
 	defer plant.Set(plant.None)
 	dir := t.TempDir()
 	r := invoke(t, "", nil, "sim", "--seed", "1", "--seeds", "20", "--duration", "1m", "--workload", "register", "--shrink", "40", "--report", dir)
-	if r.code != exitOther || !strings.Contains(r.out, "play it again:") || !strings.Contains(r.out, "smaller (") {
+	if r.code != exitOther || !strings.Contains(r.out, "replay:") || !strings.Contains(r.out, "smaller (") {
 		t.Fatalf("exit %d: %s %s", r.code, r.out, r.err)
 	}
 	pages, _ := filepath.Glob(filepath.Join(dir, "quorate-sim-*[0-9].html"))
@@ -80,7 +80,7 @@ func TestSimShowsAFailureOnAPage(t *testing.T) {
 		t.Errorf("files %v: nothing here is about a key", left)
 	}
 	args[len(args)-1] = filepath.Join(dir, "missing")
-	if r := invoke(t, "", nil, args...); r.code != exitOther || !strings.Contains(r.err, "no page") || len(simLines(t, r.out)) != 1 {
+	if r := invoke(t, "", nil, args...); r.code != exitOther || !strings.Contains(r.err, "cannot write the report") || len(simLines(t, r.out)) != 1 {
 		t.Errorf("without the directory: exit %d, %s", r.code, r.err)
 	}
 }

@@ -15,13 +15,12 @@ import (
 	"github.com/quoratedb/quorate/sim/report"
 )
 
-// maxReports bounds the pages of one campaign: when everything is broken the first few
-// seeds show it.
+// maxReports limits the HTML reports per campaign. If many seeds fail, the first few are enough.
 const maxReports = 5
 
-// simReport plays a run that broke a promise once more, with its history, and writes
-// what it was into dir: a page, and porcupine's picture of the key where the key is a
-// register to its readers. It returns the files' names.
+// simReport replays a failed run, recording its history, and writes an HTML report to dir. If an affected
+// key behaves like a register, it also writes porcupine's visualisation of that key. It returns the file
+// names.
 func simReport(dir string, o sim.Options) (files []string, err error) {
 	o.KeepHistory, o.Story = true, nil
 	r, err := sim.Run(o)
@@ -29,7 +28,7 @@ func simReport(dir string, o sim.Options) (files []string, err error) {
 		return nil, err
 	}
 	if r.OK() {
-		return nil, fmt.Errorf("seed %d broke a promise, and playing it again breaks none: the run is not deterministic", o.Seed)
+		return nil, fmt.Errorf("seed %d violated a guarantee but its replay did not: the run is not deterministic", o.Seed)
 	}
 	stem := filepath.Join(dir, fmt.Sprintf("quorate-sim-%d", r.Seed))
 	in := reportOf(&r, o)
@@ -38,7 +37,7 @@ func simReport(dir string, o sim.Options) (files []string, err error) {
 		return nil, err
 	}
 	files = append(files, page)
-	if key, ok := pictured(&r); ok {
+	if key, ok := registerKey(&r); ok {
 		picture := stem + "-porcupine.html"
 		err := writeNew(picture, func(w io.Writer) error {
 			return check.Visualize(w, r.History, key, check.RegisterOptions{Plain: true})
@@ -66,9 +65,9 @@ func writeNew(path string, write func(io.Writer) error) error {
 	return nil
 }
 
-// pictured is the key of the first violation that a register check can be asked about:
-// its reads were answered, and none showed several values, which no register holds.
-func pictured(r *sim.Result) (key check.KeyRef, ok bool) {
+// registerKey returns the first key with a violation that can be checked as a register: at least one read
+// of it succeeded, and none returned siblings.
+func registerKey(r *sim.Result) (key check.KeyRef, ok bool) {
 	for i := range r.Violations {
 		key := check.KeyRef{Bucket: r.Violations[i].Bucket, Key: r.Violations[i].Key}
 		read, siblings := false, false
@@ -84,7 +83,7 @@ func pictured(r *sim.Result) (key check.KeyRef, ok bool) {
 	return check.KeyRef{}, false
 }
 
-// reportOf is how a simulated run becomes a page.
+// reportOf converts a simulation result to the input of the HTML report.
 func reportOf(r *sim.Result, o sim.Options) report.Input {
 	if o.Duration == 0 {
 		o.Duration = sim.DefaultDuration
@@ -101,7 +100,7 @@ func reportOf(r *sim.Result, o sim.Options) report.Input {
 		in.Counts = append(in.Counts, report.Pair{Name: c.name, Value: strconv.Itoa(c.n)})
 	}
 	for _, probe := range slices.Sorted(maps.Keys(r.Probes)) {
-		in.Counts = append(in.Counts, report.Pair{Name: "met: " + strings.ReplaceAll(probe, "_", " "), Value: strconv.FormatUint(r.Probes[probe], 10)})
+		in.Counts = append(in.Counts, report.Pair{Name: "reached: " + strings.ReplaceAll(probe, "_", " "), Value: strconv.FormatUint(r.Probes[probe], 10)})
 	}
 	for i := range r.Options.Nodes {
 		in.Nodes = append(in.Nodes, fmt.Sprintf("n%d", i+1))
@@ -134,11 +133,11 @@ func drawn(d *sim.Draw) (out []report.Pair) {
 	add("keys per workload", d.Keys)
 	add("workloads", workloadsOf(d))
 	add("fault classes", orNone(strings.Join(d.Faults, ", ")))
-	add("a fault every", d.FaultEvery)
-	add("network", fmt.Sprintf("%v, one message in a hundred up to %v more", d.NetDelay, d.NetTail))
+	add("fault interval", d.FaultEvery)
+	add("network", fmt.Sprintf("%v, 1%% of messages up to %v more", d.NetDelay, d.NetTail))
 	add("sync", d.SyncTime)
-	add("processor time of an event", d.StepTime)
-	add("dead to gossip after", d.DeadAfter)
+	add("CPU time per event", d.StepTime)
+	add("failure detection time", d.DeadAfter)
 	add("hint budget", orDefault(d.HintBytes))
 	return out
 }

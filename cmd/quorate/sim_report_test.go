@@ -39,20 +39,20 @@ func TestReportOfARun(t *testing.T) {
 			t.Errorf("no %q in the page", want)
 		}
 	}
-	if got, ok := pictured(&r); !ok || got != key {
+	if got, ok := registerKey(&r); !ok || got != key {
 		t.Errorf("a key of the last write that wins is a register, %v %v", got, ok)
 	}
 }
 
 // A key that showed several values, or none at all, has no picture as a register.
-func TestPictured(t *testing.T) {
+func TestRegisterKey(t *testing.T) {
 	read := func(key string, values ...string) check.Op {
 		return check.Op{Kind: check.Read, Outcome: check.OK, Bucket: "b", Key: key, Read: values}
 	}
 	r := sim.Result{History: []check.Op{read("one", "v1"), read("two", "v1", "v2"), read("none"), {Kind: check.Write, Bucket: "b", Key: "unread", Value: "v3"}}}
 	for key, want := range map[string]bool{"one": true, "two": false, "none": true, "unread": false, "": false} {
 		r.Violations = []sim.Violation{{Bucket: "b", Key: key}}
-		if _, ok := pictured(&r); ok != want {
+		if _, ok := registerKey(&r); ok != want {
 			t.Errorf("%q: %v", key, ok)
 		}
 	}

@@ -61,7 +61,7 @@ func TestSimTellsOneSeed(t *testing.T) {
 	if r.code != 0 || err != nil || !strings.Contains(string(told), "HEAL") {
 		t.Fatalf("exit %d %s, a story of %d bytes, %v", r.code, r.err, len(told), err)
 	}
-	for _, want := range []string{"trace hash", "strict", "#1 at", "every promise held"} {
+	for _, want := range []string{"trace hash", "strict", "#1 at", "all guarantees held"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("no %q in %s", want, r.out)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// sibling is one value of a key, as reads of several show it.
+// sibling is one of a key's concurrent values.
 type sibling struct {
 	ETag        string `json:"etag"`
 	ContentType string `json:"content_type"`
@@ -21,24 +21,24 @@ type sibling struct {
 
 type readResult struct {
 	Key      string    `json:"key"`
-	ETag     string    `json:"etag"` // of the key, for --if-match; siblings have one each
+	ETag     string    `json:"etag"` // the key's ETag, for --if-match; each sibling also has its own
 	Siblings []sibling `json:"siblings"`
 	Context  string    `json:"context"`
 	Receipt  string    `json:"receipt"`
 	Node     string    `json:"node"`
-	// Of a strong bucket: how the read was done, and what a stale one shows.
+	// Strong buckets only: the read mode used and, for a stale read, which state it reflects.
 	Consistency string `json:"consistency,omitempty"`
 	Stale       string `json:"stale,omitempty"`
 }
 
-// readHeaders is what the headers of an answer to a read say.
+// readHeaders builds a result from the headers of a read reply.
 func readHeaders(key string, h http.Header) readResult {
 	return readResult{Key: key, ETag: h.Get("ETag"), Siblings: []sibling{}, Context: h.Get("Quorate-Context"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"),
 		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale")}
 }
 
-// showAbsent prints what belongs to a read that found no value, the context to write with
-// above all. The error is the read's, so that scripts see by the exit code that nothing is there.
+// showAbsent prints the metadata of a missing key, in particular the context for a later write. It returns
+// p, so that the exit code tells scripts that the key was not found.
 func (a *app) showAbsent(key string, p *rest.Problem) error {
 	res := readHeaders(key, p.Header)
 	if err := a.show(view{doc: res, table: res.table, raw: func(io.Writer) error { return nil }}); err != nil {
@@ -85,8 +85,8 @@ func (r *readResult) table() string {
 	return g.String() + "\n" + about.String()
 }
 
-// rawValue is the value's own bytes; on a terminal a line end follows, so that the
-// prompt stands on a line of its own.
+// rawValue returns a function that writes the value unchanged. On a terminal it adds a newline, so that
+// the prompt starts on its own line.
 func (a *app) rawValue(r *readResult) func(io.Writer) error {
 	return func(w io.Writer) error {
 		if n := len(r.Siblings); n != 1 {
@@ -102,7 +102,7 @@ func (a *app) rawValue(r *readResult) func(io.Writer) error {
 	}
 }
 
-// valueText shows text as text and other bytes as base64, cut to a line.
+// valueText formats a value to fit on one line, using base64 if it is not UTF-8.
 func valueText(b []byte) string {
 	const shown = 60
 	s := string(b)

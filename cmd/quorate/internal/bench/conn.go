@@ -17,29 +17,28 @@ import (
 )
 
 const (
-	// bodyMax bounds an answer: 8 MiB of siblings, a third more in base64, and JSON.
+	// bodyMax limits a reply body. It allows for 8 MiB of siblings as base64 in JSON.
 	bodyMax = 16 << 20
-	// Pauses between rounds over all nodes: short enough to find a node that came
-	// back, long enough not to spin while none can serve.
+	// Backoff after every node has been tried: short enough to find a restarted node quickly, long enough
+	// to avoid spinning while no node can serve.
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 250 * time.Millisecond
-	// attemptGrace lets the node's own deadline answer arrive.
+	// attemptGrace leaves time for the node's own timeout error to arrive.
 	attemptGrace = 500 * time.Millisecond
 )
 
-// cluster is the nodes under load, and the turn of the next request.
+// cluster sends requests to the nodes under load, round-robin.
 type cluster struct {
 	base    []*url.URL
 	http    *http.Client
 	timeout time.Duration
 	turn    atomic.Uint32
 	tries   *tally
-	// versions: verify of a strong bucket. Versions and conditions take the place of
-	// contexts.
+	// versions is set when verifying a strong bucket, where ETags and conditions replace contexts.
 	versions bool
 }
 
-// call is one operation on a key. Its bytes do not change between attempts.
+// call is one operation on a key. Every attempt sends the same bytes.
 type call struct {
 	method  string
 	path    string // escaped
@@ -47,7 +46,7 @@ type call struct {
 	body    []byte
 	context string // Quorate-Context; "" for none
 	idem    string // Idempotency-Key of a write
-	once    bool   // not to be repeated once its outcome is unknown
+	once    bool   // do not retry after an unknown outcome
 }
 
 type answer struct {
@@ -56,8 +55,7 @@ type answer struct {
 	body    []byte
 }
 
-// failure is an operation that got no final answer; unknown says that a write of it
-// may have happened.
+// failure describes a failed operation. If unknown is set, a write may have been applied.
 type failure struct {
 	reason  string
 	unknown bool
@@ -79,8 +77,8 @@ func newCluster(o *Options, tries *tally) (*cluster, error) {
 	return c, nil
 }
 
-// do sends k to the nodes in turn until one gives a final answer or ctx ends. rng is
-// the caller's alone.
+// do tries the nodes in order until one gives a final answer or ctx is done. rng must not be shared with
+// other goroutines.
 func (c *cluster) do(ctx context.Context, rng *rand.Rand, k *call) (*answer, *failure) {
 	node := int(c.turn.Add(1)) % len(c.base)
 	var last failure
@@ -91,14 +89,14 @@ func (c *cluster) do(ctx context.Context, rng *rand.Rand, k *call) (*answer, *fa
 		}
 		f.unknown = f.unknown || last.unknown
 		last = *f
-		if v == dead || (k.once && last.unknown) || !c.pause(ctx, rng, attempt) {
+		if v == fatal || (k.once && last.unknown) || !c.pause(ctx, rng, attempt) {
 			return nil, &last
 		}
 		c.tries.add(last.reason)
 	}
 }
 
-// pause waits after each round over all nodes; false when ctx ended.
+// pause backs off after each pass over all nodes. It returns false if ctx is done.
 func (c *cluster) pause(ctx context.Context, rng *rand.Rand, attempt int) bool {
 	if (attempt+1)%len(c.base) != 0 {
 		return ctx.Err() == nil
@@ -129,18 +127,18 @@ func (c *cluster) attempt(ctx context.Context, base *url.URL, k *call) (*answer,
 	write := k.method != http.MethodGet
 	resp, err := c.http.Do(c.request(ctx, base, k))
 	if err != nil {
-		return nil, &failure{reason: reasonOf(err), unknown: write && !httpsent.NotSent(err), err: err}, again
+		return nil, &failure{reason: reasonOf(err), unknown: write && !httpsent.NotSent(err), err: err}, retry
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, bodyMax+1))
 	if err != nil {
-		// Even an acknowledgement that was cut counts as none: the repeat settles it.
-		return nil, &failure{reason: reasonOf(err), unknown: write, err: err}, again
+		// A truncated acknowledgement does not count. The retry decides the outcome.
+		return nil, &failure{reason: reasonOf(err), unknown: write, err: err}, retry
 	}
 	if len(body) > bodyMax {
-		return nil, &failure{reason: "answer_too_long", err: fmt.Errorf("more than %d bytes", bodyMax)}, dead
+		return nil, &failure{reason: "answer_too_long", err: fmt.Errorf("more than %d bytes", bodyMax)}, fatal
 	}
-	v, p := judgeReply(resp.StatusCode, resp.Header, body, base.Host, write)
+	v, p := classify(resp.StatusCode, resp.Header, body, base.Host, write)
 	if v != final {
 		return nil, &failure{reason: p.Code, unknown: write && p.Outcome != rest.NotApplied, err: p}, v
 	}
@@ -153,7 +151,7 @@ func (c *cluster) attempt(ctx context.Context, base *url.URL, k *call) (*answer,
 
 func (c *cluster) request(ctx context.Context, base *url.URL, k *call) *http.Request {
 	u := *base
-	u.Path, u.RawQuery = k.path, k.query // keys of a run need no escaping
+	u.Path, u.RawQuery = k.path, k.query // generated keys need no escaping
 	header := make(http.Header, 4)
 	header["Quorate-Timeout"] = []string{strconv.FormatInt(c.timeout.Milliseconds(), 10) + "ms"}
 	switch {

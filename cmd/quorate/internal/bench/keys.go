@@ -59,7 +59,7 @@ func newChooser(dist string, n int) chooser {
 	return uniform{n}
 }
 
-// keyName has a fixed width, so that all keys cost the same.
+// keyName returns a fixed-width key, so that all keys cost the same.
 func keyName(prefix string, i int) string {
 	digits := strconv.Itoa(i)
 	const width = 8

@@ -1,6 +1,5 @@
-// Package bench drives nodes over HTTP: closed or open loop, uniform or zipfian keys,
-// latencies in HDR histograms, and a verify mode that counts what was acknowledged and
-// then lost.
+// Package bench implements "quorate bench" and the demo's background load. It sends HTTP requests with
+// retries and can verify that no acknowledged write is lost.
 package bench
 
 import (
@@ -9,36 +8,36 @@ import (
 	"time"
 )
 
-// Bounds of a run, so that a slip of the hand cannot exhaust the machine that drives it.
+// Limits on the options, so that a typo cannot exhaust the machine that generates the load.
 const (
 	ConcurrencyMax = 16384
 	KeysMax        = 50_000_000
-	valueSizeMax   = 4 << 20 // the API's hard cap of a value
+	valueSizeMax   = 4 << 20 // the API's hard limit
 	rateMax        = 10_000_000
 )
 
-// Distributions of keys.
+// Key distributions.
 const (
 	Uniform = "uniform"
-	Zipfian = "zipfian" // theta 0.99, as YCSB
+	Zipfian = "zipfian" // theta 0.99, as in YCSB
 )
 
-// Options of one run. Sizes in bytes.
+// Options configures a run. Sizes are in bytes.
 type Options struct {
 	Addrs       []string // base URLs, see rest.ParseAddrs
 	Bucket      string
-	Prefix      string  // of the keys without Verify, the same from run to run
-	Concurrency int     // workers; in open loop the most requests in flight
-	Rate        float64 // operations a second in all; 0: closed loop
+	Prefix      string  // key prefix, the same in every run; ignored with Verify
+	Concurrency int     // number of workers, which also limits the requests in flight
+	Rate        float64 // total operations per second; 0 selects a closed loop
 	Keys        int
 	Dist        string // Uniform or Zipfian
 	ReadPercent int
 	ValueSize   int
-	Duration    time.Duration // 0: until the context ends
-	Warmup      time.Duration // counted for nothing but verify
-	R, W        int           // 0: the bucket's defaults
-	Sloppy      string        // "", "true", "false": as the parameter
-	Preload     bool          // write every key once before the clock starts; never with Verify
+	Duration    time.Duration // 0 runs until the context is done
+	Warmup      time.Duration // operations in this period are verified but not measured
+	R, W        int           // 0 uses the bucket's default
+	Sloppy      string        // the query parameter: "", "true" or "false"
+	Preload     bool          // write every key once before the run; ignored with Verify
 	Verify      bool
 
 	AttemptTimeout time.Duration // one request to one node
@@ -46,10 +45,10 @@ type Options struct {
 	SettleTimeout  time.Duration // the final read of all keys
 
 	Seed     uint64
-	Progress io.Writer // a line a second; nil: silent
+	Progress io.Writer // receives one line per second; may be nil
 }
 
-// Default is a run that fits a laptop.
+// Default returns options that suit a laptop.
 func Default() Options {
 	return Options{
 		Bucket: "default", Prefix: "bench-", Concurrency: 16, Keys: 10_000, Dist: Uniform, ReadPercent: 50, ValueSize: 100,
@@ -58,7 +57,7 @@ func Default() Options {
 	}
 }
 
-// Check says what is wrong with o.
+// Check validates the options.
 func (o *Options) Check() error {
 	for _, c := range []struct {
 		name     string
@@ -86,10 +85,10 @@ func (o *Options) Check() error {
 		return fmt.Errorf("--dist: %q is neither %s nor %s", o.Dist, Uniform, Zipfian)
 	}
 	if o.Duration > 0 && o.Warmup >= o.Duration {
-		return fmt.Errorf("--warmup: %v leaves nothing of --duration %v", o.Warmup, o.Duration)
+		return fmt.Errorf("--warmup: %v must be shorter than --duration %v", o.Warmup, o.Duration)
 	}
 	if o.Verify && o.Keys < o.Concurrency {
-		return fmt.Errorf("--keys: %d is below --concurrency %d, and with --verify a key has one writer", o.Keys, o.Concurrency)
+		return fmt.Errorf("--keys: %d is less than --concurrency %d; with --verify each worker needs its own key", o.Keys, o.Concurrency)
 	}
 	return nil
 }

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// listMax bounds the keys a report lists; the counts are always whole.
+// listMax limits the keys listed in a report. The counts are not limited.
 const listMax = 100
 
-// Report is the outcome of a run. Times in seconds and microseconds as the names say.
+// Report is the result of a run. Fields ending in S are in seconds, those ending in US in microseconds.
 type Report struct {
 	Addrs       []string `json:"addrs"`
 	Bucket      string   `json:"bucket"`
@@ -25,13 +25,13 @@ type Report struct {
 	MeasuredS   float64  `json:"measured_s"` // after the warm-up
 	Interrupted bool     `json:"interrupted,omitempty"`
 
-	Ops       uint64            `json:"ops"` // begun after the warm-up and answered
+	Ops       uint64            `json:"ops"` // started after the warm-up and succeeded
 	Reads     uint64            `json:"reads"`
 	Writes    uint64            `json:"writes"`
 	NotFound  uint64            `json:"not_found"`
-	Errors    uint64            `json:"errors"` // after retries, of the whole run
+	Errors    uint64            `json:"errors"` // failed despite retries; includes the warm-up
 	ErrorsBy  map[string]uint64 `json:"errors_by_reason"`
-	Retries   uint64            `json:"retries"` // of the whole run
+	Retries   uint64            `json:"retries"` // includes the warm-up
 	RetriesBy map[string]uint64 `json:"retries_by_reason"`
 	Unserved  int64             `json:"unserved,omitempty"` // open loop: due but never sent
 	OpsPerS   float64           `json:"ops_per_s"`
@@ -42,23 +42,23 @@ type Report struct {
 	Verify *Verify `json:"verify,omitempty"`
 }
 
-// Verify is what the check of acknowledged writes found.
+// Verify is the result of checking the acknowledged writes.
 type Verify struct {
 	Run         string  `json:"run"`
-	Strict      bool    `json:"strict"` // R+W>N without fallbacks: a read must not be behind
+	Strict      bool    `json:"strict"` // R+W>N without fallbacks, so reads must not be stale
 	KeysWritten int     `json:"keys_written"`
 	Acked       uint64  `json:"acked_writes"`
 	Unknown     uint64  `json:"unknown_writes"`
 	Siblings    int     `json:"keys_with_siblings"`
-	SettledLate int     `json:"keys_settled_late"` // right only on a later final read
+	SettledLate int     `json:"keys_settled_late"` // correct only when the final read was repeated
 	Lost        int     `json:"lost_writes"`
-	Wrong       int     `json:"wrong_values"` // damaged, foreign or never written
-	Stale       uint64  `json:"stale_reads"`  // behind an ack of the same writer; a fault only when strict
-	Unread      int     `json:"keys_unread"`  // no answer of all replicas within the settle time
+	Wrong       int     `json:"wrong_values"` // corrupt, from another run or key, or never written
+	Stale       uint64  `json:"stale_reads"`  // older than the writer's last ack; a fault only if Strict
+	Unread      int     `json:"keys_unread"`  // the final read failed until the settle timeout
 	Faults      []Fault `json:"faults"`       // the first 100, by key
 }
 
-// Fault is one key that is not as acknowledged.
+// Fault describes a key whose value does not match what was acknowledged.
 type Fault struct {
 	Key      string   `json:"key"`
 	Kind     string   `json:"kind"` // lost, wrong, stale or unread
@@ -75,7 +75,7 @@ func (f Fault) String() string {
 	return s
 }
 
-// Failed says what makes the run a failure; nil when nothing does.
+// Failed returns the reason why the run failed, or nil.
 func (r *Report) Failed() error {
 	if r.Interrupted {
 		return fmt.Errorf("interrupted")
@@ -89,12 +89,12 @@ func (r *Report) Failed() error {
 		return fmt.Errorf("verify failed: %d lost, %d wrong, %d stale, %d unread, %d errors", v.Lost, v.Wrong, stale, v.Unread, r.Errors)
 	}
 	if r.Errors > 0 {
-		return fmt.Errorf("%d operations failed after retries; the first: %s", r.Errors, r.FirstErr)
+		return fmt.Errorf("%d operations failed after retries; first error: %s", r.Errors, r.FirstErr)
 	}
 	return nil
 }
 
-// report merges what the workers counted.
+// report merges the workers' results.
 func (b *Run) report(took time.Duration) *Report {
 	o := b.o
 	r := &Report{Addrs: o.Addrs, Bucket: o.Bucket, Loop: "closed", Concurrency: o.Concurrency, Rate: o.Rate, Keys: o.Keys,

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Run is one run of the benchmark: its workers and what they share.
+// Run holds the workers of one benchmark run and their shared state.
 type Run struct {
 	o          Options
-	id         string // marks keys and values of this run
+	id         string // identifies this run in keys and values
 	nodes      *cluster
 	pace       *pacer
 	warmEnd    time.Time
@@ -32,7 +32,7 @@ type Run struct {
 	firstErr atomic.Pointer[string]
 }
 
-// New prepares a run; it asks the nodes for the bucket when o.Verify.
+// New prepares a run. If o.Verify is set, it fetches the bucket's properties.
 func New(ctx context.Context, o Options) (*Run, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func New(ctx context.Context, o Options) (*Run, error) {
 	}
 	b.nodes = nodes
 	if o.Verify {
-		if b.strict, err = b.promise(ctx); err != nil {
+		if b.strict, err = b.inspectBucket(ctx); err != nil {
 			return nil, err
 		}
 	} else {
@@ -97,15 +97,15 @@ func (b *Run) makeWorkers() {
 	}
 	for k := range b.o.Keys {
 		w := b.workers[k%len(b.workers)]
-		w.cells = append(w.cells, cell{name: keyName("verify-"+b.id+"-", k)})
+		w.keys = append(w.keys, keyState{name: keyName("verify-"+b.id+"-", k)})
 	}
 	for _, w := range b.workers {
-		w.choose = newChooser(b.o.Dist, len(w.cells))
+		w.choose = newChooser(b.o.Dist, len(w.keys))
 	}
 }
 
-// Do runs it all: preload, load, and the final read when verifying. A run that ctx cuts
-// short reports what it has, marked as interrupted.
+// Do preloads the keys, runs the load and, when verifying, reads all keys back. If ctx cuts the run short,
+// Do returns a partial report marked as interrupted.
 func (b *Run) Do(ctx context.Context) (*Report, error) {
 	if b.o.Preload && !b.o.Verify {
 		if err := b.preload(ctx); err != nil {
@@ -139,7 +139,7 @@ func (b *Run) load(ctx context.Context) time.Duration {
 	return max(0, end.Sub(b.warmEnd))
 }
 
-// watch prints a line a second until stop is called, which waits for it.
+// watch prints a progress line every second. stop waits until printing has ended.
 func (b *Run) watch(start time.Time) (stop func()) {
 	if b.o.Progress == nil {
 		return func() {}
@@ -186,22 +186,22 @@ func (b *Run) fail(f *failure) {
 	b.firstErr.CompareAndSwap(nil, &text)
 }
 
-// Counts are the figures so far, for a run that somebody watches.
+// Counts holds the running totals of a run.
 type Counts struct{ Ops, Retries, Errors uint64 }
 
-// Counts may be called at any time.
+// Counts returns the totals so far. It is safe for concurrent use.
 func (b *Run) Counts() Counts {
 	return Counts{Ops: b.done.Load(), Retries: b.tries.n.Load(), Errors: b.errors.n.Load()}
 }
 
-// preloadTries is how often the write of one key is tried before the run: a node may
-// die meanwhile, and nobody has read the key yet, so writing it again is harmless.
+// preloadTries limits the attempts to preload one key. A node may die during the preload, and rewriting a
+// key that nobody has read is harmless.
 const preloadTries = 3
 
-// preload writes every key; the first that cannot be written ends it.
+// preload writes every key. It stops at the first key that cannot be written.
 func (b *Run) preload(ctx context.Context) error {
 	if b.o.Progress != nil {
-		fmt.Fprintf(b.o.Progress, "writing %d keys first\n", b.o.Keys)
+		fmt.Fprintf(b.o.Progress, "preloading %d keys\n", b.o.Keys)
 	}
 	var next atomic.Int64
 	g, gctx := errgroup.WithContext(ctx)
@@ -215,7 +215,7 @@ func (b *Run) preload(ctx context.Context) error {
 					cancel()
 				}
 				if f != nil {
-					return fmt.Errorf("writing the keys before the run: %w", f)
+					return fmt.Errorf("preloading keys: %w", f)
 				}
 			}
 			return nil

@@ -9,7 +9,7 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// tally counts by reason.
+// tally counts events by reason.
 type tally struct {
 	mu sync.Mutex
 	by map[string]uint64
@@ -50,7 +50,7 @@ func record(h *hdr.Histogram, d time.Duration) {
 	_ = h.RecordValue(min(max(d.Microseconds(), latencyMinUS), latencyMaxUS)) // in range by construction
 }
 
-// Latency sums up a histogram; microseconds.
+// Latency summarises a histogram, in microseconds.
 type Latency struct {
 	Count  int64   `json:"count"`
 	MeanUS float64 `json:"mean_us"`

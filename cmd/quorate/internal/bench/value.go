@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// A value says which run wrote it to which key as which number, and the rest follows
-// from the number, so that a read can tell a damaged, foreign or phantom value:
+// makeValue returns a value that names its run, key and sequence number. The padding is derived from the
+// number, so a reader can detect a corrupt, misplaced or invented value:
 //
 //	<run> <key> <number> abcdef...
 
@@ -25,8 +25,8 @@ func makeValue(run, key string, seq uint64, size int) []byte {
 	return b
 }
 
-// readValue returns the number of a value of (run, key), or an error that says what
-// stands there instead.
+// readValue returns the sequence number in a value, or an error if this run did not write the value to
+// this key.
 func readValue(run, key string, size int, value []byte) (uint64, error) {
 	rest, ok := bytes.CutPrefix(value, []byte(run+" "+key+" "))
 	if !ok {
@@ -34,7 +34,7 @@ func readValue(run, key string, size int, value []byte) (uint64, error) {
 	}
 	digits, _, ok := bytes.Cut(rest, []byte{' '})
 	if !ok {
-		return 0, fmt.Errorf("cut short: %q", clip(value))
+		return 0, fmt.Errorf("truncated: %q", clip(value))
 	}
 	seq, err := strconv.ParseUint(string(digits), 10, 64)
 	if err != nil || !bytes.Equal(value, makeValue(run, key, seq, size)) {

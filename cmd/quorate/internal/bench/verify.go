@@ -12,12 +12,11 @@ import (
 	"time"
 )
 
-// recheck is the pause before a key that is not as it must be is read again.
+// recheck is the delay before the final read of an incorrect key is repeated.
 const recheck = 250 * time.Millisecond
 
-// rereadPatience bounds one final read, so that a key whose owners are away does not
-// keep the others from being read.
-const rereadPatience = 5 * time.Second
+// rereadTimeout limits one final read, so that a key with unreachable owners does not block the others.
+const rereadTimeout = 5 * time.Second
 
 type bucketInfo struct {
 	Mode     string `json:"mode"`
@@ -28,10 +27,9 @@ type bucketInfo struct {
 	Sloppy   bool   `json:"sloppy"`
 }
 
-// promise asks what the bucket promises: nothing that verify could hold it to when the
-// last write wins, and reads that are never behind when R+W>N without fallbacks, or in a
-// strong bucket.
-func (b *Run) promise(ctx context.Context) (strict bool, err error) {
+// inspectBucket reports whether stale reads are forbidden, as they are in a strong bucket and when R+W>N
+// without fallbacks. It rejects last-write-wins buckets, which cannot be verified.
+func (b *Run) inspectBucket(ctx context.Context) (strict bool, err error) {
 	var info bucketInfo
 	var ring struct {
 		Nodes []json.RawMessage `json:"nodes"`
@@ -45,12 +43,12 @@ func (b *Run) promise(ctx context.Context) (strict bool, err error) {
 		return false, fmt.Errorf("ring: %w", err)
 	}
 	if info.Conflict == "lww" {
-		return false, errors.New("with conflict lww an acknowledged write may lose against a repeated older one: verify needs a bucket with conflict siblings")
+		return false, errors.New("verify needs a bucket with conflict=siblings: with lww, a retry of an older write may overwrite an acknowledged one")
 	}
 	if info.Mode == "strong" {
 		b.nodes.versions = true
 		if b.o.R != 0 || b.o.W != 0 || b.o.Sloppy != "" {
-			return false, fmt.Errorf("bucket %s is strong: it has no r, w and sloppy", b.o.Bucket)
+			return false, fmt.Errorf("bucket %s is strong, so --r, --w and --sloppy do not apply", b.o.Bucket)
 		}
 		return true, nil
 	}
@@ -66,7 +64,7 @@ func (b *Run) promise(ctx context.Context) (strict bool, err error) {
 	return !sloppy && r+w > n, nil
 }
 
-// effective is the R or W that counts: asked for, else the bucket's, else a majority.
+// effective returns the R or W in effect: the requested one, else the bucket's, else a majority.
 func effective(asked, bucket, n int) int {
 	switch {
 	case asked > 0:
@@ -89,8 +87,8 @@ func (b *Run) fetch(ctx context.Context, path string, into any) error {
 	return json.Unmarshal(a.body, into)
 }
 
-// check reads the numbers of an answer; the error says why a value cannot be right.
-func (b *Run) check(c *cell, a *answer) ([]uint64, error) {
+// check returns the sequence numbers in a reply, and an error if a value is invalid.
+func (b *Run) check(c *keyState, a *answer) ([]uint64, error) {
 	read, err := numbers(b.id, c.name, b.o.ValueSize, a)
 	if err != nil {
 		return read, err
@@ -98,9 +96,9 @@ func (b *Run) check(c *cell, a *answer) ([]uint64, error) {
 	return read, c.phantom(read)
 }
 
-// verify reads every key from all its owners and compares it with what was
-// acknowledged. A key that is not right yet is read again until the settle time ends:
-// a write that stand-ins took may still be on its way to the owners.
+// verify reads every key from all its owners and compares it with the last acknowledged write. It rereads
+// incorrect keys until the settle timeout, because fallback nodes may still be handing writes over to the
+// owners.
 func (b *Run) verify(ctx context.Context) *Verify {
 	ctx, cancel := context.WithTimeout(ctx, b.o.SettleTimeout)
 	defer cancel()
@@ -146,11 +144,11 @@ func (w *worker) verifyAll(ctx context.Context, v *Verify) {
 		}
 	}
 	v.Faults = append(v.Faults, w.faults...)
-	pending := make([]*finding, 0, len(w.cells))
-	for i := range w.cells {
-		if c := &w.cells[i]; c.attempt > 0 {
+	pending := make([]*finding, 0, len(w.keys))
+	for i := range w.keys {
+		if c := &w.keys[i]; c.attempt > 0 {
 			v.KeysWritten++
-			pending = append(pending, &finding{cell: c, fault: Fault{Key: c.name, Kind: "unread", Expected: c.acked}})
+			pending = append(pending, &finding{keyState: c, fault: Fault{Key: c.name, Kind: "unread", Expected: c.acked}})
 		}
 	}
 	for round := 0; len(pending) > 0; round++ {
@@ -170,19 +168,19 @@ func (w *worker) verifyAll(ctx context.Context, v *Verify) {
 	}
 }
 
-// finding is a key of the final read that is not right yet; the last full answer says
-// what it counts as.
+// finding is a key that has not yet passed the final read. The last successful read determines the kind of
+// fault.
 type finding struct {
-	cell  *cell
-	fault Fault
+	keyState *keyState
+	fault    Fault
 }
 
-// reread reads a key from all its owners once (with retries, for a bounded time); ok
-// when it is as acknowledged.
+// reread reads a key from all its owners, retrying for up to rereadTimeout. ok reports whether the key is
+// correct.
 func (w *worker) reread(ctx context.Context, f *finding) (siblings int, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, rereadPatience)
+	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	k := w.b.get(f.cell.name)
+	k := w.b.get(f.keyState.name)
 	k.query = "consistency=all&sloppy=false"
 	if w.b.nodes.versions {
 		k.query = "consistency=quorum"
@@ -194,8 +192,8 @@ func (w *worker) reread(ctx context.Context, f *finding) (siblings int, ok bool)
 		}
 		return 0, false
 	}
-	read, err := w.b.check(f.cell, a)
-	if err == nil && f.cell.settled(f.cell.acked, read) {
+	read, err := w.b.check(f.keyState, a)
+	if err == nil && f.keyState.settled(f.keyState.acked, read) {
 		return len(read), true
 	}
 	f.fault.Kind, f.fault.Got, f.fault.Detail = "lost", read, ""

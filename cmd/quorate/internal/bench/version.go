@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// setCondition makes a PUT one over the version that its writer knows; "": over nothing.
+// setCondition makes a PUT conditional on etag or, if etag is empty, on the key not existing.
 func setCondition(h http.Header, etag string) {
 	if etag == "" {
 		h["If-None-Match"] = []string{"*"}
@@ -17,29 +17,30 @@ func setCondition(h http.Header, etag string) {
 	h["If-Match"] = []string{etag}
 }
 
-// writeVersion writes a key of a strong bucket over the version that its one writer
-// knows. Repeats act once, by their idempotency key, and a copy that comes late finds
-// another version. Where a write before this one had an unknown outcome, the version may
-// be that one's: the refusal names it, and this write goes over it. Any other refusal is
-// a fault: nobody else writes the key.
-func (w *worker) writeVersion(ctx context.Context, c *cell) *failure {
+// writeVersion writes a key in a strong bucket, conditional on the last version that its only writer saw.
+// The idempotency key makes retries safe, and a delayed duplicate fails the condition.
+//
+// An earlier write of unknown outcome may have changed the version. In that case the rejection names the
+// current version, and the write is retried against it. Any other rejection is an error, because nobody
+// else writes the key.
+func (w *worker) writeVersion(ctx context.Context, c *keyState) *failure {
 	c.attempt++
 	value := makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize)
 	for {
 		a, f := w.b.nodes.do(ctx, w.rng, w.b.put(c.name, value, c.context))
-		if etag := heldInstead(f); etag != "" && c.doubt {
-			c.context, c.doubt = etag, false
+		if etag := heldInstead(f); etag != "" && c.uncertain {
+			c.context, c.uncertain = etag, false
 			continue
 		}
 		if f != nil && f.unknown {
-			c.doubt = true
+			c.uncertain = true
 		}
 		return w.settle(c, a, f)
 	}
 }
 
-// heldInstead is the version that a refused condition has found; "": it was no such
-// refusal, or the key holds nothing.
+// heldInstead returns the current version reported by a failed precondition. It returns "" for other
+// results and if the key does not exist.
 func heldInstead(f *failure) string {
 	var p *rest.Problem
 	if f == nil || !errors.As(f.err, &p) || p.Code != "precondition_failed" {

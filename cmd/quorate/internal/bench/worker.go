@@ -13,12 +13,12 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-// worker sends one operation at a time. Its fields are its own until it ended.
+// worker runs one operation at a time. Other goroutines read its fields only after it has finished.
 type worker struct {
 	b           *Run
 	rng         *rand.Rand
 	choose      chooser
-	cells       []cell // verify: the keys that only this worker writes
+	keys        []keyState // verify: the keys that only this worker writes
 	read, write *hdr.Histogram
 	notFound    uint64
 	acked       uint64
@@ -37,7 +37,7 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// step is one operation; ctx ended by the user cuts it short and counts it nowhere.
+// step runs one operation. An operation that the user interrupts is not counted.
 func (w *worker) step(ctx context.Context, due time.Time) {
 	b := w.b
 	i := w.choose.next(w.rng)
@@ -64,10 +64,10 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 
 func (w *worker) operate(ctx context.Context, i int, read bool) *failure {
 	switch {
-	case w.cells != nil && read:
-		return w.verifiedRead(ctx, &w.cells[i])
-	case w.cells != nil:
-		return w.verifiedWrite(ctx, &w.cells[i])
+	case w.keys != nil && read:
+		return w.verifiedRead(ctx, &w.keys[i])
+	case w.keys != nil:
+		return w.verifiedWrite(ctx, &w.keys[i])
 	case read:
 		return w.plainRead(ctx, keyName(w.b.o.Prefix, i))
 	}
@@ -87,7 +87,7 @@ func (w *worker) plainWrite(ctx context.Context, key string) *failure {
 	return f
 }
 
-func (w *worker) verifiedRead(ctx context.Context, c *cell) *failure {
+func (w *worker) verifiedRead(ctx context.Context, c *keyState) *failure {
 	a, f := w.b.nodes.do(ctx, w.rng, w.b.get(c.name))
 	if f != nil {
 		return f
@@ -110,7 +110,7 @@ func (w *worker) verifiedRead(ctx context.Context, c *cell) *failure {
 	return nil
 }
 
-func (w *worker) verifiedWrite(ctx context.Context, c *cell) *failure {
+func (w *worker) verifiedWrite(ctx context.Context, c *keyState) *failure {
 	switch {
 	case w.b.nodes.versions:
 		return w.writeVersion(ctx, c)
@@ -122,11 +122,10 @@ func (w *worker) verifiedWrite(ctx context.Context, c *cell) *failure {
 	return w.settle(c, a, f)
 }
 
-// writeFirst writes a key that no context is known of. Such a write replaces what its
-// coordinator holds, so one that got lost on the way and acts late could replace what
-// was acknowledged after it, and rightly so. Therefore it is never repeated: the key
-// is given up and another one takes its place.
-func (w *worker) writeFirst(ctx context.Context, c *cell) *failure {
+// writeFirst writes a key for which no context is known. Such a write replaces whatever its coordinator
+// holds, so a delayed attempt could legitimately overwrite later acknowledged writes. After an unknown
+// outcome the key is therefore abandoned and replaced with a new one.
+func (w *worker) writeFirst(ctx context.Context, c *keyState) *failure {
 	base := c.name
 	for {
 		c.attempt++
@@ -147,12 +146,12 @@ func (w *worker) writeFirst(ctx context.Context, c *cell) *failure {
 	}
 }
 
-func (w *worker) rename(c *cell, base string) {
+func (w *worker) rename(c *keyState, base string) {
 	w.unknown++
-	*c = cell{name: base + "." + strconv.Itoa(c.renamed+1), renamed: c.renamed + 1}
+	*c = keyState{name: base + "." + strconv.Itoa(c.renamed+1), renamed: c.renamed + 1}
 }
 
-func (w *worker) settle(c *cell, a *answer, f *failure) *failure {
+func (w *worker) settle(c *keyState, a *answer, f *failure) *failure {
 	if f != nil {
 		if f.unknown {
 			w.unknown++

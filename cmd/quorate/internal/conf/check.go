@@ -15,8 +15,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Bounds of the values. The hard cap of a value is the API's; partitions cost memory
-// at every node and time in every ring change; a byte counts replicas on the wire.
+// Limits on configuration values. The value size limit is the API's. Partitions cost memory on every node
+// and time in every ring change. The replica count must fit in one byte on the wire.
 const (
 	valueBytesMax  = 4 << 20
 	partitionsMax  = 4096
@@ -30,7 +30,7 @@ const (
 	hostMax        = 253
 	bytesUnlimited = int64(1) << 50
 
-	repairFloorMin = int64(1) << 20 // below it a request between replicas waits longer than it is waited for
+	repairFloorMin = int64(1) << 20 // at lower rates, repair requests time out while they are queued
 	repairRateMax  = int64(4) << 30
 	scrubMin       = time.Minute
 	scrubMax       = 90 * 24 * time.Hour
@@ -40,7 +40,7 @@ const (
 
 var label = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
-// check holds every value to its range and names where a wrong one comes from.
+// check validates every value. Each error names the source of the value.
 func check(l *Loaded) error {
 	c := &l.Config
 	var faults []error
@@ -50,7 +50,7 @@ func check(l *Loaded) error {
 		}
 		place := l.Origin[key]
 		if strings.HasPrefix(place, "-") || strings.HasPrefix(place, EnvPrefix) {
-			faults = append(faults, &Error{Place: place, Err: err}) // the place names the key
+			faults = append(faults, &Error{Place: place, Err: err}) // a flag or variable already names the key
 			return
 		}
 		faults = append(faults, &Error{Place: place, Key: key, Err: err})
@@ -117,37 +117,37 @@ func check(l *Loaded) error {
 	return errors.Join(faults...)
 }
 
-// checkAdvertise takes a host as others can dial it; "" for none.
+// checkAdvertise accepts "" or a host that other nodes can dial.
 func checkAdvertise(host string) error {
 	ip := net.ParseIP(host)
 	switch {
 	case ip != nil && ip.IsUnspecified():
-		return fmt.Errorf("%s is no address that others can reach", host)
+		return fmt.Errorf("%s is not an address that other nodes can reach", host)
 	case host == "" || ip != nil || isHostName(host):
 		return nil
 	}
-	return fmt.Errorf("%q is no host: want a name or an address without a port, the ports are those of api, gossip and peer", host)
+	return fmt.Errorf("%q is not a host: want a name or an address without a port (the ports come from api, gossip and peer)", host)
 }
 
 func isHostName(s string) bool { return len(s) <= hostMax && label.MatchString(s) }
 
-// checkLease takes 0 for none. Without a clock that runs on while the machine is suspended a
-// primary would answer from the past when it wakes.
+// checkLease validates the lease duration; 0 disables leases. Leases need a clock that keeps running while
+// the machine is suspended, or a primary could serve stale reads after it wakes.
 func checkLease(d time.Duration, clock bool) error {
 	switch {
 	case d == 0:
 		return nil
 	case d < strong.LeaseLeast || d > strong.LeaseMost:
-		return fmt.Errorf("%v is neither 0s nor in %v to %v", d, strong.LeaseLeast, strong.LeaseMost)
+		return fmt.Errorf("%v is neither 0s nor between %v and %v", d, strong.LeaseLeast, strong.LeaseMost)
 	case !clock:
-		return errors.New("this system has no clock that runs on while the machine is suspended, which leases need; want 0s")
+		return errors.New("leases need a clock that keeps running while the machine is suspended, and this system has none; want 0s")
 	}
 	return nil
 }
 
 func checkCapacity(text string) error {
 	if v, err := strconv.ParseFloat(text, 64); err != nil || !(v >= 0.01 && v <= hashring.MaxCapacity/100) {
-		return fmt.Errorf("%q is no number from 0.01 to %d", text, hashring.MaxCapacity/100)
+		return fmt.Errorf("%q is not a number from 0.01 to %d", text, hashring.MaxCapacity/100)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func checkLabel(s string, mayBeEmpty bool) error {
 		return nil
 	}
 	if len(s) > labelMax || !label.MatchString(s) {
-		return fmt.Errorf("%q: want 1 to %d letters, digits, dots, dashes or underscores, a letter or digit first and last", s, labelMax)
+		return fmt.Errorf("%q: want 1 to %d letters, digits, dots, dashes or underscores, starting and ending with a letter or digit", s, labelMax)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func oneOf(v string, list ...string) error {
 	if slices.Contains(list, v) {
 		return nil
 	}
-	return fmt.Errorf("%q is none of %s", v, strings.Join(list, ", "))
+	return fmt.Errorf("%q is not one of %s", v, strings.Join(list, ", "))
 }
 
 func checkListen(addr string) error {
@@ -174,15 +174,15 @@ func checkListen(addr string) error {
 	if err != nil {
 		return fmt.Errorf("%q: want host:port, such as 127.0.0.1:7400", addr)
 	}
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil { // 0: any free port
-		return fmt.Errorf("%q: the port is no number from 0 to 65535", addr)
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil { // 0 picks a free port
+		return fmt.Errorf("%q: the port is not a number from 0 to 65535", addr)
 	}
 	return nil
 }
 
 func checkJoin(list []string) error {
 	if len(list) > joinMax {
-		return fmt.Errorf("%d addresses, at most %d", len(list), joinMax)
+		return fmt.Errorf("%d addresses given, at most %d allowed", len(list), joinMax)
 	}
 	for _, a := range list {
 		host, port, err := net.SplitHostPort(a)
@@ -202,14 +202,14 @@ func checkHosts(list []string) error {
 	return nil
 }
 
-// samePort finds two addresses that are one.
+// samePort returns an error for each listen address that is used twice.
 func samePort(l *Loaded) []error {
 	c := &l.Config
 	seen := map[string]string{}
 	var faults []error
 	for _, a := range []struct{ key, addr string }{{"api", c.API}, {"gossip", c.Gossip}, {"peer", c.Peer}, {"frames", c.Frames}} {
 		if first, ok := seen[a.addr]; ok && !strings.HasSuffix(a.addr, ":0") {
-			faults = append(faults, &Error{Place: l.Origin[a.key], Key: a.key, Err: fmt.Errorf("%s is the address of %s already", a.addr, first)})
+			faults = append(faults, &Error{Place: l.Origin[a.key], Key: a.key, Err: fmt.Errorf("%s is already the address of %s", a.addr, first)})
 		}
 		seen[a.addr] = a.key
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/quoratedb/quorate/node"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 func TestDocumentationIsGenerated(t *testing.T) {
 	file := filepath.Join("..", "..", "..", "..", "docs", "CONFIG.md")
@@ -128,10 +128,10 @@ func TestFileErrorsNameFileAndLine(t *testing.T) {
 		{"not a mapping", "- a\n- b\n", ":1: want `key: value` lines"},
 		{"broken", "name: a\n  b: [\n", "line 2"},
 		{"out of range", "name: a\nreplicas: 0\n", ":2: replicas: 0 is outside 1 to 9"},
-		{"level", "log-level: loud\n", `:1: log-level: "loud" is none of`},
+		{"level", "log-level: loud\n", `:1: log-level: "loud" is not one of`},
 		{"address", "api: 7400\napi2: 3\n", ":1: api: want a string"},
 		{"address text", "api: \"7400\"\n", `:1: api: "7400": want host:port`},
-		{"same address", "api: 127.0.0.1:7401\n", "127.0.0.1:7401 is the address of api already"},
+		{"same address", "api: 127.0.0.1:7401\n", "127.0.0.1:7401 is already the address of api"},
 	} {
 		file := write(t, c.text)
 		_, err := Load(Sources{File: file})
@@ -150,7 +150,7 @@ func TestOtherSourcesNameThemselves(t *testing.T) {
 		env, args []string
 		want      string
 	}{
-		{[]string{"QUORATE_REPLICAS=x"}, nil, `QUORATE_REPLICAS: "x" is no integer`},
+		{[]string{"QUORATE_REPLICAS=x"}, nil, `QUORATE_REPLICAS: "x" is not an integer`},
 		{[]string{"QUORATE_REPLICAS="}, nil, "QUORATE_REPLICAS: empty"},
 		{[]string{"QUORATE_LOG_LEVEL=loud"}, nil, "QUORATE_LOG_LEVEL: "},
 		{nil, []string{"--join", "nohost"}, "--join: "},
@@ -171,8 +171,8 @@ func TestUnknownVariablesAreNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(l.Strangers, []string{"QUORATE_NAEM"}) {
-		t.Fatalf("got %v", l.Strangers)
+	if !reflect.DeepEqual(l.UnknownEnv, []string{"QUORATE_NAEM"}) {
+		t.Fatalf("got %v", l.UnknownEnv)
 	}
 }
 

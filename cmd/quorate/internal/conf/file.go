@@ -10,8 +10,7 @@ import (
 	yaml "go.yaml.in/yaml/v3"
 )
 
-// Error is a fault of the configuration with its place: a file and line, a variable or
-// a flag.
+// Error is a configuration error and its location: a file and line, a variable, or a flag.
 type Error struct {
 	Place string
 	Key   string // "" when there is none
@@ -26,8 +25,8 @@ func (e *Error) Error() string {
 }
 func (e *Error) Unwrap() error { return e.Err }
 
-// checkFile holds a YAML document to the keys and their types, and returns the line
-// of each key that it sets. koanf reads the values; it knows no lines.
+// checkFile validates the keys and types in a YAML document and returns the line number of each key.
+// koanf, which loads the values, does not track line numbers.
 func checkFile(name string, text []byte, keys []Key) (map[string]int, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -48,7 +47,7 @@ func checkFile(name string, text []byte, keys []Key) (map[string]int, error) {
 	return lines, checkEntries(name, "", root, keys, lines)
 }
 
-// checkEntries checks one mapping; the keys of a section stand under its name.
+// checkEntries checks one mapping and the sections nested in it.
 func checkEntries(file, section string, m *yaml.Node, keys []Key, lines map[string]int) error {
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		key, value := m.Content[i], m.Content[i+1]
@@ -61,13 +60,13 @@ func checkEntries(file, section string, m *yaml.Node, keys []Key, lines map[stri
 		}
 		err := checkEntry(name, value, keys)
 		if err == nil && strings.Contains(key.Value, ".") {
-			err = errors.New("stands in the file as a key of its section, not with a dot")
+			err = errors.New("must be nested under its section instead of written with a dot")
 		}
 		if err != nil {
 			return &Error{Place: place(file, key.Line), Key: name, Err: err}
 		}
 		if first, twice := lines[name]; twice {
-			return &Error{Place: place(file, key.Line), Key: name, Err: fmt.Errorf("stands already on line %d", first)}
+			return &Error{Place: place(file, key.Line), Key: name, Err: fmt.Errorf("already set on line %d", first)}
 		}
 		lines[name] = key.Line
 	}
@@ -89,7 +88,7 @@ func checkEntry(name string, value *yaml.Node, keys []Key) error {
 	if near := nearest(name, keys); near != "" {
 		return fmt.Errorf("unknown key; did you mean %s?", near)
 	}
-	return errors.New("unknown key; `quorate config print` lists all")
+	return errors.New("unknown key; `quorate config print` lists all keys")
 }
 
 func checkType(k Key, v *yaml.Node) error {
@@ -121,7 +120,7 @@ func checkType(k Key, v *yaml.Node) error {
 	return fmt.Errorf("want %s, got %s", wants[k.kind], shown)
 }
 
-var wants = [...]string{kindString: "a string (in quotes if it looks like something else)", kindInt: "an integer",
+var wants = [...]string{kindString: "a string (quoted if it looks like another type)", kindInt: "an integer",
 	kindBool: "true or false", kindDuration: `a duration such as 10s`, kindList: "a list of strings"}
 
 func allStrings(v *yaml.Node) bool {
@@ -133,8 +132,8 @@ func allStrings(v *yaml.Node) bool {
 	return true
 }
 
-// nearest suggests a key for a typo: same letters without dashes, or one the other's
-// beginning.
+// nearest suggests a key for a misspelled name. Ignoring punctuation, the two must be equal or one must be
+// a prefix of the other.
 func nearest(name string, keys []Key) string {
 	plain := strings.NewReplacer("-", "", "_", "", ".", "")
 	got := strings.ToLower(plain.Replace(name))

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// AddFlags gives fs a flag for every key.
+// AddFlags adds a flag to fs for every key.
 func AddFlags(fs *pflag.FlagSet) {
 	for _, k := range Keys() {
 		addFlag(fs, k)
 		if k.Hidden {
-			_ = fs.MarkHidden(k.Name) // it was added just now
+			_ = fs.MarkHidden(k.Name) // cannot fail: the flag exists
 		}
 	}
 }
@@ -43,7 +43,7 @@ func addFlag(fs *pflag.FlagSet, k Key) {
 	}
 }
 
-// flagText gives the flags that the user set.
+// flagText returns a function that looks up the flags set by the user.
 func flagText(fs *pflag.FlagSet) func(Key) (string, string, bool) {
 	return func(k Key) (string, string, bool) {
 		place := "--" + k.Name

@@ -1,5 +1,6 @@
-// Package conf reads the configuration of a node: default < file < environment < flag.
-// The keys, their defaults and their meaning are the tags of node.Config.
+// Package conf loads a node's configuration. In increasing order of precedence, values come from defaults,
+// a file, the environment and flags. The struct tags of node.Config define the keys, their defaults and
+// their descriptions.
 package conf
 
 import (
@@ -12,12 +13,12 @@ import (
 	"github.com/quoratedb/quorate/node"
 )
 
-// EnvPrefix begins the name of every variable that configures a node.
+// EnvPrefix is the prefix of all configuration variables.
 const EnvPrefix = "QUORATE_"
 
-// Key is one thing a node can be told. Hidden keys serve tests and are not documented.
+// Key describes one setting. Hidden keys are for tests and are not documented.
 type Key struct {
-	Name    string // in the file, and of the flag
+	Name    string // used in the file and as the flag name
 	Env     string
 	Default string // as text; "" for none
 	Doc     string
@@ -27,7 +28,7 @@ type Key struct {
 	field int
 }
 
-// Type names the kind of value for people.
+// Type returns a human-readable name for the value's type.
 func (k Key) Type() string { return k.kind.name() }
 
 type kind uint8
@@ -77,7 +78,7 @@ func kindOf(t reflect.Type) kind {
 	case t.Kind() == reflect.Int, t.Kind() == reflect.Int64:
 		return kindInt
 	}
-	panic("node.Config has a field of a type that configuration does not know: " + t.String())
+	panic("node.Config has a field of unsupported type: " + t.String())
 }
 
 // parse reads the text of a default, a variable or a flag.
@@ -100,7 +101,7 @@ func (k Key) parse(text string) (any, error) {
 	default:
 		return text, nil
 	}
-	return nil, fmt.Errorf("%q is no %s", text, k.Type())
+	return nil, fmt.Errorf("%q is not %s", text, wants[k.kind])
 }
 
 func splitList(text string) []string {
@@ -113,7 +114,7 @@ func splitList(text string) []string {
 	return out
 }
 
-// format is the text of a value as config print shows it.
+// format renders a value for "config print".
 func (k Key) format(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case []string:

@@ -16,32 +16,32 @@ import (
 	"github.com/quoratedb/quorate/node"
 )
 
-// fileMax bounds a configuration file: there are some twenty keys.
+// fileMax limits the size of a configuration file.
 const fileMax = 1 << 20
 
-// Sources are where a configuration comes from, weakest first after the defaults.
+// Sources lists the configuration sources in increasing order of precedence.
 type Sources struct {
 	File  string         // YAML; "" for none
-	Env   []string       // as os.Environ
-	Flags *pflag.FlagSet // only what was changed counts; may be nil
+	Env   []string       // in the format of os.Environ
+	Flags *pflag.FlagSet // only flags that were set are used; may be nil
 }
 
-// Loaded is a checked configuration and, by key, where each value comes from:
-// "default", "file.yaml:3", "QUORATE_DATA" or "--data".
+// Loaded is a validated configuration. Origin maps each key to the source of its value, such as "default",
+// "file.yaml:3", "QUORATE_DATA" or "--data".
 type Loaded struct {
 	Config node.Config
 	Origin map[string]string
-	// Strangers are QUORATE_ variables that no key has; a typo must not pass unseen.
-	Strangers []string
+	// UnknownEnv lists the QUORATE_ variables that match no key, so that typos can be reported.
+	UnknownEnv []string
 }
 
-// provider hands koanf a map or the bytes of a file.
+// provider supplies koanf with a map or with the contents of a file.
 type provider struct {
 	values map[string]any
 	text   []byte
 }
 
-// Read gives the keys of a section as a map of their own, as a file does.
+// Read returns the values with each section as a nested map, like a parsed file.
 func (p provider) Read() (map[string]any, error) {
 	out := map[string]any{}
 	for name, v := range p.values {
@@ -59,7 +59,7 @@ func (p provider) Read() (map[string]any, error) {
 }
 func (p provider) ReadBytes() ([]byte, error) { return p.text, nil }
 
-// Load merges and checks the sources. Errors are *Error; several faults are joined.
+// Load merges and validates the sources. It returns an *Error, or several joined together.
 func Load(s Sources) (*Loaded, error) {
 	keys := Keys()
 	k := koanf.New(".")
@@ -93,12 +93,12 @@ func Load(s Sources) (*Loaded, error) {
 		return nil, err
 	}
 	out.Config.Origin = out.Origin
-	out.Strangers = strangers(env, keys)
+	out.UnknownEnv = unknownEnv(env, keys)
 	return out, errors.Join(check(out), checkTesting(out, env))
 }
 
-// textLayer parses the values a source has as text. A default that is empty leaves
-// its key at zero.
+// textLayer parses the values of a source that supplies strings. A key with an empty default keeps its
+// zero value.
 func textLayer(keys []Key, origin map[string]string, from func(Key) (text, place string, ok bool)) (map[string]any, error) {
 	layer := map[string]any{}
 	var faults []error
@@ -131,7 +131,7 @@ func loadFile(k *koanf.Koanf, name string, keys []Key, origin map[string]string)
 		return &Error{Place: "--config", Err: err}
 	}
 	if info.IsDir() || info.Size() > fileMax {
-		return &Error{Place: "--config", Err: fmt.Errorf("%s is no file of at most %d bytes", name, fileMax)}
+		return &Error{Place: "--config", Err: fmt.Errorf("%s is a directory or larger than %d bytes", name, fileMax)}
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -157,7 +157,7 @@ func decode(k *koanf.Koanf, into *node.Config) error {
 	}})
 }
 
-// commaList takes a list that was written as one string apart.
+// commaList splits a list that was written as one comma-separated string.
 func commaList(from, to reflect.Type, data any) (any, error) {
 	if text, ok := data.(string); ok && from.Kind() == reflect.String && to == reflect.TypeFor[[]string]() {
 		return splitList(text), nil
@@ -175,11 +175,10 @@ func environ(list []string) map[string]string {
 	return env
 }
 
-// notKeys are QUORATE_ variables that belong to other parts: the clients' addresses,
-// and the switches of the long end-to-end tests and of the testing section.
+// notKeys lists the QUORATE_ variables that are valid but are not configuration keys.
 var notKeys = map[string]bool{"QUORATE_ADDRS": true, "QUORATE_E2E": true, envTesting: true}
 
-func strangers(env map[string]string, keys []Key) []string {
+func unknownEnv(env map[string]string, keys []Key) []string {
 	known := map[string]bool{}
 	for _, k := range keys {
 		known[k.Env] = true

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// envTesting must be 1 for the keys of the testing section to be taken: a node that
-// lies about its clock or its disk must not come from a forgotten line in a file.
+// envTesting must be set to 1 to enable the testing section. A forgotten line in a file must not be enough
+// to make a node fake its clock or its disk.
 const envTesting = EnvPrefix + "TESTING"
 
 const testingSection = "testing."
 
-var errTesting = errors.New("is for tests of quorate itself; " + envTesting + "=1 in the environment allows it")
+var errTesting = errors.New("is only for testing quorate itself; " + envTesting + "=1 in the environment allows it")
 
-// checkTesting refuses the section where nobody asked for it.
+// checkTesting rejects keys of the testing section unless envTesting is set.
 func checkTesting(l *Loaded, env map[string]string) error {
 	if env[envTesting] == "1" {
 		return nil

@@ -12,9 +12,9 @@ func TestTestingSectionNeedsItsVariable(t *testing.T) {
 		s    Sources
 		want string
 	}{
-		{Sources{File: file}, file + ":3: testing.clock-offset: is for tests"},
-		{Sources{File: file, Env: []string{"QUORATE_TESTING=yes"}}, file + ":4: testing.peer-via: is for tests"},
-		{Sources{Env: []string{"QUORATE_TESTING_DISK_FULL=true"}}, "QUORATE_TESTING_DISK_FULL: testing.disk-full: is for tests"},
+		{Sources{File: file}, file + ":3: testing.clock-offset: is only for testing"},
+		{Sources{File: file, Env: []string{"QUORATE_TESTING=yes"}}, file + ":4: testing.peer-via: is only for testing"},
+		{Sources{Env: []string{"QUORATE_TESTING_DISK_FULL=true"}}, "QUORATE_TESTING_DISK_FULL: testing.disk-full: is only for testing"},
 		{Sources{Flags: flags(t, "--testing.raft-paused")}, "--testing.raft-paused: "},
 	} {
 		if _, err := Load(c.s); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -26,8 +26,8 @@ func TestTestingSectionNeedsItsVariable(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := l.Config
-	if g.TestingClockOffset != 90*time.Second || len(g.TestingPeerVia) != 1 || !g.TestingDiskFull || !g.TestingRaftPaused || g.Name != "a" || len(l.Strangers) != 0 {
-		t.Fatalf("got %+v, strangers %v", g, l.Strangers)
+	if g.TestingClockOffset != 90*time.Second || len(g.TestingPeerVia) != 1 || !g.TestingDiskFull || !g.TestingRaftPaused || g.Name != "a" || len(l.UnknownEnv) != 0 {
+		t.Fatalf("got %+v, strangers %v", g, l.UnknownEnv)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestSectionsNameFileAndLine(t *testing.T) {
 		"testing:\n  nope: 1\n":                        ":2: testing.nope: unknown key",
 		"testing:\n  disk-full: 3\n":                   ":2: testing.disk-full: want true or false",
 		"testing:\n  disk-full: true\n  disk-full: no": "disk-full",
-		"testing.disk-full: true\n":                    ":1: testing.disk-full: stands in the file as a key of its section",
+		"testing.disk-full: true\n":                    ":1: testing.disk-full: must be nested under its section",
 		"testing: 3\n":                                 ":1: testing: unknown key",
 		"name:\n  a: 1\n":                              ":1: name: want a string",
 	} {

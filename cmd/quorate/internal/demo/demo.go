@@ -18,7 +18,7 @@ import (
 	"github.com/quoratedb/quorate/sim/live"
 )
 
-// The load is light: it shows that requests go on, and leaves the machine to the user.
+// The load is light: enough to show that requests keep succeeding, without slowing the machine down.
 const (
 	loadRate    = 50
 	loadWorkers = 8
@@ -28,28 +28,28 @@ const (
 	statusPlain = 5 * time.Second
 )
 
-// demo is a running one.
+// demo is the state of a running demo.
 type demo struct {
 	o        Options
 	plans    []nodePlan
 	children []*child
-	alone    map[int]bool // isolated nodes
-	links    *live.Links  // nil: nodes talk to each other directly
+	isolated map[int]bool // isolated nodes
+	links    *live.Links  // nil if the nodes connect to each other directly
 	spawn    process.Spawner
 	exits    chan exit
 	http     *http.Client
-	say      *talk
-	wg       sync.WaitGroup // what waits for restarted nodes
+	console  *console
+	wg       sync.WaitGroup // background goroutines
 	died     []string
-	moving   atomic.Pointer[string] // what the status line says of moves
+	moving   atomic.Pointer[string] // the part of the status line about moves
 }
 
-// first are the nodes that found the cluster.
+// first returns the nodes that bootstrap the cluster.
 func (d *demo) first() []nodePlan { return d.plans[:d.o.Nodes] }
 
-// Run is a whole demo: it returns when the user, the script's duration or ctx ends it,
-// and all children have ended. talkTo is standard error.
-func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
+// Run runs a demo until the user quits, the duration elapses or ctx is done. It returns after all nodes
+// have exited.
+func Run(ctx context.Context, o Options, stderr io.Writer) (err error) {
 	if err := o.Check(); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, clean()) }()
 	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax),
-		http: &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}},
-		say:  &talk{w: talkTo, live: o.Term.Live}}
+		http:    &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}},
+		console: &console{w: stderr, live: o.Term.Live}}
 	if o.isolates() {
 		if err := d.openLinks(); err != nil {
 			return err
@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options, talkTo io.Writer) (err error) {
 	defer end() // after the children: on Linux they end with this thread
 	d.spawn = spawn
 	defer func() { err = errors.Join(err, d.stop()) }()
-	d.say.line("starting %d nodes in %s", o.Nodes, dir)
+	d.console.line("starting %d nodes in %s", o.Nodes, dir)
 	if err := d.startAll(ctx); err != nil {
 		return err
 	}
@@ -97,9 +97,9 @@ func (d *demo) startAll(ctx context.Context) error {
 	return g.Wait()
 }
 
-// stop ends all children, each with time to drain, and waits for them.
+// stop shuts all nodes down gracefully and waits for them.
 func (d *demo) stop() error {
-	d.say.line("stopping %d nodes", len(d.children))
+	d.console.line("stopping %d nodes", len(d.children))
 	for _, c := range d.children {
 		c.release()
 	}
@@ -112,7 +112,7 @@ func (d *demo) stop() error {
 	return err
 }
 
-// live is everything after the start: seed, load, script, keys.
+// live runs the load, the script and the keyboard commands once the nodes are ready.
 func (d *demo) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -127,20 +127,20 @@ func (d *demo) live(ctx context.Context) error {
 	}()
 	fmt.Fprint(d.o.Term.Out, d.welcome())
 	d.loop(ctx, load)
-	d.say.end()
+	d.console.end()
 	cancel()
 	if err := <-seeded; err != nil && !errors.Is(err, context.Canceled) {
 		return err
 	}
 	n := load.Counts()
-	d.say.line("load: %d operations, %d retries at another node, %d errors", n.Ops, n.Retries, n.Errors)
+	d.console.line("load: %d operations, %d retries on another node, %d errors", n.Ops, n.Retries, n.Errors)
 	if d.died != nil {
-		return fmt.Errorf("ended by themselves: %s", strings.Join(d.died, ", "))
+		return fmt.Errorf("exited unexpectedly: %s", strings.Join(d.died, ", "))
 	}
 	return nil
 }
 
-// newLoad prepares the load; its preload is the seeded data.
+// newLoad prepares the background load. Its preload writes the sample data.
 func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	o := bench.Default()
 	for _, p := range d.first() {
@@ -151,14 +151,14 @@ func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	return bench.New(ctx, o)
 }
 
-// welcome is the table and three lines to try.
+// welcome returns the table of nodes and the example requests.
 func (d *demo) welcome() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
 	for i, p := range d.first() {
 		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, "http://"+p.api, p.gossip, p.peer, d.children[i].pid(), p.log)
 	}
-	b.WriteString("\nAny node takes any request:\n")
+	b.WriteString("\nAny node accepts any request:\n")
 	for _, line := range d.curls() {
 		b.WriteString("  " + line + "\n")
 	}
@@ -174,7 +174,7 @@ func (d *demo) welcome() string {
 	return b.String() + "\n"
 }
 
-// curls go to different nodes where there are several.
+// curls returns example requests, each for a different node if there are enough nodes.
 func (d *demo) curls() []string {
 	at := func(i int) string { return "http://" + d.plans[i%d.o.Nodes].api }
 	return []string{

@@ -327,7 +327,7 @@ func TestChildThatDiesIsReportedWithItsLog(t *testing.T) {
 		resp.Body.Close()
 	}
 	eventually(t, "the report", func() bool { return strings.Contains(talk.String(), "| panic: the planted crash") })
-	if !strings.Contains(talk.String(), "n2 ended by itself (exit status 2)") {
+	if !strings.Contains(talk.String(), "n2 exited unexpectedly (exit status 2)") {
 		t.Error(talk.String())
 	}
 	cancel()

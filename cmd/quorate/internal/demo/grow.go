@@ -12,11 +12,12 @@ import (
 	"github.com/quoratedb/quorate/sim/live"
 )
 
-// roomMost is how many nodes a demo may grow by.
-const roomMost = 5
+// addableMax limits how many nodes can be added to a demo.
+const addableMax = 5
 
-// room is how many nodes may be added: not so many that a node's number needs a second key.
-func (o *Options) room() int {
+// addable returns how many nodes can be added. If node numbers start out as single digits, they stay that
+// way, so one keystroke selects a node.
+func (o *Options) addable() int {
 	most := NodesMax
 	if o.Nodes <= 9 {
 		most = 9
@@ -24,35 +25,35 @@ func (o *Options) room() int {
 	if o.isolates() {
 		most = min(most, live.LinksMax)
 	}
-	return min(roomMost, max(0, most-o.Nodes))
+	return min(addableMax, max(0, most-o.Nodes))
 }
 
-// add starts the next node, which takes its share by itself.
+// add starts the next node. The cluster then rebalances automatically.
 func (d *demo) add(ctx context.Context) {
 	i := len(d.children)
 	if i == len(d.plans) {
-		d.say.line("add: %d nodes is the most in this demo", i)
+		d.console.line("add: this demo is limited to %d nodes", i)
 		return
 	}
 	if err := portsFree(ctx, d.plans[i:i+1]); err != nil {
-		d.say.line("add: %v", err)
+		d.console.line("add: %v", err)
 		return
 	}
 	d.children = append(d.children, &child{plan: d.plans[i], command: d.o.Command, env: d.o.Env})
 	d.act(ctx, Start, i)
 }
 
-// drain has a node give all its places to others, or takes that back.
+// drain starts or cancels the drain of a node.
 func (d *demo) drain(ctx context.Context, a Action, node int) {
 	name := d.plans[node].name
 	if _, err := d.ask(ctx, d.children, rest.Request{Method: http.MethodPost, Path: "/v1/nodes/" + name + ":" + string(a), Write: true, Repeat: true}); err != nil {
-		d.say.line("%s %s: %v", a, name, err)
+		d.console.line("%s %s: %v", a, name, err)
 		return
 	}
-	d.say.line("%s %s: done; the status line shows what still moves", a, name)
+	d.console.line("%s %s: done; the status line shows the remaining moves", a, name)
 }
 
-// ask asks those of the nodes that run until one answers.
+// ask tries the running nodes until one answers.
 func (d *demo) ask(ctx context.Context, nodes []*child, r rest.Request) (*rest.Reply, error) {
 	c := rest.Client{HTTP: d.http, Timeout: time.Second}
 	for _, n := range nodes {
@@ -61,13 +62,12 @@ func (d *demo) ask(ctx context.Context, nodes []*child, r rest.Request) (*rest.R
 		}
 	}
 	if len(c.Addrs) == 0 {
-		return nil, errors.New("no node runs")
+		return nil, errors.New("no node is running")
 	}
 	return c.Do(ctx, r)
 }
 
-// watchMoves keeps what is under way for the status line, until ctx ends. Any of the
-// nodes knows.
+// watchMoves polls the number of pending moves for the status line until ctx is done.
 func (d *demo) watchMoves(ctx context.Context, nodes []*child, every time.Duration) {
 	for {
 		var now struct {

@@ -2,9 +2,9 @@ package demo
 
 import "github.com/quoratedb/quorate/sim/live"
 
-const linksNote = "The nodes run with QUORATE_TESTING=1: what they say to each other passes through this\nprocess, so that a node can be isolated. /v1/cluster shows it."
+const linksNote = "The nodes run with QUORATE_TESTING=1, as /v1/cluster shows. Traffic between them passes\nthrough this process, so that you can isolate a node."
 
-// openLinks puts this process between the nodes, and tells them.
+// openLinks starts the proxies between the nodes and configures the nodes to use them.
 func (d *demo) openLinks() error {
 	var ends []live.Endpoint
 	for _, p := range d.plans {
@@ -18,18 +18,18 @@ func (d *demo) openLinks() error {
 		d.plans[i].extra = links.Arguments(i)
 	}
 	d.o.Env = append(append([]string(nil), d.o.Env...), live.TestingEnv)
-	d.links, d.alone = links, map[int]bool{}
+	d.links, d.isolated = links, map[int]bool{}
 	return nil
 }
 
-// isolate cuts one node off, or heals it.
+// isolate disconnects a node from the others, or reconnects it.
 func (d *demo) isolate(a Action, node int) {
 	name := d.plans[node].name
 	if d.links == nil {
-		d.say.line("%s %s: the nodes talk to each other directly; start the demo with --isolation or fewer nodes", a, name)
+		d.console.line("%s %s: the nodes talk to each other directly; start the demo with --isolation or fewer nodes", a, name)
 		return
 	}
-	d.alone[node] = a == Isolate
-	d.links.Isolate(d.alone)
-	d.say.line("%s %s: done", a, name)
+	d.isolated[node] = a == Isolate
+	d.links.Isolate(d.isolated)
+	d.console.line("%s %s: done", a, name)
 }

@@ -2,31 +2,31 @@ package demo
 
 import "io"
 
-// Terminal is where the demo talks, and where its keys come from.
+// Terminal is the demo's output and keyboard input.
 type Terminal struct {
 	Out  io.Writer
-	In   io.Reader // nil: no keys
+	In   io.Reader // nil disables keyboard commands
 	Live bool      // Out is a terminal: the status line is rewritten in place
-	// Raw makes single keys arrive without a line end, and returns what undoes it;
-	// nil or failing: keys count at the line end.
+	// Raw turns off line buffering and returns a function that restores it. If Raw is nil or fails,
+	// keystrokes take effect after Enter.
 	Raw func() (undo func(), err error)
 }
 
 const (
-	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 start it again, a add a node, d2 drain node 2, u2 take that back, q quit"
+	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 restart, a add a node, d2 drain, u2 undrain, q quit"
 	isolateHelp = "      i2 isolate node 2 from the others, h2 heal"
 )
 
-// command is what the user asked for.
+// command is a parsed keyboard command.
 type command struct {
 	quit   bool
 	help   bool
 	action Action
-	node   int // from 0
+	node   int // zero-based
 }
 
-// keyReader turns keys into commands: a letter, then the number of a node. One digit
-// is enough up to nine nodes; above that, a second one or a space ends the number.
+// keyReader parses keystrokes into commands: a letter followed by a node number. With more than nine
+// nodes, a second digit or a space completes the number.
 type keyReader struct {
 	nodes  int
 	letter byte
@@ -35,10 +35,10 @@ type keyReader struct {
 
 var letters = map[byte]Action{'k': Kill, 'p': Pause, 'c': Resume, 's': Start, 'i': Isolate, 'h': Heal, 'd': Drain, 'u': Undrain}
 
-// feed takes one key; ok when a command is complete.
+// feed consumes one keystroke. ok reports whether it completed a command.
 func (r *keyReader) feed(b byte) (c command, ok bool) {
 	switch {
-	case b == 'q' || b == 3: // 3 is Ctrl-C where the terminal does not make a signal of it
+	case b == 'q' || b == 3: // 3 is Ctrl-C, if the terminal does not turn it into a signal
 		return command{quit: true}, true
 	case b == '?':
 		return command{help: true}, true
@@ -69,8 +69,8 @@ func (r *keyReader) done() (command, bool) {
 	return c, true
 }
 
-// readKeys sends commands until In ends. It may outlive the demo by one read: a read
-// of a terminal cannot be interrupted.
+// readKeys sends commands until t.In is closed. It may outlive the demo, because a terminal read cannot be
+// interrupted.
 func readKeys(t Terminal, nodes int, to chan<- command, quit <-chan struct{}) {
 	r := keyReader{nodes: nodes}
 	var b [1]byte

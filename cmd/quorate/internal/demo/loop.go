@@ -11,8 +11,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
 )
 
-// loop serves keys, the script, children that end, and the status line until the
-// demo is over.
+// loop handles keyboard commands, script steps, node exits and the status line until the demo ends.
 func (d *demo) loop(ctx context.Context, load *bench.Run) {
 	began := time.Now()
 	commands, quit := make(chan command), make(chan struct{})
@@ -27,7 +26,7 @@ func (d *demo) loop(ctx context.Context, load *bench.Run) {
 	}
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	first := d.children // others are added while this is read
+	first := d.children // a snapshot, because add appends concurrently
 	d.wg.Go(func() { d.watchMoves(watching, first, d.every()) })
 	tick := time.NewTicker(d.every())
 	defer tick.Stop()
@@ -47,15 +46,15 @@ func (d *demo) loop(ctx context.Context, load *bench.Run) {
 			if c.quit {
 				return
 			}
-			d.obey(ctx, c)
+			d.handle(ctx, c)
 		case <-step:
 			d.act(ctx, script[0].Action, script[0].Node)
 			script = script[1:]
 		case e := <-d.exits:
 			d.died = append(d.died, e.child.plan.name)
-			d.say.line("%s ended by itself (%v):\n%s", e.child.plan.name, e.err, e.child.tail())
+			d.console.line("%s exited unexpectedly (%v):\n%s", e.child.plan.name, e.err, e.child.tail())
 		case <-tick.C:
-			d.say.status(d.status(time.Since(began), load.Counts()))
+			d.console.status(d.status(time.Since(began), load.Counts()))
 		}
 	}
 }
@@ -67,7 +66,7 @@ func (d *demo) every() time.Duration {
 	return statusPlain
 }
 
-// after is never for zero.
+// after is like time.After but never fires if d is zero.
 func after(d time.Duration) <-chan time.Time {
 	if d == 0 {
 		return nil
@@ -75,9 +74,9 @@ func after(d time.Duration) <-chan time.Time {
 	return time.After(d)
 }
 
-func (d *demo) obey(ctx context.Context, c command) {
+func (d *demo) handle(ctx context.Context, c command) {
 	if c.help {
-		d.say.line("%s", keyHelp)
+		d.console.line("%s", keyHelp)
 		return
 	}
 	d.act(ctx, c.action, c.node)
@@ -89,7 +88,7 @@ func (d *demo) act(ctx context.Context, a Action, node int) {
 		d.add(ctx)
 		return
 	case node >= len(d.children):
-		d.say.line("%s n%d: there are %d nodes; a adds one", a, node+1, len(d.children))
+		d.console.line("%s n%d: there are %d nodes; press a to add one", a, node+1, len(d.children))
 		return
 	case a == Isolate, a == Heal:
 		d.isolate(a, node)
@@ -101,17 +100,17 @@ func (d *demo) act(ctx context.Context, a Action, node int) {
 	c := d.children[node]
 	err := c.act(a, func() error { return c.start(d.spawn, d.first(), d.exits) })
 	if err != nil {
-		d.say.line("%s %s: %v", a, c.plan.name, err)
+		d.console.line("%s %s: %v", a, c.plan.name, err)
 		return
 	}
-	d.say.line("%s %s: done", a, c.plan.name)
+	d.console.line("%s %s: done", a, c.plan.name)
 	if a == Start {
 		d.wg.Go(func() {
 			began := time.Now()
 			if err := c.ready(ctx, d.http); err == nil {
-				d.say.line("%s is ready again after %v", c.plan.name, time.Since(began).Round(time.Millisecond))
+				d.console.line("%s is ready again after %v", c.plan.name, time.Since(began).Round(time.Millisecond))
 			} else if ctx.Err() == nil && c.is() == running {
-				d.say.line("%v", err)
+				d.console.line("%v", err)
 			}
 		})
 	}
@@ -122,7 +121,7 @@ func (d *demo) status(since time.Duration, n bench.Counts) string {
 	fmt.Fprintf(&b, "%v ", since.Round(time.Second))
 	for i, c := range d.children {
 		fmt.Fprintf(&b, " %s %s", c.plan.name, c.is())
-		if d.alone[i] {
+		if d.isolated[i] {
 			b.WriteString(" isolated")
 		}
 	}
@@ -133,8 +132,8 @@ func (d *demo) status(since time.Duration, n bench.Counts) string {
 	return b.String()
 }
 
-// talk writes lines; on a terminal the status line stays below them.
-type talk struct {
+// console prints messages. On a terminal it keeps the status line below them.
+type console struct {
 	mu    sync.Mutex
 	w     io.Writer
 	live  bool
@@ -143,7 +142,7 @@ type talk struct {
 
 const clearLine = "\r\x1b[K"
 
-func (t *talk) line(format string, args ...any) {
+func (t *console) line(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.shown != "" {
@@ -155,7 +154,7 @@ func (t *talk) line(format string, args ...any) {
 	}
 }
 
-func (t *talk) status(s string) {
+func (t *console) status(s string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.live {
@@ -166,8 +165,8 @@ func (t *talk) status(s string) {
 	t.shown = s
 }
 
-// end leaves the status line standing and begins a new one.
-func (t *talk) end() {
+// end keeps the last status line on the screen and moves to a new line.
+func (t *console) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.shown != "" {

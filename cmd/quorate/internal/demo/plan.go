@@ -1,6 +1,5 @@
-// Package demo runs several real nodes as child processes on loopback, with a light
-// load and faults from the keyboard or a script. However the parent ends, its
-// children end too.
+// Package demo runs several real nodes as child processes on loopback, with a light load and with faults
+// triggered from the keyboard or a script. The nodes never outlive their parent.
 package demo
 
 import (
@@ -17,77 +16,76 @@ import (
 	"github.com/quoratedb/quorate/sim/live"
 )
 
-// Bounds: more nodes than NodesMax help nobody on one machine.
+// Limits on nodes and ports. More than NodesMax nodes are of no use on one machine.
 const (
 	NodesMax = 25
-	portStep = 10 // node i: API at port+10(i-1), gossip one above, peers two above
+	portStep = 10 // node i uses port+10(i-1) for the API and the next two for gossip and peers
 	portMax  = 65535
 )
 
-// Options of a demo.
+// Options configures a demo.
 type Options struct {
 	Nodes    int
-	Dir      string // "": a temporary directory, removed at the end
+	Dir      string // "" uses a temporary directory that is removed on exit
 	APIPort  int
-	Duration time.Duration // 0: until the user ends it
+	Duration time.Duration // 0 runs until the user quits
 	Script   []Event
-	// Isolation makes the traffic between nodes pass through this process, so that
-	// Isolate works from the keyboard too; a script that isolates brings it by itself.
+	// Isolation routes the traffic between nodes through this process, so that nodes can be isolated from
+	// the keyboard. A script that isolates a node implies it.
 	Isolation bool
-	// Command is the program of a node and its first arguments; the addresses and so
-	// on follow as flags of serve.
+	// Command is the node's executable and leading arguments. "serve" and its flags are appended.
 	Command []string
 	Env     []string
 	Term    Terminal
 }
 
-// nodePlan is where one node lives.
+// nodePlan holds the addresses and paths of one node.
 type nodePlan struct {
 	name              string
 	api, gossip, peer string
 	data, log         string
-	extra             []string // more arguments of serve
+	extra             []string // additional arguments for serve
 }
 
-// Check says what is wrong with o.
+// Check validates the options.
 func (o *Options) Check() error {
 	if o.Nodes < 1 || o.Nodes > NodesMax {
 		return fmt.Errorf("--nodes: %d is outside 1 to %d", o.Nodes, NodesMax)
 	}
-	if last := o.APIPort + portStep*(o.Nodes+o.room()-1) + 2; o.APIPort < 1 || last > portMax {
+	if last := o.APIPort + portStep*(o.Nodes+o.addable()-1) + 2; o.APIPort < 1 || last > portMax {
 		return fmt.Errorf("--api-port: ports %d to %d are outside 1 to %d", o.APIPort, last, portMax)
 	}
 	if o.Duration < 0 {
-		return fmt.Errorf("--duration: %v is below zero", o.Duration)
+		return fmt.Errorf("--duration: %v is negative", o.Duration)
 	}
 	if o.isolates() && o.Nodes > live.LinksMax {
-		return fmt.Errorf("--script: isolating works with up to %d nodes", live.LinksMax)
+		return fmt.Errorf("--script: isolation supports at most %d nodes", live.LinksMax)
 	}
-	there := o.Nodes
+	count := o.Nodes
 	for _, e := range o.Script {
-		if e.Action == Add && e.Node == there && there < o.Nodes+o.room() {
-			there++
+		if e.Action == Add && e.Node == count && count < o.Nodes+o.addable() {
+			count++
 			continue
 		}
 		if e.Action == Add {
-			return fmt.Errorf("--script: %v: the next node to add is n%d, and n%d is the last", e, there+1, o.Nodes+o.room())
+			return fmt.Errorf("--script: %v: the next node to add is n%d, and n%d is the last", e, count+1, o.Nodes+o.addable())
 		}
-		if e.Node >= there {
-			return fmt.Errorf("--script: %v: there are %d nodes", e, there)
+		if e.Node >= count {
+			return fmt.Errorf("--script: %v: there are %d nodes", e, count)
 		}
 	}
 	return nil
 }
 
-// isolates tells whether the traffic between nodes must pass through here.
+// isolates reports whether traffic between nodes must pass through this process.
 func (o *Options) isolates() bool {
 	return o.Isolation && o.Term.In != nil && o.Nodes > 1 && o.Nodes <= live.LinksMax ||
 		slices.ContainsFunc(o.Script, func(e Event) bool { return e.Action == Isolate })
 }
 
-// plan has the first nodes, and behind them those that may be added.
+// plan returns the initial nodes, followed by the nodes that can be added later.
 func (o *Options) plan(dir string) []nodePlan {
-	plans := make([]nodePlan, o.Nodes+o.room())
+	plans := make([]nodePlan, o.Nodes+o.addable())
 	for i := range plans {
 		port := o.APIPort + portStep*i
 		at := func(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
@@ -98,10 +96,10 @@ func (o *Options) plan(dir string) []nodePlan {
 	return plans
 }
 
-// args are the arguments of a node; first are those that found the cluster.
+// args returns a node's arguments. first lists the nodes that bootstrap the cluster.
 func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
-		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // a small disk will do
+		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // small, so that the demo runs on a small disk
 	args = append(args, p.extra...)
 	if len(first) == 1 && p.name == first[0].name {
 		return args
@@ -118,7 +116,7 @@ func (p nodePlan) args(first []nodePlan) []string {
 	return args
 }
 
-// portsFree looks for addresses in use before anything starts.
+// portsFree returns an error if any of the nodes' addresses is in use.
 func portsFree(ctx context.Context, plans []nodePlan) error {
 	var lc net.ListenConfig
 	var busy []string
@@ -140,12 +138,12 @@ func portsFree(ctx context.Context, plans []nodePlan) error {
 		}
 	}
 	if busy != nil {
-		return fmt.Errorf("in use already: %s; another demo or node runs here, or choose other ports with --api-port", strings.Join(busy, ", "))
+		return fmt.Errorf("already in use: %s; stop the other demo or node, or choose other ports with --api-port", strings.Join(busy, ", "))
 	}
 	return nil
 }
 
-// workDir makes the directory; clean removes it when it was a temporary one.
+// workDir creates the working directory. clean removes it if it is temporary.
 func workDir(dir string) (path string, clean func() error, err error) {
 	if dir == "" {
 		path, err = os.MkdirTemp("", "quorate-demo-")

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// SingleKeys is not to be had here: keys count at the line end.
+// SingleKeys is not supported on this system, so keystrokes take effect after Enter.
 func SingleKeys(*os.File) (undo func(), err error) {
-	return nil, errors.New("keys count at the line end")
+	return nil, errors.New("unbuffered terminal input is not supported")
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SingleKeys makes the keys of a terminal arrive one by one, unseen; Ctrl-C stays a
-// signal. undo restores the terminal.
+// SingleKeys turns off line buffering and echo on a terminal. Ctrl-C still sends a signal. undo restores
+// the previous settings.
 func SingleKeys(f *os.File) (undo func(), err error) {
 	old, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
 	if err != nil {
@@ -22,6 +22,6 @@ func SingleKeys(f *os.File) (undo func(), err error) {
 		return nil, err
 	}
 	return func() {
-		_ = unix.IoctlSetTermios(int(f.Fd()), setTermios, old) // nothing can be done about a terminal that is gone
+		_ = unix.IoctlSetTermios(int(f.Fd()), setTermios, old) // fails only if the terminal is gone
 	}, nil
 }

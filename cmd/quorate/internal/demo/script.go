@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// Action is what a script or a key does to a node.
+// Action is something that a script step or a keyboard command does to a node.
 type Action string
 
-// The actions there are.
+// The supported actions.
 const (
-	Kill   Action = "kill"  // as kill -9
-	Start  Action = "start" // a killed node again, on its data
-	Pause  Action = "pause" // the process stands still, its sockets stay open
+	Kill   Action = "kill"  // like kill -9
+	Start  Action = "start" // restart a killed node with its data
+	Pause  Action = "pause" // freeze the process; its sockets stay open
 	Resume Action = "resume"
-	// Isolate cuts every link of a node to the others, Heal brings them back. Clients
-	// reach it all the time.
+	// Isolate cuts a node's links to the other nodes, and Heal restores them. Clients can still reach the
+	// node.
 	Isolate Action = "isolate"
 	Heal    Action = "heal"
-	// Add starts the next node, Drain has a node give away all that it holds, and Undrain
-	// takes that back.
+	// Add starts the next node. Drain moves all data off a node, and Undrain cancels the drain.
 	Add     Action = "add"
 	Drain   Action = "drain"
 	Undrain Action = "undrain"
@@ -30,10 +29,10 @@ const (
 
 var actions = []Action{Kill, Start, Pause, Resume, Isolate, Heal, Add, Drain, Undrain}
 
-// scriptMax bounds a script's steps.
+// scriptMax limits the number of steps in a script.
 const scriptMax = 1000
 
-// Event is one step of a script; Node counts from 0.
+// Event is one step of a script. Node is zero-based.
 type Event struct {
 	At     time.Duration
 	Action Action
@@ -42,8 +41,8 @@ type Event struct {
 
 func (e Event) String() string { return fmt.Sprintf("%v %s n%d", e.At, e.Action, e.Node+1) }
 
-// ParseScript reads "5s kill n2; 8s start n2": time since everything is ready, action,
-// node. Steps may stand in any order.
+// ParseScript parses a script such as "5s kill n2; 8s start n2". Each step has a time since the cluster
+// became ready, an action and a node. Steps may appear in any order.
 func ParseScript(text string) ([]Event, error) {
 	var out []Event
 	for _, step := range strings.Split(text, ";") {
@@ -68,15 +67,15 @@ func parseEvent(f []string) (e Event, err error) {
 		return e, fmt.Errorf("want a time, an action and a node, such as 5s kill n2")
 	}
 	if e.At, err = time.ParseDuration(f[0]); err != nil || e.At < 0 {
-		return e, fmt.Errorf("%q is no time from the start", f[0])
+		return e, fmt.Errorf("%q is not a time since the start, such as 5s", f[0])
 	}
 	e.Action = Action(f[1])
 	if !slices.Contains(actions, e.Action) {
-		return e, fmt.Errorf("%q is none of %v", f[1], actions)
+		return e, fmt.Errorf("%q is not one of %v", f[1], actions)
 	}
 	n, err := strconv.Atoi(strings.TrimPrefix(f[2], "n"))
 	if err != nil || n < 1 || n > NodesMax || !strings.HasPrefix(f[2], "n") {
-		return e, fmt.Errorf("%q is no node, such as n2", f[2])
+		return e, fmt.Errorf("%q is not a node name, such as n2", f[2])
 	}
 	e.Node = n - 1
 	return e, nil

@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	// bodyMax bounds an answer: an object with all siblings is at most 8 MiB, as base64
-	// in JSON a third more, and a list page or the ring stays below that.
+	// bodyMax limits a reply body. The largest reply is an object with 8 MiB of siblings, which base64
+	// enlarges by a third.
 	bodyMax = 32 << 20
-	// dialTimeout bounds the search for a node that answers at all.
+	// dialTimeout limits the time to connect to one node.
 	dialTimeout = 2 * time.Second
 )
 
-// Client asks Addrs in their order until one answers.
+// Client tries Addrs in order until a node answers.
 type Client struct {
 	Addrs   []string // base URLs, see ParseAddrs
 	HTTP    *http.Client
-	Timeout time.Duration // one attempt; also sent as Quorate-Timeout
+	Timeout time.Duration // per attempt; also sent as Quorate-Timeout
 }
 
-// Request is one call. Write says that it may change something, so that a lost answer
-// is an unknown outcome; Repeat says that the same bytes may be sent again.
+// Request is one API call. Write means that it may change state, so a lost reply leaves its outcome
+// unknown. Repeat means that it is safe to retry.
 type Request struct {
 	Method, Path  string // Path is already escaped
 	Query         url.Values
@@ -40,7 +40,7 @@ type Request struct {
 	Write, Repeat bool
 }
 
-// Reply is any answer below 400, and siblings.
+// Reply is a successful response or a response with siblings.
 type Reply struct {
 	Status int
 	Header http.Header
@@ -48,19 +48,19 @@ type Reply struct {
 	Node   string
 }
 
-// Siblings tells that an answer to a read has several values. Nodes of older builds say
-// 300, others 409 and how many there are.
+// Siblings reports whether a read returned several values. Older versions respond with 300, newer ones
+// with 409 and a Quorate-Siblings header.
 func Siblings(status int, header http.Header) bool {
 	return status == http.StatusMultipleChoices || status == http.StatusConflict && header.Get("Quorate-Siblings") != ""
 }
 
-// Unreachable says that no node took the request: nothing was applied.
+// Unreachable means that no node received the request, so nothing was applied.
 type Unreachable struct{ Err error }
 
 func (e *Unreachable) Error() string { return "no node answered: " + e.Err.Error() }
 func (e *Unreachable) Unwrap() error { return e.Err }
 
-// Lost says that a request left and no answer came: a write may have happened.
+// Lost means that the request was sent but no reply arrived. A write may have been applied.
 type Lost struct {
 	Write bool
 	Err   error
@@ -74,8 +74,8 @@ func (e *Lost) Error() string {
 }
 func (e *Lost) Unwrap() error { return e.Err }
 
-// NewHTTP is a pooled client for conns connections to each node. Redirects are
-// returned, not followed: a 301 would turn a PUT into a GET.
+// NewHTTP returns a client that keeps up to conns idle connections to each node. It does not follow
+// redirects, because a 301 would turn a PUT into a GET.
 func NewHTTP(conns int) *http.Client {
 	return &http.Client{
 		Transport: httpsent.Transport{Transport: &http.Transport{
@@ -111,10 +111,9 @@ func ParseAddrs(list []string) ([]string, error) {
 	return out, nil
 }
 
-// Do sends r to one node after the other. It goes on to the next one where nothing was
-// sent, where the answer says that nothing was applied and a retry makes sense, and,
-// for a read or a request with Repeat, where the answer got lost. The error is a
-// *Problem, *Unreachable, *Lost or the context's.
+// Do tries the nodes in order. It moves on to the next node if the request was not sent, or if it was not
+// applied and the error is retryable. Reads and requests with Repeat are also retried after a lost reply.
+// The error is a *Problem, *Unreachable, *Lost or a context error.
 func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 	var last error
 	unknown := false
@@ -129,7 +128,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 		if unknown = unknown || outcomeUnknown(err); settled(r, err) {
 			return nil, err
 		}
-		// A definite refusal does not settle what an earlier attempt did.
+		// A definite rejection does not resolve the unknown outcome of an earlier attempt.
 		if last == nil || !unknown || outcomeUnknown(err) {
 			last = err
 		}
@@ -157,15 +156,14 @@ func outcomeUnknown(err error) bool {
 	return false
 }
 
-// settled says that a refusal speaks for every copy of the request that was sent: the
-// primary of a strong bucket that compared has put its refusal into the log, under the
-// request's idempotency key, where no copy had been.
+// settled reports whether a rejection applies to every attempt of the request. That is true of a failed
+// precondition: the primary logs it under the idempotency key only if no earlier attempt is logged there.
 func settled(r Request, err error) bool {
 	var p *Problem
 	return errors.As(err, &p) && p.Status == http.StatusPreconditionFailed && r.Header.Get("Idempotency-Key") != ""
 }
 
-// next says whether another node may be asked after err.
+// next reports whether the request may be retried on another node after err.
 func next(r Request, err error) bool {
 	var p *Problem
 	var l *Lost
@@ -190,7 +188,7 @@ func (c *Client) attempt(ctx context.Context, addr string, r Request) (*Reply, e
 		return nil, &Lost{Write: r.Write, Err: err}
 	}
 	if len(body) > bodyMax {
-		return nil, fmt.Errorf("answer of %s is longer than %d bytes", addr, bodyMax)
+		return nil, fmt.Errorf("the reply from %s is longer than %d bytes", addr, bodyMax)
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified && !Siblings(resp.StatusCode, resp.Header) {
 		return nil, DecodeProblem(resp.StatusCode, resp.Header, body, addr)
@@ -198,13 +196,13 @@ func (c *Client) attempt(ctx context.Context, addr string, r Request) (*Reply, e
 	return &Reply{Status: resp.StatusCode, Header: resp.Header, Body: body, Node: addr}, nil
 }
 
-// open sends r and returns the answer with its body still to be read.
+// open sends r and returns the response with its body unread.
 func (c *Client) open(ctx context.Context, addr string, r Request) (*http.Response, context.CancelFunc, error) {
 	full := addr + r.Path
 	if len(r.Query) > 0 {
 		full += "?" + r.Query.Encode()
 	}
-	// The node gives up first and says so; the margin is for its answer to arrive.
+	// The node times out first. The margin leaves time for its error to arrive.
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Second)
 	req, err := http.NewRequestWithContext(ctx, r.Method, full, bytes.NewReader(r.Body))
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// KeyPath is the path of a key: every byte that is not unreserved is escaped, slashes
-// included, and so are the dots of "." and "..", which a proxy would collapse.
+// KeyPath returns the URL path of a key. It escapes all but the unreserved characters. It also escapes the
+// keys "." and "..", which a proxy would collapse.
 func KeyPath(prefix, bucket, key string) string {
 	return prefix + bucket + "/" + escape(key)
 }
@@ -32,9 +32,9 @@ func escape(key string) string {
 	return b.String()
 }
 
-// NewIdempotencyKey is `<unix_ms>-<random>`: with it a write may be sent again.
+// NewIdempotencyKey returns a key of the form <unix_ms>-<random>, which makes a write safe to retry.
 func NewIdempotencyKey(now time.Time) string {
 	var r [12]byte
-	_, _ = rand.Read(r[:]) // never fails: it ends the process instead
+	_, _ = rand.Read(r[:]) // never returns an error
 	return strconv.FormatInt(now.UnixMilli(), 10) + "-" + hex.EncodeToString(r[:])
 }

@@ -1,5 +1,5 @@
-// Package rest is the small HTTP client of the command line: it asks one node after
-// the other, never follows a redirect, and says what became of a write.
+// Package rest is the HTTP client used by the command line. It tries nodes in order, never follows
+// redirects, and reports the outcome of failed writes.
 package rest
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Outcomes of a write, as the error contract names them.
+// Write outcomes, as named in error replies.
 const (
 	NotApplied = "not_applied"
 	Applied    = "applied"
@@ -25,14 +25,14 @@ type Problem struct {
 	Outcome      string  `json:"outcome,omitempty"`
 	Retryable    bool    `json:"retryable"`
 	RetryAfterMS int64   `json:"retry_after_ms,omitempty"`
-	ETag         string  `json:"etag,omitempty"` // the current version, of precondition_failed
+	ETag         string  `json:"etag,omitempty"` // the current version, for precondition_failed
 	Quorum       *Quorum `json:"quorum,omitempty"`
-	Node         string  `json:"-"` // who answered: Quorate-Served-By, else the address asked
+	Node         string  `json:"-"` // from Quorate-Served-By, or else the address that was called
 
 	Header http.Header `json:"-"`
 }
 
-// Quorum is how far a request came; counts of stores.
+// Quorum describes how close a request came to a quorum. The numbers count stores.
 type Quorum struct {
 	N         int `json:"n"`
 	Need      int `json:"need"`
@@ -68,9 +68,9 @@ func (p *Problem) Error() string {
 	return b.String()
 }
 
-// DecodeProblem reads an error reply. A body that is no problem document (a proxy, a
-// cut answer) still gives one: its code is empty and, because nothing is known about
-// the write, its outcome is unknown from 500 up.
+// DecodeProblem parses an error reply. If the body is not a problem document, because it is truncated or
+// comes from a proxy, the code is "http_" plus the status. The outcome is then unknown for statuses of 500
+// and above.
 func DecodeProblem(status int, header http.Header, body []byte, addr string) *Problem {
 	p := &Problem{}
 	if err := json.Unmarshal(body, p); err != nil || p.Code == "" {

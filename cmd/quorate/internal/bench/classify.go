@@ -15,13 +15,13 @@ import (
 type verdict uint8
 
 const (
-	final verdict = iota // an answer: success, siblings, or a key that is not there
-	again                // send the same bytes, context and Idempotency-Key to another node
-	dead                 // an answer that no retry changes
+	final verdict = iota // success, siblings, or key not found
+	retry                // send the same bytes, context and Idempotency-Key to another node
+	fatal                // an error that a retry cannot fix
 )
 
-// judgeReply names the reason of everything but final.
-func judgeReply(status int, header http.Header, body []byte, addr string, write bool) (verdict, *rest.Problem) {
+// classify decides how to handle a reply. It also returns the problem unless the verdict is final.
+func classify(status int, header http.Header, body []byte, addr string, write bool) (verdict, *rest.Problem) {
 	if status < 300 || rest.Siblings(status, header) {
 		return final, nil
 	}
@@ -31,12 +31,12 @@ func judgeReply(status int, header http.Header, body []byte, addr string, write 
 		return final, nil
 	case p.Retryable, status >= http.StatusInternalServerError,
 		status == http.StatusTooManyRequests, p.Code == "idempotency_in_flight":
-		return again, p
+		return retry, p
 	}
-	return dead, p
+	return fatal, p
 }
 
-// reasonOf sorts a failed attempt by what the wire showed; a closed set, for the report.
+// reasonOf maps a transport error to one of a fixed set of reasons for the report.
 func reasonOf(err error) string {
 	var timeout net.Error
 	switch {

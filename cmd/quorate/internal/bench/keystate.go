@@ -7,20 +7,19 @@ import (
 	"net/http"
 )
 
-// cell is what the one writer of a key knows about it. All attempts above acked
-// carried a context that covers acked, so they may have overwritten it; nothing else
-// may have.
-type cell struct {
-	name    string
-	renamed int    // see writeFirst
-	attempt uint64 // number of the last write that was sent
-	acked   uint64 // of the last one acknowledged; 0: none
-	context string // of the last ack, or of a read that showed acked or newer; in a strong bucket the ETag
-	doubt   bool   // strong buckets: a write of unknown outcome may have made another version
+// keyState is what the only writer of a key knows about it. Every attempt after acked carried a context
+// that covers acked, so those attempts, and only those, may have overwritten it.
+type keyState struct {
+	name      string
+	renamed   int    // see writeFirst
+	attempt   uint64 // sequence number of the last write sent
+	acked     uint64 // sequence number of the last write acknowledged, or 0
+	context   string // from the last ack or up-to-date read; the ETag in a strong bucket
+	uncertain bool   // strong buckets: a write of unknown outcome may have created a newer version
 }
 
-// settled says whether numbers read satisfy what was acknowledged before the read.
-func (c *cell) settled(acked uint64, read []uint64) bool {
+// settled reports whether the sequence numbers read include acked or a later one.
+func (c *keyState) settled(acked uint64, read []uint64) bool {
 	if acked == 0 {
 		return true
 	}
@@ -32,15 +31,15 @@ func (c *cell) settled(acked uint64, read []uint64) bool {
 	return false
 }
 
-// learn takes the context of a read over when that read was not behind.
-func (c *cell) learn(context string, read []uint64) {
+// learn adopts the context of a read unless the read was stale.
+func (c *keyState) learn(context string, read []uint64) {
 	if context != "" && len(read) > 0 && c.settled(c.acked, read) {
 		c.context = context
 	}
 }
 
-// phantom returns an error when a number was read that was never sent.
-func (c *cell) phantom(read []uint64) error {
+// phantom returns an error if a read returned a sequence number that was never sent.
+func (c *keyState) phantom(read []uint64) error {
 	for _, seq := range read {
 		if seq == 0 || seq > c.attempt {
 			return fmt.Errorf("number %d was never written; the last one sent is %d", seq, c.attempt)
@@ -55,12 +54,12 @@ type siblings struct {
 	} `json:"siblings"`
 }
 
-// values takes the values out of a read: one, several siblings, or none.
+// values extracts the values from a read reply: none, one, or several siblings.
 func values(a *answer) ([][]byte, error) {
 	switch a.status {
 	case http.StatusOK:
 		return [][]byte{a.body}, nil
-	case http.StatusMultipleChoices, http.StatusConflict: // siblings, or it would be no answer
+	case http.StatusMultipleChoices, http.StatusConflict: // siblings; other conflicts never get here
 		var s siblings
 		if err := json.Unmarshal(a.body, &s); err != nil {
 			return nil, fmt.Errorf("siblings: %w", err)
@@ -78,7 +77,7 @@ func values(a *answer) ([][]byte, error) {
 	return nil, nil
 }
 
-// numbers reads the numbers of all siblings.
+// numbers returns the sequence numbers of all siblings.
 func numbers(run, key string, size int, a *answer) ([]uint64, error) {
 	vs, err := values(a)
 	if err != nil {
