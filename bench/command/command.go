@@ -1,4 +1,4 @@
-// Package command is how every command of the benchmarks starts and ends.
+// Package command holds the startup, exit and output code shared by the benchmark commands.
 package command
 
 import (
@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Main runs a command and ends the process with its exit code: 0 done, 1 failed, 2 usage,
-// 130 stopped by Ctrl-C. run must end soon after ctx does, with all that it started.
+// Main calls run and exits with 0 on success, 1 on failure, 2 after printing help and 130 after Ctrl-C.
+// When ctx is cancelled, run must stop everything it started and return promptly.
 func Main(name string, run func(ctx context.Context, args []string) error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:])

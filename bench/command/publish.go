@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// Publish prints a report, and writes it as text and its figures as JSON where files are
-// named.
+// Publish prints a report. It also writes the text to textFile and the figures to jsonFile, unless those
+// are empty.
 func Publish(text string, figures any, textFile, jsonFile string) error {
 	fmt.Print("\n", text)
 	var errs []error

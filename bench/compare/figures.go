@@ -18,16 +18,16 @@ import (
 
 const (
 	figureBucket  = "bench"
-	figureValue   = 80   // bytes, as in all the figures' phases
-	overloadConns = 2048 // clients of the overload: so many that their own waiting does not throttle it
+	figureValue   = 80   // value size in bytes, the same for all figures
+	overloadConns = 2048 // enough clients that waiting for replies does not throttle the overload
 	fiveNodes     = 5
 )
 
-// profiledPhases are what the table of layers shows.
+// profiledPhases are the phases shown in the table of CPU time by layer.
 const profiledPhases = "put:64:80:zipf,get:64:80:zipf"
 
-// measureFigures runs every scene and turns its rounds into the table. What was
-// measured before an error is reported along with it.
+// measureFigures runs every scenario and computes the figures. After an error it still reports what was
+// measured.
 func measureFigures(ctx context.Context, o options, dir string, rep *report) error {
 	figs, err := chosen(o.only)
 	if err != nil {
@@ -38,14 +38,14 @@ func measureFigures(ctx context.Context, o options, dir string, rep *report) err
 		rounds[i] = figures.Runs{}
 	}
 	var failed error
-	for _, scene := range []int{figures.SceneThree, figures.SceneFive, figures.SceneCassandra} {
-		steps := figures.Plan(figs, scene)
+	for _, scenario := range []int{figures.ScenarioThree, figures.ScenarioFive, figures.ScenarioCassandra} {
+		steps := figures.Plan(figs, scenario)
 		if len(steps) == 0 || failed != nil {
 			continue
 		}
-		sub := filepath.Join(dir, fmt.Sprintf("scene%d", scene))
+		sub := filepath.Join(dir, fmt.Sprintf("scenario%d", scenario))
 		if failed = os.Mkdir(sub, 0o755); failed == nil {
-			failed = playScene(ctx, o, sub, scene, steps, rounds, rep)
+			failed = runScenario(ctx, o, sub, scenario, steps, rounds, rep)
 		}
 	}
 	for _, f := range figs {
@@ -55,7 +55,7 @@ func measureFigures(ctx context.Context, o options, dir string, rep *report) err
 	return failed
 }
 
-// chosen are the figures whose name the pattern matches; an empty one matches all.
+// chosen returns the figures whose IDs match pattern. An empty pattern matches all.
 func chosen(pattern string) ([]figures.Figure, error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
@@ -75,28 +75,28 @@ func chosen(pattern string) ([]figures.Figure, error) {
 	return out, nil
 }
 
-// playScene starts what the steps need, loads the keys, goes through all rounds and
-// ends what it started.
-func playScene(ctx context.Context, o options, dir string, scene int, steps []figures.Step, rounds []figures.Runs, rep *report) error {
-	f, err := assembleScene(ctx, o, dir, scene, figures.Systems(steps))
-	defer f.stop()
-	for k, v := range f.versions {
+// runScenario starts the systems that the steps need, loads the keys, runs all rounds and stops the
+// systems.
+func runScenario(ctx context.Context, o options, dir string, scenario int, steps []figures.Step, rounds []figures.Runs, rep *report) error {
+	tb, err := assembleScenario(ctx, o, dir, scenario, figures.Systems(steps))
+	defer tb.stop()
+	for k, v := range tb.versions {
 		rep.Versions[k] = v
 	}
-	for k, v := range f.receipts {
+	for k, v := range tb.receipts {
 		rep.Receipts[k] = v
 	}
 	if err != nil {
 		return err
 	}
 	ks := load.NewKeyspace(o.keys)
-	if err := loadKeys(ctx, f, ks, []int{figureValue}); err != nil {
+	if err := loadKeys(ctx, tb, ks, []int{figureValue}); err != nil {
 		return err
 	}
 	for i := range rounds {
 		for _, step := range steps {
-			for _, c := range f.turn(step.Systems, i) {
-				r, err := playStep(ctx, o, f, c, ks, step.Phase, i+1, rounds[i])
+			for _, c := range tb.inOrder(step.Systems, i) {
+				r, err := runStep(ctx, o, tb, c, ks, step.Phase, i+1, rounds[i])
 				if err != nil {
 					return err
 				}
@@ -105,23 +105,23 @@ func playScene(ctx context.Context, o options, dir string, scene int, steps []fi
 			}
 		}
 	}
-	if scene != figures.SceneThree {
+	if scenario != figures.ScenarioThree {
 		return nil
 	}
 	phases, err := load.ParsePhases(profiledPhases)
 	if err == nil {
-		rep.Profiles, err = profilePass(ctx, o, f, ks, phases)
+		rep.Profiles, err = profilePass(ctx, o, tb, ks, phases)
 	}
 	return err
 }
 
-// turn gives the named contenders that there are, backwards in every other round, so
-// that none always follows the same neighbour.
-func (f *field) turn(names []string, round int) []contender {
-	var out []contender
+// inOrder returns the named targets. It reverses the order in every other round, so that no target always
+// runs after the same one.
+func (tb *testbed) inOrder(names []string, round int) []target {
+	var out []target
 	for _, name := range names {
-		if i := slices.IndexFunc(f.contenders, func(c contender) bool { return c.name == name }); i >= 0 {
-			out = append(out, f.contenders[i])
+		if i := slices.IndexFunc(tb.targets, func(c target) bool { return c.name == name }); i >= 0 {
+			out = append(out, tb.targets[i])
 		}
 	}
 	if round%2 == 1 {
@@ -130,12 +130,12 @@ func (f *field) turn(names []string, round int) []contender {
 	return out
 }
 
-func playStep(ctx context.Context, o options, f *field, c contender, ks *load.Keyspace, phase string, round int, done figures.Runs) (load.Result, error) {
+func runStep(ctx context.Context, o options, tb *testbed, c target, ks *load.Keyspace, phase string, round int, done figures.Runs) (load.Result, error) {
 	spec, ledger := phase, (*load.Ledger)(nil)
 	if times := overloadTimes(phase); times > 0 {
 		rate := math.Round(times * done[figures.Saturating].Good)
 		if rate < 1 {
-			return load.Result{}, fmt.Errorf("%s: no rate to begin with, the saturating run answered nothing", phase)
+			return load.Result{}, fmt.Errorf("%s: no base rate, because no request of the saturating run succeeded", phase)
 		}
 		spec, ledger = fmt.Sprintf("put:%d:%d:zipf@%.0f", overloadConns, figureValue, rate), new(load.Ledger)
 	}
@@ -143,13 +143,13 @@ func playStep(ctx context.Context, o options, f *field, c contender, ks *load.Ke
 	if err != nil {
 		return load.Result{}, err
 	}
-	r, err := one(ctx, o, f, c, ks, p, round, ledger)
+	r, err := runPhase(ctx, o, tb, c, ks, p, round, ledger)
 	r.Phase = phase
 	return r, err
 }
 
-// overloadTimes is how many times the saturating rate a phase asks for, 0 when it is
-// no overload.
+// overloadTimes returns a phase's rate as a multiple of the saturating rate, or 0 if the phase is not an
+// overload.
 func overloadTimes(phase string) float64 {
 	switch phase {
 	case figures.Overload1:
@@ -160,48 +160,48 @@ func overloadTimes(phase string) float64 {
 	return 0
 }
 
-// assembleScene starts the systems of a scene. The field is to be stopped even when
-// an error comes with it.
-func assembleScene(ctx context.Context, o options, dir string, scene int, systems []string) (*field, error) {
+// assembleScenario starts the systems of a scenario. The caller must stop the testbed even if there is an
+// error.
+func assembleScenario(ctx context.Context, o options, dir string, scenario int, systems []string) (*testbed, error) {
 	size := nodes
-	if scene == figures.SceneFive {
+	if scenario == figures.ScenarioFive {
 		size = fiveNodes
 	}
-	f := newField(size)
-	f.frames = slices.Contains(systems, figures.Frames)
+	tb := newTestbed(size)
+	tb.frames = slices.Contains(systems, figures.Frames)
 	for _, name := range systems {
 		fmt.Fprintf(os.Stderr, "starting %s\n", name)
 		var err error
 		switch name {
 		case figures.Etcd:
-			err = f.addEtcd(ctx, o, dir)
+			err = tb.addEtcd(ctx, o, dir)
 		case figures.Cassandra:
-			err = f.addCassandra(ctx, o, dir)
+			err = tb.addCassandra(ctx, o, dir)
 		case figures.Redis:
-			err = f.addRedis(ctx, o, dir)
+			err = tb.addRedis(ctx, o, dir)
 		default:
-			err = f.addFace(ctx, o, dir, name)
+			err = tb.addAccessPath(ctx, o, dir, name)
 		}
 		if err != nil {
-			return f, fmt.Errorf("%s: %w", name, err)
+			return tb, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return f, nil
+	return tb, nil
 }
 
-// addFace adds one way into the quorate cluster; all of them share one bucket, or the
-// strong one.
-func (f *field) addFace(ctx context.Context, o options, dir, name string) error {
-	b, what, get, sget := evenBucket(figureBucket, "lww"), "quorate", "?r=2", "?r=1"
+// addAccessPath adds one combination of protocol and routing to the quorate cluster as a target. These
+// targets share one eventual and one strong bucket.
+func (tb *testbed) addAccessPath(ctx context.Context, o options, dir, name string) error {
+	b, what, get, sget := eventualBucket(figureBucket, "lww"), "quorate", "?r=2", "?r=1"
 	if name == figures.Strong || name == figures.StrongPrimary {
 		b, what, get, sget = strongBucket, "strong bucket", "", "?consistency=stale"
 	}
-	if !slices.ContainsFunc(f.contenders, func(c contender) bool { return c.bucket == b.Name }) {
-		if err := f.ensureBucket(ctx, o, dir, fmt.Sprintf("%s, %d nodes", what, f.size), b); err != nil {
+	if !slices.ContainsFunc(tb.targets, func(c target) bool { return c.bucket == b.Name }) {
+		if err := tb.ensureBucket(ctx, o, dir, fmt.Sprintf("%s, %d nodes", what, tb.size), b); err != nil {
 			return err
 		}
 	}
-	driver, opts, addrs := "http", httpOpts(b, get, sget), f.quorate.Addrs()
+	driver, opts, addrs := "http", httpOpts(b, get, sget), tb.quorate.Addrs()
 	switch name {
 	case figures.StrongPrimary:
 		opts["route"], opts["bucket"] = "primary", b.Name
@@ -210,18 +210,18 @@ func (f *field) addFace(ctx context.Context, o options, dir, name string) error 
 	case figures.Spread, figures.Owner:
 		driver, opts = "client", load.Opts{"bucket": figureBucket, "route": name}
 	case figures.Frames:
-		driver, opts, addrs = "frames", load.Opts{"bucket": figureBucket}, f.quorate.FrameAddrs()
+		driver, opts, addrs = "frames", load.Opts{"bucket": figureBucket}, tb.quorate.FrameAddrs()
 	}
-	loaded := slices.ContainsFunc(f.contenders, func(c contender) bool { return c.bucket == b.Name })
-	if err := f.addAt(addrs, name, driver, opts, f.quorate, layers.Quorate); err != nil {
+	loaded := slices.ContainsFunc(tb.targets, func(c target) bool { return c.bucket == b.Name })
+	if err := tb.addAt(addrs, name, driver, opts, tb.quorate, layers.Quorate); err != nil {
 		return err
 	}
-	last := &f.contenders[len(f.contenders)-1]
+	last := &tb.targets[len(tb.targets)-1]
 	last.bucket, last.shares = b.Name, loaded
 	return nil
 }
 
-// markdownFigures is the figures' table and what it was made with.
+// markdownFigures writes the verdict counts and the table of figures.
 func (rep *report) markdownFigures(b *strings.Builder) {
 	fmt.Fprintf(b, "\n%s.\n\n%s", figures.Counts(rep.Figures), figures.Table(rep.Figures))
 }
@@ -231,16 +231,16 @@ func (rep *report) plot() string {
 	return figures.Plot(rep.Figures, fmt.Sprintf("Figures, %s: median of rounds (%s), runs of %s", rep.Machine.Date, rep.Options["rounds"], rep.Options["dur"]))
 }
 
-// Between these two lines of a document -doc puts what was measured.
+// -doc replaces the text between these markers.
 const (
 	docBegin = "<!-- figures: written by compare -figures -doc -->"
 	docEnd   = "<!-- end of the figures -->"
-	docPlot  = "figures.svg" // beside the document
+	docPlot  = "figures.svg" // in the document's directory
 )
 
-var errNoMarks = errors.New("no lines to put the figures between: " + docBegin + " and " + docEnd)
+var errNoMarks = errors.New("missing markers for the figures: " + docBegin + " and " + docEnd)
 
-// replaceBetween puts text between the two marks of a document.
+// replaceBetween replaces the text between the two markers in doc.
 func replaceBetween(doc, text string) (string, error) {
 	before, rest, ok := strings.Cut(doc, docBegin+"\n")
 	_, after, ok2 := strings.Cut(rest, docEnd)
@@ -250,7 +250,7 @@ func replaceBetween(doc, text string) (string, error) {
 	return before + docBegin + "\n" + strings.TrimRight(text, "\n") + "\n" + docEnd + after, nil
 }
 
-// writeDoc puts the report into a document and its plot beside it.
+// writeDoc inserts the report into a document and writes the plot next to it.
 func (rep *report) writeDoc(file string) error {
 	doc, err := os.ReadFile(file)
 	if err != nil {
@@ -264,7 +264,7 @@ func (rep *report) writeDoc(file string) error {
 	return errors.Join(plot, os.WriteFile(file, []byte(text), 0o644))
 }
 
-// checkDoc finds out before half an hour of measuring that the document cannot take it.
+// checkDoc verifies that the document has the markers, before half an hour is spent measuring.
 func checkDoc(file string) error {
 	doc, err := os.ReadFile(file)
 	if err == nil {

@@ -105,13 +105,13 @@ func TestOurDocHasMarks(t *testing.T) {
 }
 
 func TestTurn(t *testing.T) {
-	f := newField(nodes)
+	f := newTestbed(nodes)
 	for _, name := range []string{"http", "etcd", "redis"} {
-		f.contenders = append(f.contenders, contender{name: name, cluster: (*servers.Redis)(nil)})
+		f.targets = append(f.targets, target{name: name, cluster: (*servers.Redis)(nil)})
 	}
 	for round, want := range []string{"http redis", "redis http", "http redis"} {
 		var got []string
-		for _, c := range f.turn([]string{"http", "frames", "redis"}, round) {
+		for _, c := range f.inOrder([]string{"http", "frames", "redis"}, round) {
 			got = append(got, c.name)
 		}
 		if strings.Join(got, " ") != want {
@@ -144,11 +144,11 @@ func TestMarkdownProfiles(t *testing.T) {
 
 func TestLostWritesAreUnsound(t *testing.T) {
 	rep := &report{Runs: []load.Result{{System: "http", Phase: figures.Overload2, Acked: 5}}}
-	if err := rep.unsound(); err != nil {
+	if err := rep.dataError(); err != nil {
 		t.Error(err)
 	}
 	rep.Runs[0].Lost = 1
-	if rep.unsound() == nil {
+	if rep.dataError() == nil {
 		t.Error("a lost write passed")
 	}
 }

@@ -1,14 +1,13 @@
-// Command compare measures quorate beside what people would use instead, in one run
-// on one machine: three quorate nodes, three etcd members and, when asked for, Redis
-// with replicas, all with fresh data and all on the loopback.
+// Command compare benchmarks quorate against other systems in one run on one machine. It uses three
+// quorate nodes, three etcd members and optionally Redis and Cassandra, all on loopback with fresh data.
 //
 //	cd bench && go run ./compare
 //	cd bench && go run ./compare -figures
 //
-// It builds quorate from the tree above, starts everything, loads the keys, runs the
-// same phases on each system in turn, round after round, and prints medians and the
-// ratio quorate to peer. With -figures it measures all that the project wants to reach,
-// on five nodes too; docs/BENCHMARKS.md says how. It ends all it started, on Ctrl-C too.
+// It builds quorate from the parent directory, starts the systems, loads the keys and runs the same phases
+// on each system for several rounds. It then prints medians and ratios. With -figures it measures all of
+// the project's performance targets, as described in docs/BENCHMARKS.md. It stops all servers on exit,
+// including after Ctrl-C.
 package main
 
 import (
@@ -29,7 +28,7 @@ import (
 
 func main() { command.Main("compare", run) }
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	systems       []string
 	phases        []load.Phase
@@ -46,7 +45,7 @@ type options struct {
 	keep          bool
 	md, json      string
 	profiles      string
-	settle        time.Duration // before a run, at most
+	settle        time.Duration // longest wait for idle servers before a run
 	figures       bool
 	quick         bool
 	only          string
@@ -56,34 +55,34 @@ type options struct {
 func parse(args []string) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("compare", flag.ContinueOnError)
-	systems := fs.String("systems", "quorate,etcd,siblings", "systems to measure, comma separated: quorate (conflict: lww), siblings (the same cluster, conflict: siblings and resolve=newest), strong (the same cluster, a strong bucket), lease (another one, read by lease: all nodes lend theirs for a second), old and oldstrong (a cluster of the binary of -old, as quorate and strong), etcd, redis, cassandra")
+	systems := fs.String("systems", "quorate,etcd,siblings", "comma-separated systems to measure: quorate (conflict=lww), siblings (same cluster, conflict=siblings, resolve=newest), strong (same cluster, strong bucket), lease (like strong, with lease reads and 1s leases), old and oldstrong (like quorate and strong, with the -old binary), etcd, redis, cassandra")
 	redis := fs.Bool("redis", false, "measure redis too")
 	phases := fs.String("phases", "put:64:80:zipf,get:64:80:zipf,mix:64:80:zipf", "phases, MODE:WORKERS:VALUEBYTES:DIST[@RATE]; modes put, get, sget (quorate r=1, etcd serializable), mix, smix, rN, cas (strong and etcd: compare-and-set on 1,000 keys)")
 	wide := fs.Bool("wide", false, "add put, get and mix with 256 clients")
-	rates := fs.String("rates", "", "add an open-loop mix at each of these operations a second, comma separated")
+	rates := fs.String("rates", "", "add an open-loop mix at each of these comma-separated rates, in operations per second")
 	fs.IntVar(&o.rounds, "rounds", 3, "rounds; the tables show medians")
 	fs.IntVar(&o.keys, "keys", 100000, "distinct keys, all loaded first")
-	fs.IntVar(&o.redisReplicas, "redis-replicas", 2, "replicas beside the redis primary; every write waits for one of them (WAIT 1)")
+	fs.IntVar(&o.redisReplicas, "redis-replicas", 2, "number of redis replicas; every write waits for one of them (WAIT 1)")
 	fs.DurationVar(&o.warm, "warm", 2*time.Second, "warm-up before each run")
 	fs.DurationVar(&o.dur, "dur", 10*time.Second, "measured time of each run")
-	fs.DurationVar(&o.jvmWarm, "jvm-warm", 2*time.Minute, "reads and writes that warm up cassandra once, before the keys are loaded")
+	fs.DurationVar(&o.jvmWarm, "jvm-warm", 2*time.Minute, "how long to warm up cassandra before loading the keys")
 	fs.DurationVar(&o.settle, "settle", settleMax, "longest wait before each run for the servers to become idle")
-	fs.Float64Var(&o.quiet, "quiet", 0, "repeat a run, up to twice, while anything else uses more than this many cores (0: never)")
-	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
+	fs.Float64Var(&o.quiet, "quiet", 0, "repeat a run, up to twice, if other processes use more than this many cores (0: never)")
+	fs.StringVar(&o.repo, "repo", "..", "source tree to build quorate from")
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
 	fs.StringVar(&o.old, "old", "", "an earlier quorate binary, for the systems old and oldstrong")
-	fs.BoolVar(&o.abreast, "abreast", false, "run the systems of a phase at the same time instead of in turn: whatever else the machine does slows them down alike, so that their ratio is exact to a percent or so; rates say nothing by themselves then")
-	fs.BoolVar(&o.frames, "frames", false, "drive quorate's buckets, and those of old builds, by binary frames instead of HTTP")
-	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one); must be on a real disk")
+	fs.BoolVar(&o.abreast, "abreast", false, "run the systems simultaneously, so that machine noise affects them equally; ratios are then accurate to about 1%, but absolute rates are meaningless")
+	fs.BoolVar(&o.frames, "frames", false, "use the binary protocol (frames) instead of HTTP for all quorate builds")
+	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory); must be on a real disk")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
-	fs.StringVar(&o.md, "md", "", "write the report as markdown to this file too")
+	fs.StringVar(&o.md, "md", "", "also write the report to this Markdown file")
 	fs.StringVar(&o.json, "json", "", "write every run and the summary as JSON to this file")
-	fs.StringVar(&o.profiles, "profiles", "", "after the measured rounds run each phase (with -figures: PUT and GET) once more, write CPU profiles of every server of quorate and etcd into this folder, and report where the time goes; redis has none")
-	fs.BoolVar(&o.figures, "figures", false, "measure the whole table of figures the project wants to reach, on three and on five nodes, with etcd, redis and cassandra; -systems, -phases, -wide, -rates and -redis have no say")
-	fs.StringVar(&o.only, "only", "", "with -figures: only those whose name this regular expression matches, such as put-etcd")
-	fs.BoolVar(&o.quick, "quick", false, "a smoke run of a few minutes: one round, tiny runs, few keys, where these are not given; its numbers prove nothing")
+	fs.StringVar(&o.profiles, "profiles", "", "after the rounds, rerun each phase (with -figures: PUT and GET), write CPU profiles of the quorate and etcd servers to this directory, and report CPU time by layer")
+	fs.BoolVar(&o.figures, "figures", false, "measure all of the project's performance targets, on three and five nodes, against etcd, redis and cassandra; ignores -systems, -phases, -wide, -rates and -redis")
+	fs.StringVar(&o.only, "only", "", "with -figures: measure only figures whose ID matches this regular expression, such as put-etcd")
+	fs.BoolVar(&o.quick, "quick", false, "smoke test of a few minutes: defaults to one round, short runs and few keys; the results are not meaningful")
 	fs.StringVar(&o.svg, "svg", "", "with -figures: write the plot to this file")
-	fs.StringVar(&o.doc, "doc", "", "with -figures: write the table into this document between its marks, and the plot beside it")
+	fs.StringVar(&o.doc, "doc", "", "with -figures: write the table between the markers in this document, and the plot next to it")
 	if err := fs.Parse(args); err != nil {
 		return o, err
 	}
@@ -111,7 +110,7 @@ func parse(args []string) (options, error) {
 	return o, o.check()
 }
 
-// Sizes of a run of all figures, and of a quick one.
+// Defaults for -figures and -quick.
 const (
 	figureDur = 8 * time.Second
 	quickKeys = 10000
@@ -119,7 +118,7 @@ const (
 	quickDur  = 700 * time.Millisecond
 )
 
-// preset gives every size that was not given the value that suits the kind of run.
+// preset applies the defaults for -figures and -quick to flags that were not set.
 func (o *options) preset(fs *flag.FlagSet) {
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -151,16 +150,16 @@ func (o *options) preset(fs *flag.FlagSet) {
 
 func (o options) check() error {
 	if !o.figures && (o.only != "" || o.svg != "" || o.doc != "") {
-		return errors.New("-only, -svg and -doc are for -figures")
+		return errors.New("-only, -svg and -doc require -figures")
 	}
 	if o.figures && o.keys < overloadConns {
-		return fmt.Errorf("-figures needs -keys of %d at least: in the overload each client writes keys of its own", overloadConns)
+		return fmt.Errorf("-figures needs -keys of at least %d, because each overload client writes its own keys", overloadConns)
 	}
 	if o.quick && o.doc != "" {
-		return errors.New("-quick with -doc: numbers that prove nothing are not published")
+		return errors.New("-quick cannot be used with -doc: its results are not meaningful")
 	}
 	if o.only != "" && o.doc != "" {
-		return errors.New("-only with -doc: the document has the whole table or none")
+		return errors.New("-only cannot be used with -doc: the document needs the whole table")
 	}
 	if o.figures && o.doc != "" {
 		if err := checkDoc(o.doc); err != nil {
@@ -177,12 +176,12 @@ func (o options) check() error {
 		}
 		seen[s] = true
 		if strings.HasPrefix(s, "old") && o.old == "" {
-			return fmt.Errorf("-systems: %s needs -old, its binary", s)
+			return fmt.Errorf("-systems: %s needs -old", s)
 		}
 	}
 	for _, p := range o.phases {
 		if p.Sweeps() {
-			return errors.New("-phases: every key is loaded first and must stay; no load or del phase")
+			return errors.New("-phases: load and del are not allowed, because all keys are loaded first and must remain")
 		}
 	}
 	if err := o.checkAbreast(); err != nil {
@@ -194,14 +193,13 @@ func (o options) check() error {
 	return nil
 }
 
-// checkAbreast refuses systems of one cluster: the CPU of its servers could not be told
-// apart.
+// checkAbreast rejects systems that share a cluster, because their server CPU time could not be separated.
 func (o options) checkAbreast() error {
 	if !o.abreast {
 		return nil
 	}
 	if o.figures || o.profiles != "" || o.quiet > 0 {
-		return errors.New("-abreast goes with none of -figures, -profiles and -quiet")
+		return errors.New("-abreast cannot be used with -figures, -profiles or -quiet")
 	}
 	clusters := map[string]string{"siblings": "quorate", "strong": "quorate", "lease": "quorate", "oldstrong": "old"}
 	seen := map[string]bool{}
@@ -236,7 +234,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	if rep.Machine.InMemory() {
-		return fmt.Errorf("%s is in memory, where an fsync costs nothing; name a folder on a disk with -dir", dir)
+		return fmt.Errorf("%s is in memory, where an fsync costs nothing; choose a directory on a disk with -dir", dir)
 	}
 	rep.Versions, rep.Receipts = map[string]string{}, map[string]string{}
 	began := time.Now()
@@ -255,20 +253,20 @@ func run(ctx context.Context, args []string) (err error) {
 	return errors.Join(err, rep.publish(o))
 }
 
-// measure runs the phases of the command line on its systems.
+// measure runs the phases given by -phases on the systems given by -systems.
 func measure(ctx context.Context, o options, dir string, rep *report) error {
-	field, err := assemble(ctx, o, dir)
-	defer field.stop()
+	tb, err := assemble(ctx, o, dir)
+	defer tb.stop()
 	if err != nil {
 		return err
 	}
-	rep.Versions, rep.Receipts = field.versions, field.receipts
-	rep.Runs, rep.Profiles, err = rounds(ctx, o, field)
+	rep.Versions, rep.Receipts = tb.versions, tb.receipts
+	rep.Runs, rep.Profiles, err = rounds(ctx, o, tb)
 	rep.summarise(o)
 	return err
 }
 
-// describe is what the report says about how it was made.
+// describe returns the options to record in the report.
 func (o options) describe() map[string]string {
 	var phases []string
 	for _, p := range o.phases {
@@ -283,9 +281,8 @@ func (o options) describe() map[string]string {
 	}
 }
 
-// publish prints the report and writes the files asked for. Runs that read a wrong
-// value or none, or lost one, make it fail and keep it out of the document: their speed
-// is worth nothing.
+// publish prints the report and writes the requested files. If any run saw a wrong, missing or lost value,
+// publish fails and leaves the document unchanged.
 func (rep *report) publish(o options) error {
 	text := rep.markdown()
 	fmt.Print("\n", text)
@@ -299,9 +296,9 @@ func (rep *report) publish(o options) error {
 	if o.svg != "" {
 		errs = append(errs, os.WriteFile(o.svg, []byte(rep.plot()), 0o644))
 	}
-	unsound := rep.unsound()
-	if o.doc != "" && rep.Cut == "" && unsound == nil {
+	dataError := rep.dataError()
+	if o.doc != "" && rep.Cut == "" && dataError == nil {
 		errs = append(errs, rep.writeDoc(o.doc))
 	}
-	return errors.Join(append(errs, unsound)...)
+	return errors.Join(append(errs, dataError)...)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 )
 
-// profiled is where the processor time of one run went.
+// profiled is the CPU time of one run, by layer.
 type profiled struct {
 	System string         `json:"system"`
 	Phase  string         `json:"phase"`
@@ -30,9 +30,9 @@ type profiled struct {
 
 const profileMax = 64 << 20 // bytes of one profile
 
-// profilePass runs each phase once more on every contender that can be profiled. It
-// comes after the measured rounds, because profiles cost some speed.
-func profilePass(ctx context.Context, o options, f *field, ks *load.Keyspace, phases []load.Phase) ([]profiled, error) {
+// profilePass reruns each phase on every target that can be profiled. It follows the measured rounds,
+// because profiling slows the servers.
+func profilePass(ctx context.Context, o options, tb *testbed, ks *load.Keyspace, phases []load.Phase) ([]profiled, error) {
 	if o.profiles == "" {
 		return nil, nil
 	}
@@ -41,11 +41,11 @@ func profilePass(ctx context.Context, o options, f *field, ks *load.Keyspace, ph
 	}
 	var out []profiled
 	for _, p := range phases {
-		for _, c := range f.contenders {
+		for _, c := range tb.targets {
 			if c.layers == nil {
 				continue
 			}
-			one, err := profileOne(ctx, o, f, c, ks, p)
+			one, err := profileOne(ctx, o, tb, c, ks, p)
 			if err != nil {
 				return out, fmt.Errorf("profile of %s %s: %w", c.name, p, err)
 			}
@@ -55,12 +55,12 @@ func profilePass(ctx context.Context, o options, f *field, ks *load.Keyspace, ph
 	return out, nil
 }
 
-func profileOne(ctx context.Context, o options, f *field, c contender, ks *load.Keyspace, p load.Phase) (profiled, error) {
+func profileOne(ctx context.Context, o options, tb *testbed, c target, ks *load.Keyspace, p load.Phase) (profiled, error) {
 	out := profiled{System: c.name, Phase: p.String()}
-	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
+	if err := load.Settle(ctx, tb.pids(), o.settle); err != nil {
 		return out, err
 	}
-	// The run lasts as long as the profiles, which come in whole seconds.
+	// Profiles last a whole number of seconds, so the run does too.
 	secs := max(1, int(o.dur.Round(time.Second).Seconds()))
 	addrs := c.cluster.Addrs()
 	profiles := make([]*profile.Profile, len(addrs))
@@ -90,7 +90,7 @@ func profileOne(ctx context.Context, o options, f *field, c contender, ks *load.
 	return out, err
 }
 
-// fetchProfile takes a CPU profile of a server and keeps it in a file.
+// fetchProfile takes a CPU profile of a server and saves it to file.
 func fetchProfile(ctx context.Context, addr string, secs int, file string) (*profile.Profile, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/debug/pprof/profile?seconds="+strconv.Itoa(secs), nil)
 	if err != nil {
@@ -114,10 +114,9 @@ func fetchProfile(ctx context.Context, addr string, secs int, file string) (*pro
 	return profile.Parse(bytes.NewReader(b))
 }
 
-// markdownProfiles writes where the microseconds go: a row for each layer, a column
-// for each run.
+// markdownProfiles writes CPU time per operation, with a row for each layer and a column for each run.
 func markdownProfiles(b *strings.Builder, all []profiled) {
-	systems := map[string][]profiled{} // those with the same layers share a table
+	systems := map[string][]profiled{} // systems with the same layers share a table
 	var order []string
 	for _, p := range all {
 		key := fmt.Sprint(layerNames(p))
@@ -127,7 +126,7 @@ func markdownProfiles(b *strings.Builder, all []profiled) {
 		systems[key] = append(systems[key], p)
 	}
 	if len(order) > 0 {
-		b.WriteString("\nServer CPU by layer in us per operation, over all servers (in brackets: of it in system calls, allocating memory).\n")
+		b.WriteString("\nServer CPU by layer in us per operation, summed over all servers (in brackets: time in system calls, time allocating memory).\n")
 	}
 	for _, key := range order {
 		runs := systems[key]

@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// report is what the JSON file holds.
+// report is the content of the JSON file.
 type report struct {
 	Machine  servers.Machine   `json:"machine"`
 	Versions map[string]string `json:"versions"`
@@ -29,7 +29,7 @@ type report struct {
 	Cut     string             `json:"cut_short,omitempty"` // the error that ended it early
 }
 
-// row is the medians of one system in one phase, each figure by itself.
+// row holds the results of one system in one phase. Each median is computed separately.
 type row struct {
 	Phase     string  `json:"phase"`
 	System    string  `json:"system"`
@@ -44,13 +44,13 @@ type row struct {
 	ClientCPU float64 `json:"client_cpu_us_per_op"`
 	RSSMiB    float64 `json:"rss_mib"` // the largest server's
 	Other     float64 `json:"other_cores"`
-	Errs      uint64  `json:"errs"` // the sum
+	Errs      uint64  `json:"errs"` // total of all rounds
 	Refused   uint64  `json:"refused,omitempty"`
-	Shed      uint64  `json:"shed"` // the sum
+	Shed      uint64  `json:"shed"` // total of all rounds
 }
 
-// ratio compares one system with a peer in one phase: medians with medians, or, if they
-// ran abreast, the median of the rounds' ratios.
+// ratio compares a system with a peer in one phase. It holds ratios of medians or, with -abreast, medians
+// of the per-round ratios.
 type ratio struct {
 	Phase     string  `json:"phase"`
 	System    string  `json:"system"`
@@ -60,16 +60,16 @@ type ratio struct {
 	P99       float64 `json:"p99"`
 	P999      float64 `json:"p999"`
 	ServerCPU float64 `json:"server_cpu"`
-	Floor     float64 `json:"floor,omitempty"` // the least ratio of rates the project demands
+	Floor     float64 `json:"floor,omitempty"` // minimum required throughput ratio
 }
 
-// floors are the ratios of operations a second to etcd's that quorate must reach.
+// floors are the minimum throughput ratios of quorate to etcd.
 var floors = map[string]float64{"put:64:80:zipf": 1.3, "get:64:80:zipf": 1.0}
 
-// strongFloors are those of strong buckets.
+// strongFloors are the floors for strong buckets.
 var strongFloors = map[string]float64{"put:64:80:zipf": 1.5, "get:64:80:zipf": 1.5, "cas:64:80:uniform": 1.5}
 
-// oldFloors are the least parts of an earlier build's rate.
+// oldFloors are the minimum throughput ratios to an earlier build.
 var oldFloors = map[string]float64{"put:64:80:zipf": 0.97, "get:64:80:zipf": 0.97, "mix:64:80:zipf": 0.97}
 
 func (rep *report) summarise(o options) {
@@ -97,8 +97,7 @@ func (rep *report) summarise(o options) {
 	}
 }
 
-// summariseRuns is for runs that follow a plan: a row for each system and phase, in the
-// order in which they first ran.
+// summariseRuns adds a row for each system and phase, in the order in which they first ran.
 func (rep *report) summariseRuns() {
 	seen := map[[2]string]bool{}
 	for _, r := range rep.Runs {
@@ -168,8 +167,8 @@ func compare(a, b row) ratio {
 	return r
 }
 
-// pair takes the medians of each round's own ratios: what ran at the same time was slowed
-// down alike.
+// pair sets r to the medians of the per-round ratios. Simultaneous runs suffer the same noise, so it
+// cancels out.
 func (r *ratio) pair(runs []load.Result) {
 	of := func(system string) (out []load.Result) {
 		for _, run := range runs {
@@ -194,7 +193,7 @@ func (r *ratio) pair(runs []load.Result) {
 	r.P50, r.P99, r.P999 = med(func(x load.Result) float64 { return x.P50 }), med(func(x load.Result) float64 { return x.P99 }), med(func(x load.Result) float64 { return x.P999 })
 }
 
-// verdict says how a ratio stands to its floor.
+// verdict says whether the ratio meets its floor.
 func (r ratio) verdict() string {
 	switch {
 	case r.Floor == 0:
@@ -205,8 +204,8 @@ func (r ratio) verdict() string {
 	return fmt.Sprintf("%g: missed", r.Floor)
 }
 
-// noisyCores is what anything else may use before a run's numbers are in doubt. A
-// peer that idles beside the measured system uses about a tenth of that.
+// noisyCores is the number of cores that other processes may use before a run counts as noisy. An idle
+// peer system uses about a tenth of this.
 const noisyCores = 0.3
 
 func (rep *report) noisy() (n int) {
@@ -218,8 +217,8 @@ func (rep *report) noisy() (n int) {
 	return n
 }
 
-// unsound is an error when a read gave a wrong value, or none for a loaded key.
-func (rep *report) unsound() error {
+// dataError returns an error if any run saw a wrong, missing or lost value.
+func (rep *report) dataError() error {
 	for _, r := range rep.Runs {
 		if r.Lost > 0 {
 			return fmt.Errorf("%s %s round %d: %d of %d keys read back older than their last acknowledged write", r.System, r.Phase, r.Round, r.Lost, r.Acked)
@@ -243,10 +242,10 @@ func (rep *report) markdown() string {
 	fmt.Fprintf(&b, "- rounds: %s, each run %s after %s of warm-up, %s keys; medians; servers, clients and all on this machine\n",
 		rep.Options["rounds"], rep.Options["dur"], rep.Options["warm"], rep.Options["keys"])
 	if rep.Options["frames"] == "true" {
-		b.WriteString("- quorate is driven by frames\n")
+		b.WriteString("- quorate is accessed over frames\n")
 	}
 	if rep.Options["abreast"] == "true" {
-		b.WriteString("- abreast: all systems at the same time; ratios are medians of the rounds' ratios, rates say nothing by themselves\n")
+		b.WriteString("- abreast: all systems ran simultaneously; ratios are medians of the per-round ratios, and absolute rates are meaningless\n")
 	} else if n := rep.noisy(); n > 0 {
 		fmt.Fprintf(&b, "- NOISY: in %d of %d runs something else used more than %.1f cores; repeat on a quiet machine or with -quiet\n", n, len(rep.Runs), noisyCores)
 	}
@@ -257,7 +256,7 @@ func (rep *report) markdown() string {
 	if rep.Figures != nil {
 		rep.markdownFigures(&b)
 	}
-	b.WriteString("\nMedians of each figure by itself:\n\n")
+	b.WriteString("\nMedians, computed separately for each column:\n\n")
 	rep.markdownMedians(&b)
 	rep.markdownRatios(&b)
 	markdownProfiles(&b, rep.Profiles)

@@ -47,11 +47,11 @@ func TestReport(t *testing.T) {
 	if text := rep.markdown(); !strings.Contains(text, "NOISY: in 1 of 6 runs") {
 		t.Errorf("a noisy run passed in silence:\n%s", text)
 	}
-	if rep.unsound() != nil {
-		t.Error(rep.unsound())
+	if rep.dataError() != nil {
+		t.Error(rep.dataError())
 	}
 	rep.Runs[3].Missing = 1
-	if rep.unsound() == nil {
+	if rep.dataError() == nil {
 		t.Error("a missing value passed")
 	}
 }

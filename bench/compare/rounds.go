@@ -14,28 +14,27 @@ import (
 
 const (
 	loadWorkers = 128
-	loadTries   = 3 // of all keys, where a busy machine sheds some
+	loadTries   = 3 // attempts to load all keys, since a busy server may shed some writes
 
-	// Before each run the servers must have calmed down: what one system still
-	// compacts or snapshots would be paid by the next one.
+	// Each run waits until all servers are idle. Otherwise one system's compactions and snapshots would
+	// slow down the next system.
 	settleMax   = 15 * time.Second
 	settleQuick = time.Second // in a quick run
 )
 
-// rounds loads the keys into each system and then runs every phase on every system
-// in turn, as often as asked. Every other round goes through the systems backwards,
-// so that none always follows the same neighbour.
-func rounds(ctx context.Context, o options, f *field) ([]load.Result, []profiled, error) {
+// rounds loads the keys and then runs every phase on every system, once per round. It reverses the order
+// in every other round, so that no system always runs after the same one.
+func rounds(ctx context.Context, o options, tb *testbed) ([]load.Result, []profiled, error) {
 	ks := load.NewKeyspace(o.keys)
-	if err := loadKeys(ctx, f, ks, valueSizes(o.phases)); err != nil {
+	if err := loadKeys(ctx, tb, ks, valueSizes(o.phases)); err != nil {
 		return nil, nil, err
 	}
 	var runs []load.Result
-	order := slices.Clone(f.contenders)
+	order := slices.Clone(tb.targets)
 	for round := 1; round <= o.rounds; round++ {
 		for _, p := range o.phases {
 			if o.abreast {
-				all, err := abreast(ctx, o, f, ks, p, round)
+				all, err := abreast(ctx, o, tb, ks, p, round)
 				if err != nil {
 					return runs, nil, err
 				}
@@ -43,7 +42,7 @@ func rounds(ctx context.Context, o options, f *field) ([]load.Result, []profiled
 				continue
 			}
 			for _, c := range order {
-				r, err := one(ctx, o, f, c, ks, p, round, nil)
+				r, err := runPhase(ctx, o, tb, c, ks, p, round, nil)
 				if err != nil {
 					return runs, nil, err
 				}
@@ -52,15 +51,14 @@ func rounds(ctx context.Context, o options, f *field) ([]load.Result, []profiled
 		}
 		slices.Reverse(order)
 	}
-	where, err := profilePass(ctx, o, f, ks, o.phases)
+	where, err := profilePass(ctx, o, tb, ks, o.phases)
 	return runs, where, err
 }
 
-// loadKeys writes every key of every value size once, into each system that has data
-// of its own.
-func loadKeys(ctx context.Context, f *field, ks *load.Keyspace, values []int) error {
+// loadKeys writes every key once for each value size, to each target that has its own data.
+func loadKeys(ctx context.Context, tb *testbed, ks *load.Keyspace, values []int) error {
 	for _, value := range values {
-		for _, c := range f.contenders {
+		for _, c := range tb.targets {
 			if c.shares {
 				continue
 			}
@@ -78,7 +76,7 @@ func loadKeys(ctx context.Context, f *field, ks *load.Keyspace, values []int) er
 					break
 				}
 				if r.Errs > 0 || try == loadTries {
-					return fmt.Errorf("load %s: %d of %d writes failed, %d were shed, the first: %s", c.name, r.Errs, r.Ops, r.Shed, r.FirstErr)
+					return fmt.Errorf("load %s: %d of %d writes failed, %d were shed; first error: %s", c.name, r.Errs, r.Ops, r.Shed, r.FirstErr)
 				}
 			}
 		}
@@ -100,9 +98,9 @@ func valueSizes(phases []load.Phase) []int {
 	return out
 }
 
-// one runs a phase on a contender once everything has calmed down.
-func one(ctx context.Context, o options, f *field, c contender, ks *load.Keyspace, p load.Phase, round int, l *load.Ledger) (load.Result, error) {
-	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
+// runPhase waits until the servers are idle and then runs a phase on one target.
+func runPhase(ctx context.Context, o options, tb *testbed, c target, ks *load.Keyspace, p load.Phase, round int, l *load.Ledger) (load.Result, error) {
+	if err := load.Settle(ctx, tb.pids(), o.settle); err != nil {
 		return load.Result{}, err
 	}
 	r, err := load.Run(ctx, c.driver, ks, p, load.Options{System: c.name, Round: round, Warm: o.warm, Dur: o.dur, Pids: c.cluster.Pids(),
@@ -114,15 +112,15 @@ func one(ctx context.Context, o options, f *field, c contender, ks *load.Keyspac
 	return r, nil
 }
 
-// abreast runs a phase on all contenders at the same time, once everything has calmed
-// down. Each has clients of its own.
-func abreast(ctx context.Context, o options, f *field, ks *load.Keyspace, p load.Phase, round int) ([]load.Result, error) {
-	if err := load.Settle(ctx, f.pids(), o.settle); err != nil {
+// abreast waits until the servers are idle and then runs a phase on all targets simultaneously, each with
+// its own clients.
+func abreast(ctx context.Context, o options, tb *testbed, ks *load.Keyspace, p load.Phase, round int) ([]load.Result, error) {
+	if err := load.Settle(ctx, tb.pids(), o.settle); err != nil {
 		return nil, err
 	}
-	out := make([]load.Result, len(f.contenders))
+	out := make([]load.Result, len(tb.targets))
 	group, inner := errgroup.WithContext(ctx)
-	for i, c := range f.contenders {
+	for i, c := range tb.targets {
 		group.Go(func() (err error) {
 			out[i], err = load.Run(inner, c.driver, ks, p, load.Options{System: c.name, Round: round, Warm: o.warm, Dur: o.dur, Pids: c.cluster.Pids()})
 			if err != nil {

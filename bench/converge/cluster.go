@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	bucket  = "converge"
-	copies  = 3
-	wholeIn = 20 * time.Minute // for a cluster to be alike again
-	poll    = 200 * time.Millisecond
+	bucket      = "converge"
+	copies      = 3
+	convergeMax = 20 * time.Minute // longest wait for a cluster to converge
+	poll        = 200 * time.Millisecond
 )
 
-// metrics of one node, or the sums over several.
+// metrics holds the metrics of one node, or their sums over several nodes.
 type metrics map[string]float64
 
-// scrape reads /metrics of node i; lines with labels are added up under their name.
+// scrape reads the metrics of node i, summed over their labels.
 func scrape(ctx context.Context, q *servers.Quorate, i int) (metrics, error) {
 	return q.Metrics(ctx, i)
 }
 
-// sum adds up the metrics of all nodes, sumOf of the first few.
+// sum adds up the metrics of all nodes.
 func sum(ctx context.Context, q *servers.Quorate) (metrics, error) {
 	return sumOf(ctx, q, len(q.Addrs()))
 }
@@ -46,7 +46,7 @@ func sumOf(ctx context.Context, q *servers.Quorate, nodes int) (metrics, error) 
 	return all, nil
 }
 
-// must is a metric that has to be there: a renamed one must not read as 0.
+// must returns a metric and panics if it is missing, so that a renamed metric cannot read as 0.
 func (m metrics) must(name string) float64 {
 	v, ok := m[name]
 	if !ok {
@@ -55,7 +55,7 @@ func (m metrics) must(name string) float64 {
 	return v
 }
 
-// start runs a cluster in a folder of its own with one bucket, n=3.
+// start starts a cluster in its own directory and creates a bucket with n=3.
 func (b *bench) start(ctx context.Context, name string, nodes int, sloppy bool, env ...string) (*servers.Quorate, error) {
 	dir := fmt.Sprintf("%s/%s", b.dir, name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -73,7 +73,7 @@ func (b *bench) start(ctx context.Context, name string, nodes int, sloppy bool, 
 	return q, nil
 }
 
-// drive runs one phase over frames to all nodes, driveAt to some.
+// drive runs one phase against all nodes, over frames.
 func (b *bench) drive(ctx context.Context, q *servers.Quorate, ks *load.Keyspace, phase string, warm, dur time.Duration) (load.Result, error) {
 	return b.driveAt(ctx, q, q.FrameAddrs(), ks, phase, warm, dur)
 }
@@ -103,15 +103,15 @@ func (b *bench) fill(ctx context.Context, q *servers.Quorate, keys int) (*load.K
 		return nil, err
 	}
 	if r.Errs > 0 {
-		return nil, fmt.Errorf("%d of %d writes failed, the first: %s", r.Errs, r.Ops, r.FirstErr)
+		return nil, fmt.Errorf("%d of %d writes failed; first error: %s", r.Errs, r.Ops, r.FirstErr)
 	}
-	_, err = whole(ctx, q, keys)
+	_, err = converged(ctx, q, keys)
 	return ks, err
 }
 
-// whole waits until every owner has every key, no hint is kept, nothing is known to
-// differ and all partitions have been compared, and returns how long that took.
-func whole(ctx context.Context, q *servers.Quorate, keys int) (time.Duration, error) {
+// converged waits until every owner has every key, no hints or known differences remain, and all
+// partitions have been compared. It returns how long that took.
+func converged(ctx context.Context, q *servers.Quorate, keys int) (time.Duration, error) {
 	began := time.Now()
 	for {
 		m, err := sum(ctx, q)
@@ -119,8 +119,8 @@ func whole(ctx context.Context, q *servers.Quorate, keys int) (time.Duration, er
 			m.must("repair_wanted") == 0 && m.must("repair_debt_partitions") == 0 {
 			return time.Since(began), nil
 		}
-		if time.Since(began) > wholeIn {
-			return 0, fmt.Errorf("not whole within %v: %v keys of %d, %v hints, %v owed (%w)", wholeIn, m["keys"], copies*keys, m["hints"], m["repair_debt_keys"], err)
+		if time.Since(began) > convergeMax {
+			return 0, fmt.Errorf("not converged within %v: %v keys of %d, %v hints, repair debt %v (%w)", convergeMax, m["keys"], copies*keys, m["hints"], m["repair_debt_keys"], err)
 		}
 		if err := rest(ctx, poll); err != nil {
 			return 0, err

@@ -10,18 +10,18 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 )
 
-// One of five nodes is dead for good. The pacers run at one rate all the time, so that the
-// figure is about what the moves need, not about what the machine can do beside them.
+// In this scenario one of five nodes is lost permanently. The pacers run at a fixed rate, so the figure
+// measures the cost of the moves and not the machine's spare capacity.
 const (
-	deadRate    = 200 // operations a second unless -rate says something else
-	deadValue   = 8 << 10
-	deadPace    = 2 << 20 // bytes a second of each node's background work
-	deadAfter   = 10 * time.Second
-	deadPatient = time.Minute
+	deadRate  = 200 // default for -rate
+	deadValue = 8 << 10
+	deadPace  = 2 << 20 // bytes per second of background work on each node
+	deadAfter = 10 * time.Second
+	deadGrace = time.Minute
 )
 
-// dead measures the time until every partition has all its replicas again, from the moment
-// at which the first place is given to another store.
+// dead measures the time from the first reassignment of a place until every partition has all its replicas
+// again.
 func dead(ctx context.Context, b *bench) error {
 	large := *b
 	large.o.value = deadValue
@@ -40,33 +40,33 @@ func dead(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	var began, whole time.Time
+	var began, converged time.Time
 	rate := b.o.rate
 	if rate == 0 {
 		rate = deadRate
 	}
 	var curve load.Curve
-	curve, err = large.under(ctx, q.FrameAddrs()[:gone], ks, rate, func() error {
+	curve, err = large.underLoad(ctx, q.FrameAddrs()[:gone], ks, rate, func() error {
 		q.Kill(gone)
 		for killed := time.Now(); began.IsZero(); {
 			if left, _ := placesLeft(ctx, q); left > 0 {
 				began = time.Now()
 			}
-			if time.Since(killed) > deadAfter+deadPatient {
-				return errors.New("nothing is rebuilt")
+			if time.Since(killed) > deadAfter+deadGrace {
+				return errors.New("rebuilding did not start")
 			}
 			if err := rest(ctx, poll); err != nil {
 				return err
 			}
 		}
-		whole, err = atRest(ctx, q)
+		converged, err = atRest(ctx, q)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	took, least := whole.Sub(began).Seconds(), 2*had.held()/((nodes-1)*deadPace)
-	b.rep.add(figure{"one of five nodes dead for good: until all replicas are there again, as a part of reading and writing the missing bytes once", took / least, "x", 3,
+	took, least := converged.Sub(began).Seconds(), 2*had.held()/((nodes-1)*deadPace)
+	b.rep.add(figure{"one of five nodes lost: time to restore all replicas, relative to reading and writing the missing bytes once", took / least, "x", 3,
 		fmt.Sprintf("%.0f keys of %d bytes, %.0f MB, on four nodes with %d MiB/s each for background work: %.1f s, at least %.1f s; %g/s meanwhile, errors %d of %d",
 			had.must("keys"), deadValue, had.held()/1e6, deadPace>>20, took, least, rate, curve.Failures(), len(curve))})
 	return nil

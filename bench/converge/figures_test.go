@@ -37,7 +37,7 @@ func TestDifference(t *testing.T) {
 // changes nothing, a figure that is missed is an error.
 func TestDownIsJudgedByMedians(t *testing.T) {
 	at := func(s int) time.Time { return time.Unix(1_700_000_000+int64(s), 0) }
-	tm := times{calm: at(0), gone: at(20), back: at(80), ready: at(81), drained: at(90), again: at(95), end: at(115)}
+	tm := times{baseline: at(0), gone: at(20), back: at(80), ready: at(81), drained: at(90), again: at(95), end: at(115)}
 	judged := func(slow time.Duration) error {
 		var c load.Curve
 		for s := range 115 {
@@ -55,7 +55,7 @@ func TestDownIsJudgedByMedians(t *testing.T) {
 			}
 		}
 		b := &bench{o: options{p99Most: 1.5}, rep: &report{}}
-		b.judge(&tm, c, 100)
+		b.reportOutage(&tm, c, 100)
 		return b.rep.missed()
 	}
 	if err := judged(1400 * time.Microsecond); err != nil {

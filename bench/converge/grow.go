@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// grow has a fourth node join three under load, and then leave again: what clients notice,
-// and the bytes shipped for each byte that has to move.
+// grow adds a fourth node under load and then drains it. It measures client latency and the bytes sent per
+// byte moved.
 func grow(ctx context.Context, b *bench) error {
 	q, err := b.start(ctx, "grow", 3, true)
 	if err != nil {
@@ -32,7 +32,7 @@ func grow(ctx context.Context, b *bench) error {
 		rate, what = math.Round(rate), ", half of the saturating load"
 	}
 	var changes []moved
-	curve, err := b.under(ctx, q.FrameAddrs()[:3:3], ks, rate, func() (err error) {
+	curve, err := b.underLoad(ctx, q.FrameAddrs()[:3:3], ks, rate, func() (err error) {
 		changes, err = joinAndLeave(ctx, q)
 		return err
 	})
@@ -41,19 +41,19 @@ func grow(ctx context.Context, b *bench) error {
 	}
 	for i := range changes {
 		m := &changes[i]
-		calm := append(curve.Windows(m.before[0], m.before[1], window), curve.Windows(m.after[0], m.after[1], window)...)
+		baseline := append(curve.Windows(m.before[0], m.before[1], window), curve.Windows(m.after[0], m.after[1], window)...)
 		during := curve.Windows(m.from, m.until, window)
-		fmt.Fprintf(os.Stderr, "p99 of each half second in ms, before and after a node %s: %s\nmeanwhile: %s\n", m.what, millis(calm), millis(during))
-		b.rep.add(figure{"the foreground's p99 while a fourth node " + m.what + ", as a part of the undisturbed", ratio(medianOf(during), medianOf(calm)), "x", 2,
-			fmt.Sprintf("%d keys, frames, half and half, %g/s%s; %.1f s; medians of windows of %v, %.2f ms and %.2f ms; errors %d of %d",
-				b.o.keys, rate, what, m.until.Sub(m.from).Seconds(), window, ms(medianOf(during)), ms(medianOf(calm)), curve.Failures(), len(curve))})
-		b.rep.add(figure{"bytes shipped for each byte that has to move when it " + m.what, m.shipped / m.had, "x", 1.1,
-			fmt.Sprintf("%.0f keys moved; messages with hashes, of both ends", m.keys)})
+		fmt.Fprintf(os.Stderr, "p99 of each half second in ms, before and after a node %s: %s\nmeanwhile: %s\n", m.what, millis(baseline), millis(during))
+		b.rep.add(figure{"client p99 while a fourth node " + m.what + ", relative to the baseline", ratio(medianOf(during), medianOf(baseline)), "x", 2,
+			fmt.Sprintf("%d keys, frames, 50:50 mix, %g/s%s; %.1f s; medians of windows of %v, %.2f ms and %.2f ms; errors %d of %d",
+				b.o.keys, rate, what, m.until.Sub(m.from).Seconds(), window, ms(medianOf(during)), ms(medianOf(baseline)), curve.Failures(), len(curve))})
+		b.rep.add(figure{"bytes sent per byte moved when it " + m.what, m.shipped / m.had, "x", 1.1,
+			fmt.Sprintf("%.0f keys moved; includes hash messages in both directions", m.keys)})
 	}
 	return nil
 }
 
-// moved is one change of the cluster, between two undisturbed times.
+// moved records one membership change and the baseline periods around it.
 type moved struct {
 	what               string
 	from, until        time.Time
@@ -82,12 +82,12 @@ func joinAndLeave(ctx context.Context, q *servers.Quorate) (changes []moved, err
 			return err
 		}
 		m.shipped = after.must("exchange_sent_bytes_total") - before.must("exchange_sent_bytes_total")
-		quiet[0], quiet[1], err = calm(ctx)
+		quiet[0], quiet[1], err = baseline(ctx)
 		m.after = quiet
 		changes = append(changes, m)
 		return err
 	}
-	if quiet[0], quiet[1], err = calm(ctx); err != nil {
+	if quiet[0], quiet[1], err = baseline(ctx); err != nil {
 		return nil, err
 	}
 	if err = change("joins", fourth, func() error { return q.Add(ctx) }); err != nil {
@@ -104,7 +104,7 @@ func joinAndLeave(ctx context.Context, q *servers.Quorate) (changes []moved, err
 	return changes, err
 }
 
-// placesLeft is how many places of replica lists have to move still, or are on their way.
+// placesLeft returns the number of pending and running replica moves.
 func placesLeft(ctx context.Context, q *servers.Quorate) (left int, known bool) {
 	var now struct {
 		Operations []struct{ Left int }
@@ -121,9 +121,9 @@ func placesLeft(ctx context.Context, q *servers.Quorate) (left int, known bool) 
 	return left, true
 }
 
-// atRest waits until no place moves, and returns when that began.
+// atRest waits until no moves remain and returns when the last one finished.
 func atRest(ctx context.Context, q *servers.Quorate) (since time.Time, err error) {
-	for began := time.Now(); time.Since(began) < wholeIn; {
+	for began := time.Now(); time.Since(began) < convergeMax; {
 		left, known := placesLeft(ctx, q)
 		switch {
 		case left > 0 || !known:
@@ -137,5 +137,5 @@ func atRest(ctx context.Context, q *servers.Quorate) (since time.Time, err error
 			return since, err
 		}
 	}
-	return since, fmt.Errorf("places still move after %v", wholeIn)
+	return since, fmt.Errorf("replicas are still moving after %v", convergeMax)
 }

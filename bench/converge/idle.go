@@ -11,24 +11,23 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// off has nodes keep no hash trees and compare nothing.
+// off is the environment that disables hash trees and replica comparison.
 var off = []string{"QUORATE_TESTING=1", "QUORATE_TESTING_REPAIR_OFF=true"}
 
-// idleWarm is before each measured run: the other cluster's last writes are compacted.
+// idleWarm is the warm-up before each run, during which the other cluster finishes compacting.
 const idleWarm = time.Second
 
-// side is one of two clusters that run at the same time, one with anti-entropy.
+// side is one of the two clusters under comparison.
 type side struct {
 	q         *servers.Quorate
 	ks        *load.Keyspace
-	rate, cpu []float64 // of each round: operations a second, server CPU in us of each
+	rate, cpu []float64 // per round: operations per second, and server CPU in us per operation
 }
 
-// idle compares two clusters, alike but for anti-entropy, that are measured in turn, in
-// many short rounds, on then off and off then on: what goes on beside on the machine
-// changes over minutes, so neighbours in time are compared and nothing else. Both run all
-// the time, so that none is measured just after its start. Processor time of the servers
-// says more than throughput, of which the client and the neighbours have their part.
+// idle compares two clusters that differ only in whether anti-entropy is on. Machine noise changes over
+// minutes, so it alternates between them in many short rounds and compares only adjacent runs. Both
+// clusters keep running, so neither is measured just after startup. Server CPU time is the more reliable
+// figure, because throughput also depends on the client and on other processes.
 func idle(ctx context.Context, b *bench) error {
 	var sides [2]side // on, off
 	for i, env := range [][]string{nil, off} {
@@ -41,7 +40,7 @@ func idle(ctx context.Context, b *bench) error {
 		if sides[i].ks, err = b.fill(ctx, q, b.o.keys/10); err != nil {
 			return err
 		}
-		q.Stop() // only once all is alike, which one without it would not come to by itself
+		q.Stop() // only now, because a cluster without anti-entropy would not converge
 		q.Env(env...)
 		if err := startAll(ctx, q); err != nil {
 			return err
@@ -57,12 +56,12 @@ func idle(ctx context.Context, b *bench) error {
 			s.rate, s.cpu = append(s.rate, r.Good), append(s.cpu, r.ServerCPU)
 		}
 	}
-	how := fmt.Sprintf("three nodes, frames, half and half, 64 clients, %d keys; median of %d rounds of %v on and %v off, in turn", b.o.keys/10, b.o.rounds, b.o.idleDur, b.o.idleDur)
+	how := fmt.Sprintf("three nodes, frames, 50:50 mix, 64 clients, %d keys; median of %d rounds of %v on and %v off, in turn", b.o.keys/10, b.o.rounds, b.o.idleDur, b.o.idleDur)
 	lost, low, high := difference(sides[1].rate, sides[0].rate)
-	b.rep.add(figure{"throughput lost to anti-entropy when nothing differs", -lost, "%", idleMost, fmt.Sprintf("%s; 95 %% sure: %.1f to %.1f %%", how, -high, -low)})
+	b.rep.add(figure{"throughput lost to anti-entropy when nothing differs", -lost, "%", idleMax, fmt.Sprintf("%s; 95 %% confidence interval: %.1f to %.1f %%", how, -high, -low)})
 	more, low, high := difference(sides[1].cpu, sides[0].cpu)
-	b.rep.add(figure{"server CPU of an operation added by anti-entropy when nothing differs", more, "%", idleMost,
-		fmt.Sprintf("the same rounds; 95 %% sure: %.1f to %.1f %%; %.1f us with, %.1f us without", low, high, median(sides[0].cpu), median(sides[1].cpu))})
+	b.rep.add(figure{"server CPU per operation added by anti-entropy when nothing differs", more, "%", idleMax,
+		fmt.Sprintf("the same rounds; 95 %% confidence interval: %.1f to %.1f %%; %.1f us with, %.1f us without", low, high, median(sides[0].cpu), median(sides[1].cpu))})
 	return nil
 }
 
@@ -80,12 +79,11 @@ func startAll(ctx context.Context, q *servers.Quorate) error {
 	return nil
 }
 
-// idleMost is what anti-entropy may cost, in percent.
-const idleMost = 3
+// idleMax is the allowed overhead of anti-entropy, in percent.
+const idleMax = 3
 
-// difference is by how many percent the second of two paired series is above the first:
-// the median of the pairs' ratios, and between which two of them the true one lies in 95
-// of 100 cases, whatever the noise looks like (the ranks of the sign test).
+// difference returns the median percentage by which with exceeds base, pair by pair, and its 95 %
+// confidence interval. The interval comes from the sign test, so it assumes nothing about the noise.
 func difference(base, with []float64) (mid, low, high float64) {
 	d := make([]float64, len(base))
 	for i := range d {

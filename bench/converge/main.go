@@ -1,20 +1,17 @@
-// Command converge measures what it costs that replicas become alike by themselves:
+// Command converge measures the cost of keeping replicas in sync.
 //
 //	cd bench && go run ./converge
 //
-//	idle     throughput and server CPU with anti-entropy on and off, when nothing differs
-//	emptied  five nodes, one loses its data directory: until it is whole again, and the
-//	         bytes shipped for each byte that was missing
-//	spread   three nodes, some keys of many differ, at random: the bytes read for it as a
-//	         part of the store's
-//	down     five nodes under load, one is away for a while: the foreground's p99 while
-//	         what it missed is handed over, as a part of the undisturbed one
-//	grow     three nodes under load, a fourth one joins and leaves again: the foreground's
-//	         p99 meanwhile, and the bytes shipped for each byte that has to move
-//	dead     five nodes under light load, one is gone for good: until all its replicas are
-//	         elsewhere
+// The scenarios are:
 //
-// Linux only; everything runs on the loopback with data of its own.
+//	idle     throughput and server CPU with anti-entropy on and off, when nothing differs
+//	emptied  one of five nodes loses its data: refill time, and bytes sent per missing byte
+//	spread   scattered keys differ on three nodes: bytes read, relative to the store size
+//	down     one of five nodes is down for a while: client p99 during hint delivery
+//	grow     a fourth node joins and leaves: client p99, and bytes sent per byte moved
+//	dead     one of five nodes is lost under light load: time to rebuild its replicas
+//
+// It runs only on Linux, on loopback and with fresh data.
 package main
 
 import (
@@ -46,28 +43,28 @@ type options struct {
 	keep           bool
 }
 
-var scenes = map[string]func(context.Context, *bench) error{"idle": idle, "emptied": emptied, "spread": spread, "down": down, "grow": grow, "dead": dead}
+var scenarios = map[string]func(context.Context, *bench) error{"idle": idle, "emptied": emptied, "spread": spread, "down": down, "grow": grow, "dead": dead}
 
-// order of the scenes when none are named.
+// order lists the scenarios that run by default.
 var order = []string{"idle", "emptied", "spread", "down", "grow", "dead"}
 
 func parse(args []string) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("converge", flag.ContinueOnError)
-	only := fs.String("only", strings.Join(order, ","), "scenes, comma separated")
-	fs.IntVar(&o.keys, "keys", 1_000_000, "records; in idle and down a tenth, in dead a fiftieth, of 8 KiB")
-	fs.IntVar(&o.differ, "differ", 10_000, "records that differ in spread")
-	fs.IntVar(&o.value, "value", 80, "bytes of a record's value")
-	fs.IntVar(&o.rounds, "rounds", 30, "rounds of idle, on and off in turn")
-	fs.DurationVar(&o.idleDur, "dur", 4*time.Second, "measured time of each run of idle")
-	fs.DurationVar(&o.away, "away", time.Minute, "how long the node of down is away")
-	fs.Float64Var(&o.rate, "rate", 0, "operations a second in down, grow and dead, half of them writes; 0: 2000 in down, 200 in dead, in grow half of what the cluster can do")
-	fs.Float64Var(&o.p99Most, "p99-most", 1.5, "what the ratio of down may be")
-	fs.BoolVar(&o.missed, "missed-ok", false, "exit 0 although a figure was missed")
-	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
+	only := fs.String("only", strings.Join(order, ","), "scenarios, comma-separated")
+	fs.IntVar(&o.keys, "keys", 1_000_000, "number of records; idle and down use a tenth as many, and dead a fiftieth with 8 KiB values")
+	fs.IntVar(&o.differ, "differ", 10_000, "spread: number of records that differ")
+	fs.IntVar(&o.value, "value", 80, "value size in bytes")
+	fs.IntVar(&o.rounds, "rounds", 30, "idle: number of rounds")
+	fs.DurationVar(&o.idleDur, "dur", 4*time.Second, "idle: measured time of each run")
+	fs.DurationVar(&o.away, "away", time.Minute, "down: how long the node stays down")
+	fs.Float64Var(&o.rate, "rate", 0, "operations per second, half of them writes; 0 means 2000 for down, 200 for dead, and half the maximum throughput for grow")
+	fs.Float64Var(&o.p99Most, "p99-most", 1.5, "down: highest allowed p99 ratio")
+	fs.BoolVar(&o.missed, "missed-ok", false, "exit with 0 even if a target is missed")
+	fs.StringVar(&o.repo, "repo", "..", "source tree to build quorate from")
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
-	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one)")
-	fs.StringVar(&o.md, "md", "", "write the table as markdown to this file too")
+	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory)")
+	fs.StringVar(&o.md, "md", "", "also write the table to this Markdown file")
 	fs.StringVar(&o.json, "json", "", "write the figures as JSON to this file")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
 	if err := fs.Parse(args); err != nil {
@@ -77,18 +74,18 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
 	for name := range strings.SplitSeq(*only, ",") {
-		if scenes[name] == nil {
-			return o, fmt.Errorf("unknown scene %q, want some of %s", name, strings.Join(order, ", "))
+		if scenarios[name] == nil {
+			return o, fmt.Errorf("unknown scenario %q, want some of %s", name, strings.Join(order, ", "))
 		}
 		o.only = append(o.only, name)
 	}
 	if o.keys < 1000 || o.differ < 1 || o.differ > o.keys/10 || o.rounds < 1 || o.rate < 0 {
-		return o, errors.New("-keys must be at least 1000, -differ 1 to a tenth of them, -rounds above 0 and -rate not below")
+		return o, errors.New("-keys must be at least 1000, -differ between 1 and a tenth of -keys, -rounds positive and -rate not negative")
 	}
 	return o, nil
 }
 
-// bench is what the scenes share.
+// bench holds the state shared by the scenarios.
 type bench struct {
 	o   options
 	bin string
@@ -101,7 +98,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, bin, done, err := servers.Workplace(ctx, o.dir, "converge", o.bin, o.repo, o.keep)
+	dir, bin, done, err := servers.Workspace(ctx, o.dir, "converge", o.bin, o.repo, o.keep)
 	if err != nil {
 		return err
 	}
@@ -113,7 +110,7 @@ func run(ctx context.Context, args []string) (err error) {
 	b.rep.Version = servers.Version(ctx, b.bin, "version")
 	for _, name := range o.only {
 		fmt.Fprintln(os.Stderr, "===", name)
-		if err := scenes[name](ctx, b); err != nil {
+		if err := scenarios[name](ctx, b); err != nil {
 			return errors.Join(fmt.Errorf("%s: %w", name, err), b.publish())
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// figure is one line of the table. Most is what the project allows, 0: published only.
+// figure is one row of the table. Most is its upper limit, or 0 if it has none.
 type figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
@@ -25,7 +25,7 @@ type report struct {
 
 func (r *report) add(f figure) { r.Figures = append(r.Figures, f) }
 
-// missed is an error that names the figures that were.
+// missed returns an error that lists the figures over their limit.
 func (r *report) missed() (err error) {
 	for _, f := range r.Figures {
 		if f.missed() {

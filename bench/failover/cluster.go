@@ -13,23 +13,22 @@ import (
 
 const (
 	poll      = 100 * time.Millisecond
-	settledIn = 2 * time.Minute
+	settleMax = 2 * time.Minute
 )
 
-// ring is what is needed of GET /v1/cluster/ring, with nodes as indices.
+// ring holds the primaries from GET /v1/cluster/ring.
 type ring struct {
-	primaries []int // of each partition; -1: none
+	primaries []int // node index by partition, or -1
 }
 
-// settled waits until every partition of the strong bucket has an active primary and
-// every node is up, as node from sees it.
+// settled waits until the given node sees all nodes up and an active primary for every partition.
 func settled(ctx context.Context, q *servers.Quorate, from int) (r ring, err error) {
 	for began := time.Now(); ; {
-		if r, err = look(ctx, q, from); err == nil {
+		if r, err = fetchRing(ctx, q, from); err == nil {
 			return r, nil
 		}
-		if time.Since(began) > settledIn {
-			return r, fmt.Errorf("not settled within %v: %w", settledIn, err)
+		if time.Since(began) > settleMax {
+			return r, fmt.Errorf("not settled within %v: %w", settleMax, err)
 		}
 		if err := rest(ctx, poll); err != nil {
 			return r, err
@@ -37,7 +36,7 @@ func settled(ctx context.Context, q *servers.Quorate, from int) (r ring, err err
 	}
 }
 
-func look(ctx context.Context, q *servers.Quorate, from int) (r ring, err error) {
+func fetchRing(ctx context.Context, q *servers.Quorate, from int) (r ring, err error) {
 	var cluster struct {
 		Nodes []struct {
 			Name  string `json:"name"`
@@ -93,8 +92,7 @@ func get(ctx context.Context, q *servers.Quorate, i int, path string, into any) 
 	return json.Unmarshal(body, into)
 }
 
-// busiest is the node with the most primaries, which is to be killed next; of equals
-// the one after the last.
+// busiest returns the node with the most primaries. Ties go to the first node after last.
 func (r ring) busiest(nodes, last int) int {
 	count := make([]int, nodes)
 	for _, i := range r.primaries {

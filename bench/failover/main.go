@@ -1,15 +1,14 @@
-// Command failover measures what strong buckets do when a primary dies, and when the Raft
-// group stands still:
+// Command failover measures strong buckets when a primary dies and when Raft is paused.
 //
 //	cd bench && go run ./failover
 //
-//	kill  a node is killed under load, again and again: how long until each partition
-//	      that had its primary there serves writes again, and what clients of the other
-//	      partitions notice
-//	raft  the traffic of the Raft group is stopped on all nodes for a while: the rates of
-//	      writes and reads, beside those before
+// The scenarios are:
 //
-// Linux only; everything runs on the loopback with data of its own.
+//	kill  nodes are killed repeatedly under load: the time until each affected partition
+//	      accepts writes again, and the effect on the other partitions
+//	raft  all Raft traffic is paused: read and write throughput, relative to normal
+//
+// It runs only on Linux, on loopback and with fresh data.
 package main
 
 import (
@@ -38,23 +37,23 @@ type options struct {
 	keep           bool
 }
 
-var scenes = map[string]func(context.Context, *bench) error{"kill": kill, "raft": raft}
+var scenarios = map[string]func(context.Context, *bench) error{"kill": kill, "raft": raft}
 
-// order of the scenes when none are named.
+// order lists the scenarios that run by default.
 var order = []string{"kill", "raft"}
 
 func parse(args []string) (options, error) {
 	var o options
 	fs := flag.NewFlagSet("failover", flag.ContinueOnError)
-	only := fs.String("only", strings.Join(order, ","), "scenes, comma separated")
-	fs.IntVar(&o.nodes, "nodes", 5, "nodes of the cluster")
-	fs.IntVar(&o.kills, "kills", 20, "nodes killed in kill, one after the other")
-	fs.Float64Var(&o.rate, "rate", 1500, "writes a second in kill, over all partitions")
-	fs.DurationVar(&o.paused, "paused", 30*time.Second, "how long the Raft group stands still in raft")
-	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
+	only := fs.String("only", strings.Join(order, ","), "scenarios, comma-separated")
+	fs.IntVar(&o.nodes, "nodes", 5, "number of nodes")
+	fs.IntVar(&o.kills, "kills", 20, "kill: how many times to kill a node")
+	fs.Float64Var(&o.rate, "rate", 1500, "kill: total writes per second")
+	fs.DurationVar(&o.paused, "paused", 30*time.Second, "raft: how long to pause Raft")
+	fs.StringVar(&o.repo, "repo", "..", "source tree to build quorate from")
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
-	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one)")
-	fs.StringVar(&o.md, "md", "", "write the table as markdown to this file too")
+	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory)")
+	fs.StringVar(&o.md, "md", "", "also write the table to this Markdown file")
 	fs.StringVar(&o.json, "json", "", "write the figures and every outage as JSON to this file")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
 	if err := fs.Parse(args); err != nil {
@@ -64,18 +63,18 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
 	for name := range strings.SplitSeq(*only, ",") {
-		if scenes[name] == nil {
-			return o, fmt.Errorf("unknown scene %q, want some of %s", name, strings.Join(order, ", "))
+		if scenarios[name] == nil {
+			return o, fmt.Errorf("unknown scenario %q, want some of %s", name, strings.Join(order, ", "))
 		}
 		o.only = append(o.only, name)
 	}
 	if o.nodes < 3 || o.kills < 1 || o.rate <= 0 || o.paused < time.Second {
-		return o, errors.New("-nodes must be 3 at least, -kills and -rate above 0, -paused a second at least")
+		return o, errors.New("-nodes must be at least 3, -kills and -rate above 0, and -paused at least a second")
 	}
 	return o, nil
 }
 
-// bench is what the scenes share.
+// bench holds the state shared by the scenarios.
 type bench struct {
 	o   options
 	bin string
@@ -88,7 +87,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, bin, done, err := servers.Workplace(ctx, o.dir, "failover", o.bin, o.repo, o.keep)
+	dir, bin, done, err := servers.Workspace(ctx, o.dir, "failover", o.bin, o.repo, o.keep)
 	if err != nil {
 		return err
 	}
@@ -100,7 +99,7 @@ func run(ctx context.Context, args []string) (err error) {
 	b.rep.Version = servers.Version(ctx, b.bin, "version")
 	for _, name := range o.only {
 		fmt.Fprintln(os.Stderr, "===", name)
-		if err := scenes[name](ctx, b); err != nil {
+		if err := scenarios[name](ctx, b); err != nil {
 			return errors.Join(fmt.Errorf("%s: %w", name, err), b.publish())
 		}
 	}
@@ -112,7 +111,7 @@ func (b *bench) publish() error { return command.Publish(b.rep.markdown(), b.rep
 
 const bucket = "failover"
 
-// start runs a cluster in a folder of its own with one strong bucket.
+// start starts a cluster in its own directory and creates a strong bucket.
 func (b *bench) start(ctx context.Context, name string, nodes int, env ...string) (*servers.Quorate, error) {
 	dir := filepath.Join(b.dir, name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

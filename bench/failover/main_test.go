@@ -10,7 +10,7 @@ import (
 
 func TestParse(t *testing.T) {
 	o, err := parse(nil)
-	if err != nil || len(o.only) != len(scenes) || o.nodes != 5 {
+	if err != nil || len(o.only) != len(scenarios) || o.nodes != 5 {
 		t.Errorf("%+v %v", o, err)
 	}
 	for _, bad := range []string{"-only nothing", "-nodes 2", "-kills 0", "-rate 0", "-paused 1ms", "x"} {
@@ -70,8 +70,8 @@ func TestReasonsAreListed(t *testing.T) {
 func TestShotsAreForgotten(t *testing.T) {
 	p := &probe{}
 	now := time.Now()
-	p.shots = []shot{{ended: now.Add(-time.Second)}, {ended: now.Add(time.Second)}}
-	if got := p.since(now); len(got) != 1 || len(p.shots) != 1 {
-		t.Errorf("%v, %v kept", got, p.shots)
+	p.attempts = []attempt{{ended: now.Add(-time.Second)}, {ended: now.Add(time.Second)}}
+	if got := p.since(now); len(got) != 1 || len(p.attempts) != 1 {
+		t.Errorf("%v, %v kept", got, p.attempts)
 	}
 }

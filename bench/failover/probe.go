@@ -18,57 +18,56 @@ import (
 )
 
 const (
-	// probeTimeout is what a node is given for one write: an answer that is late tells
-	// less than the next one.
+	// probeTimeout limits one write. A new attempt tells more than a late reply would.
 	probeTimeout = 400 * time.Millisecond
-	// probeGrace lets the node's own verdict arrive.
+	// probeGrace leaves time for the node's own timeout error to arrive.
 	probeGrace = 300 * time.Millisecond
 	valueBytes = 80
 )
 
-// shot is one write of a probe.
-type shot struct {
+// attempt is one write by a probe.
+type attempt struct {
 	began, ended time.Time
 	ok           bool
-	why          string // not ok
+	why          string // the error, unless ok
 }
 
-// probe writes one key of one partition, again and again, through nodes that live.
+// probe repeatedly writes one key of one partition through live nodes.
 type probe struct {
 	partition int
 	key       string
 
-	mu    sync.Mutex
-	shots []shot
+	mu       sync.Mutex
+	attempts []attempt
 }
 
-// since are the shots that ended after a time; older ones are forgotten.
-func (p *probe) since(t time.Time) []shot {
+// since returns the attempts that ended after t and discards the older ones.
+func (p *probe) since(t time.Time) []attempt {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	keep := p.shots[:0]
-	for _, s := range p.shots {
+	keep := p.attempts[:0]
+	for _, s := range p.attempts {
 		if s.ended.After(t) {
 			keep = append(keep, s)
 		}
 	}
-	p.shots = keep
-	return append([]shot(nil), keep...)
+	p.attempts = keep
+	return append([]attempt(nil), keep...)
 }
 
-// fleet is a probe for each partition.
-type fleet struct {
+// prober runs one probe per partition.
+type prober struct {
 	q      *servers.Quorate
 	http   *http.Client
 	probes []*probe
-	dead   atomic.Int64 // index of the node that is not asked; -1: none
+	dead   atomic.Int64 // index of the node to avoid, or -1
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// newFleet starts probes that make so many writes a second together.
-func newFleet(ctx context.Context, q *servers.Quorate, partitions int, rate float64) *fleet {
-	f := &fleet{q: q, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: partitions, DisableCompression: true}}}
+// newProber starts the probes. Together they send rate writes per second.
+func newProber(ctx context.Context, q *servers.Quorate, partitions int, rate float64) *prober {
+	f := &prober{q: q, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: partitions, DisableCompression: true}}}
 	f.dead.Store(-1)
 	ctx, f.stop = context.WithCancel(ctx)
 	every := time.Duration(float64(partitions) / rate * float64(time.Second))
@@ -80,13 +79,13 @@ func newFleet(ctx context.Context, q *servers.Quorate, partitions int, rate floa
 	return f
 }
 
-func (f *fleet) close() {
+func (f *prober) close() {
 	f.stop()
 	f.wg.Wait()
 	f.http.CloseIdleConnections()
 }
 
-// keyOf finds a key of a partition.
+// keyOf returns a key that belongs to the partition.
 func keyOf(partition, partitions int) string {
 	for i := 0; ; i++ {
 		key := "probe-" + strconv.Itoa(i)
@@ -96,7 +95,7 @@ func keyOf(partition, partitions int) string {
 	}
 }
 
-func (f *fleet) run(ctx context.Context, p *probe, every time.Duration) {
+func (f *prober) run(ctx context.Context, p *probe, every time.Duration) {
 	rng := rand.New(rand.NewPCG(uint64(p.partition), 3))
 	value := bytes.Repeat([]byte{'v'}, valueBytes)
 	t := time.NewTimer(time.Duration(rng.Int64N(int64(every) + 1)))
@@ -108,21 +107,21 @@ func (f *fleet) run(ctx context.Context, p *probe, every time.Duration) {
 			return
 		}
 		began := time.Now()
-		s := f.shoot(ctx, f.alive(rng), p.key, value)
+		s := f.write(ctx, f.alive(rng), p.key, value)
 		s.began, s.ended = began, time.Now()
 		p.mu.Lock()
-		p.shots = append(p.shots, s)
+		p.attempts = append(p.attempts, s)
 		p.mu.Unlock()
 		if wait := every - time.Since(began); s.ok && wait > 0 {
 			t.Reset(wait)
 		} else {
-			t.Reset(time.Millisecond) // one that failed is tried again at once, and never spins
+			t.Reset(time.Millisecond) // retry almost immediately, without spinning
 		}
 	}
 }
 
-// alive is any node but the dead one.
-func (f *fleet) alive(rng *rand.Rand) int {
+// alive picks a random node other than the dead one.
+func (f *prober) alive(rng *rand.Rand) int {
 	n, dead := len(f.q.Addrs()), int(f.dead.Load())
 	if dead < 0 {
 		return rng.IntN(n)
@@ -134,27 +133,27 @@ func (f *fleet) alive(rng *rand.Rand) int {
 	return i
 }
 
-func (f *fleet) shoot(ctx context.Context, node int, key string, value []byte) shot {
+func (f *prober) write(ctx context.Context, node int, key string, value []byte) attempt {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout+probeGrace)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+f.q.Addrs()[node]+"/v1/kv/"+bucket+"/"+key, bytes.NewReader(value))
 	if err != nil {
-		return shot{why: err.Error()}
+		return attempt{why: err.Error()}
 	}
 	req.Header.Set("Quorate-Timeout", probeTimeout.String())
 	res, err := f.http.Do(req)
 	if err != nil {
-		return shot{why: err.Error()}
+		return attempt{why: err.Error()}
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, 1<<16))
 	_ = res.Body.Close()
 	if err != nil {
-		return shot{why: err.Error()}
+		return attempt{why: err.Error()}
 	}
 	if res.StatusCode != http.StatusNoContent {
 		var problem struct{ Code string }
-		_ = json.Unmarshal(body, &problem) // without one the status has to do
-		return shot{why: fmt.Sprintf("%d %s", res.StatusCode, problem.Code)}
+		_ = json.Unmarshal(body, &problem) // on failure, report the status alone
+		return attempt{why: fmt.Sprintf("%d %s", res.StatusCode, problem.Code)}
 	}
-	return shot{ok: true}
+	return attempt{ok: true}
 }

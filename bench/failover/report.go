@@ -9,8 +9,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// figure is one line of the table. Most is what the project allows, Least what it
-// demands; both 0: published only.
+// figure is one row of the table. Most and Least are its upper and lower limits, or 0 if it has none.
 type figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
@@ -56,7 +55,7 @@ func (f figure) verdict() (demand, verdict string) {
 func (r *report) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Machine: %s. %s. %s.\n\n", r.Machine, r.Machine.Date, r.Version)
-	b.WriteString("| Figure | Measured | Demanded | | How |\n|---|--:|--:|---|---|\n")
+	b.WriteString("| Figure | Measured | Required | | How |\n|---|--:|--:|---|---|\n")
 	for _, f := range r.Figures {
 		demand, verdict := f.verdict()
 		fmt.Fprintf(&b, "| %s | %.4g %s | %s | %s | %s |\n", f.Name, f.Value, f.Unit, strings.TrimSpace(demand), verdict, f.Note)
@@ -64,7 +63,7 @@ func (r *report) markdown() string {
 	return b.String()
 }
 
-// quantile of some durations, in seconds; q from 0 to 1; 0 of none.
+// quantile returns the q-quantile (0 to 1) of the durations in seconds, or 0 if there are none.
 func quantile(of []time.Duration, q float64) float64 {
 	if len(of) == 0 {
 		return 0

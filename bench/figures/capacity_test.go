@@ -19,8 +19,8 @@ func TestCapacity(t *testing.T) {
 		{"fast only by shedding", []float64{1, 1, 1, 1, 1, 1}, 8000, 7500},
 	} {
 		r := Runs{}
-		for i, rate := range ladder {
-			r[rung(rate)] = load.Result{Good: min(rate, c.answered), P99: c.p99[i]}
+		for i, rate := range trialRates {
+			r[trial(rate)] = load.Result{Good: min(rate, c.answered), P99: c.p99[i]}
 		}
 		if got := capacity(r); got != c.want {
 			t.Errorf("%s: %v, want %v", c.why, got, c.want)

@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// Measured is a figure with what the rounds made of it.
+// Measured is a figure and its results.
 type Measured struct {
 	Figure
-	Rounds  []float64 `json:"rounds"` // one value a round
+	Rounds  []float64 `json:"rounds"` // one value per round
 	Median  float64   `json:"median"`
 	Min     float64   `json:"min"`
 	Max     float64   `json:"max"`
-	Other   float64   `json:"other_cores"` // the most that anything else used during its runs
+	Other   float64   `json:"other_cores"` // most cores used by other processes in any of its runs
 	Verdict Verdict   `json:"verdict"`
-	Why     string    `json:"why,omitempty"` // of a figure that was not measured, or a remark
+	Why     string    `json:"why,omitempty"` // why the figure was not measured, or a caveat
 }
 
-// Verdict of a figure.
+// Verdict says how a figure compares with its targets.
 type Verdict string
 
 const (
@@ -28,7 +28,7 @@ const (
 	Unmeasured Verdict = "not measured"
 )
 
-// Measure computes the figure for every round that has all it needs.
+// Measure computes the figure for every round that has the required runs.
 func Measure(f Figure, rounds []Runs) Measured {
 	m := Measured{Figure: f, Rounds: []float64{}}
 	for i, r := range rounds {
@@ -52,7 +52,7 @@ func Measure(f Figure, rounds []Runs) Measured {
 	return m.Judged()
 }
 
-// Judged returns m with the median, the range and the verdict of its Rounds.
+// Judged returns m with its median, range and verdict computed from Rounds.
 func (m Measured) Judged() Measured {
 	if len(m.Rounds) == 0 {
 		m.Verdict = Unmeasured
@@ -61,7 +61,7 @@ func (m Measured) Judged() Measured {
 	sorted := slices.Sorted(slices.Values(m.Rounds))
 	m.Median, m.Min, m.Max = Median(sorted), sorted[0], sorted[len(sorted)-1]
 	m.Verdict = m.judge(m.Median)
-	if m.ID == "overload-lost" { // one lost write in one round is one too many
+	if m.ID == "overload-lost" { // a lost write in any round is a failure
 		m.Verdict = m.judge(m.Max)
 	}
 	return m
@@ -96,15 +96,16 @@ func (r Runs) lacks(needs []Need) (Need, bool) {
 	return Need{}, true
 }
 
-// A rate not reached means that the latencies are those of a queue that grows.
+// rateReached is the fraction of its target rate that an open loop must achieve. Below it, the latencies
+// only reflect a growing queue.
 const rateReached = 0.95
 
-// remark says what a reader must know about the runs behind a value.
+// remark returns a caveat about the runs behind a value, or "".
 func (r Runs) remark(needs []Need) string {
 	for _, n := range needs {
 		run := r[n]
 		if n.Phase != Overload1 && n.Phase != Overload2 && run.Target > 0 && run.Good < rateReached*run.Target {
-			return fmt.Sprintf("%s answered only %.0f of %.0f a second", n.System, run.Good, run.Target)
+			return fmt.Sprintf("%s answered only %.0f of %.0f per second", n.System, run.Good, run.Target)
 		}
 		if run.Errs > 0 {
 			return fmt.Sprintf("%s %s: %d of %d operations failed", n.System, n.Phase, run.Errs, run.Ops)
@@ -113,7 +114,7 @@ func (r Runs) remark(needs []Need) string {
 	return ""
 }
 
-// Median of sorted numbers; the mean of the middle two when their count is even.
+// Median returns the median of sorted numbers, averaging the middle two if the count is even.
 func Median(sorted []float64) float64 {
 	n := len(sorted)
 	if n == 0 {

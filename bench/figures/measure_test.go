@@ -66,7 +66,7 @@ func TestMeasure(t *testing.T) {
 	if m = Measure(find(t, "overload-shed"), rounds); m.Median != 5 || m.Verdict != Shown {
 		t.Errorf("%+v", m)
 	}
-	if m = Measure(find(t, "put-redis-64"), rounds); m.Verdict != Unmeasured || !strings.Contains(m.Why, "by nothing") {
+	if m = Measure(find(t, "put-redis-64"), rounds); m.Verdict != Unmeasured || !strings.Contains(m.Why, "by zero") {
 		t.Errorf("against a Redis that answered nothing: %+v", m)
 	}
 }
@@ -144,7 +144,7 @@ func TestFiguresAreSound(t *testing.T) {
 }
 
 func TestPlan(t *testing.T) {
-	steps := Plan(All(), SceneThree)
+	steps := Plan(All(), ScenarioThree)
 	at := map[Need]int{}
 	for i, s := range steps {
 		for _, name := range s.Systems {
@@ -155,7 +155,7 @@ func TestPlan(t *testing.T) {
 			at[n] = i
 		}
 	}
-	for _, s := range append(Plan(All(), SceneFive), Plan(All(), SceneCassandra)...) {
+	for _, s := range append(Plan(All(), ScenarioFive), Plan(All(), ScenarioCassandra)...) {
 		for _, name := range s.Systems {
 			at[Need{name, s.Phase}] = 0
 		}
@@ -170,11 +170,11 @@ func TestPlan(t *testing.T) {
 	if a, b, c := at[Saturating], at[Need{HTTP, Overload1}], at[Need{HTTP, Overload2}]; a >= b || b >= c || c != len(steps)-1 {
 		t.Errorf("saturating run %d, overloads %d and %d of %d", a, b, c, len(steps))
 	}
-	alone := Plan([]Figure{find(t, "overload-lost")}, SceneThree)
+	alone := Plan([]Figure{find(t, "overload-lost")}, ScenarioThree)
 	if len(alone) != 2 || alone[0].Phase != Saturating.Phase || strings.Join(Systems(alone), " ") != HTTP {
 		t.Errorf("an overload alone: %+v", alone)
 	}
-	if steps := Plan([]Figure{find(t, "owner-part")}, SceneThree); steps != nil {
+	if steps := Plan([]Figure{find(t, "owner-part")}, ScenarioThree); steps != nil {
 		t.Errorf("five nodes on three: %+v", steps)
 	}
 }
@@ -188,7 +188,7 @@ func TestTable(t *testing.T) {
 		"| acknowledged writes lost in the overload | at most 0 keys | at most 0 keys | 0 keys (0 to 0) | aim met | 0.10 |",
 		"| five nodes, Go client to any node, 5,000/s: mean |  |  | 2 ms (2 to 2) | published | 0.10 |",
 		"|  | not measured [1] |  |",
-		"| straight to an owner as a part of any node: p99 | published | at most 0.67x | 1.00x (1.00 to 1.00) | published | 0.10 |",
+		"| straight to an owner relative to any node: p99 | published | at most 0.67x | 1.00x (1.00 to 1.00) | published | 0.10 |",
 		"\n[1] round 2: ",
 	} {
 		if !strings.Contains(text, want) {
@@ -240,7 +240,7 @@ func TestPlot(t *testing.T) {
 		}
 	}
 	f := find(t, "cpu-put")
-	if f.times(80) != 1 || f.times(40) != 2 || f.times(0) != plotMost || plotX(99) != plotLabel+plotWidth {
+	if f.times(80) != 1 || f.times(40) != 2 || f.times(0) != plotMax || plotX(99) != plotLabel+plotWidth {
 		t.Error("the plot's scale is off")
 	}
 }

@@ -2,18 +2,18 @@ package figures
 
 import "slices"
 
-// Step is one phase of a round and the systems that run it, in turn.
+// Step is one phase of a round and the systems that run it, one after another.
 type Step struct {
 	Phase   string
 	Systems []string
 }
 
-// Plan gives the steps of each round of a scene: every run that some figure needs,
-// once, the overloads last.
-func Plan(figs []Figure, scene int) []Step {
+// Plan returns the steps of one round of a scenario. Each required run appears once, and overloads come
+// last.
+func Plan(figs []Figure, scenario int) []Step {
 	var out []Step
 	add := func(n Need) {
-		if Scene(n.System) != scene {
+		if Scenario(n.System) != scenario {
 			return
 		}
 		i := slices.IndexFunc(out, func(s Step) bool { return s.Phase == n.Phase })
@@ -29,7 +29,7 @@ func Plan(figs []Figure, scene int) []Step {
 	for _, f := range figs {
 		for _, n := range f.Needs {
 			if n.Phase == Overload1 || n.Phase == Overload2 {
-				add(Saturating) // its rate is where theirs come from
+				add(Saturating) // the overload rates are derived from it
 				overloads = append(overloads, n)
 				continue
 			}
@@ -42,7 +42,7 @@ func Plan(figs []Figure, scene int) []Step {
 	return out
 }
 
-// Systems lists what the steps measure, each once.
+// Systems returns the distinct systems in steps.
 func Systems(steps []Step) []string {
 	var out []string
 	for _, s := range steps {

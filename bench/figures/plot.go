@@ -6,23 +6,22 @@ import (
 	"strings"
 )
 
-// The plot's measures, in pixels.
+// Plot dimensions, in pixels.
 const (
 	plotLabel  = 470 // width of the names
-	plotWidth  = 420 // of the bars
-	plotValues = 230 // of the numbers
+	plotWidth  = 420 // width of the bars
+	plotValues = 230 // width of the numbers
 	plotRow    = 24
 	plotBar    = 12
 	plotTop    = 64
 	plotBottom = 16
-	plotMost   = 3.0 // times the floor: where the bars end
+	plotMax    = 3.0 // end of the axis, as a multiple of the floor
 )
 
 var plotColours = map[Verdict]string{AimMet: "#2e7d32", FloorMet: "#b8860b", Missed: "#c62828", Shown: "#78909c"}
 
-// Plot draws every figure that has a demand as a bar, as long as it is good: how many
-// times the floor it reaches, so that all floors make one line however different
-// their units. A tick shows the aim, a thin line the least and the most of the rounds.
+// Plot draws a bar for every figure that has a target. Bars are normalised so that longer is better and
+// all floors lie on one line. A tick marks the aim, and a thin line shows the range over the rounds.
 func Plot(all []Measured, title string) string {
 	var rows []Measured
 	for _, m := range all {
@@ -36,8 +35,8 @@ func Plot(all []Measured, title string) string {
 		plotLabel+plotWidth+plotValues, height)
 	b.WriteString(`<rect width="100%" height="100%" fill="#ffffff"/>` + "\n")
 	fmt.Fprintf(&b, `<text x="12" y="22" font-size="15" font-weight="bold">%s</text>`+"\n", html.EscapeString(title))
-	b.WriteString(`<text x="12" y="40" fill="#555555">Longer is better. Bar: times the floor (no floor: times the aim). Tick: the aim. Thin line: least and most of the rounds.</text>` + "\n")
-	for v := 0.0; v <= plotMost; v += 0.5 {
+	b.WriteString(`<text x="12" y="40" fill="#555555">Longer is better. Bar: relative to the floor (or the aim, if there is no floor). Tick: the aim. Thin line: range over the rounds.</text>` + "\n")
+	for v := 0.0; v <= plotMax; v += 0.5 {
 		colour, width := "#dddddd", 1
 		if v == 1 {
 			colour, width = "#222222", 2
@@ -59,17 +58,16 @@ func axisLabel(v float64) string {
 	return fmt.Sprintf("%.1f", v)
 }
 
-// plotX places a multiple of the floor; what is beyond the plot ends at its edge.
-func plotX(times float64) float64 { return plotLabel + plotWidth*min(max(times, 0), plotMost)/plotMost }
+// plotX converts a multiple of the floor to an x coordinate, clamped to the plot.
+func plotX(times float64) float64 { return plotLabel + plotWidth*min(max(times, 0), plotMax)/plotMax }
 
-// times says how many times the floor a value is worth, or the aim where there is no
-// floor.
+// times returns how many times better v is than the floor, or than the aim if there is no floor.
 func (f Figure) times(v float64) float64 {
 	switch {
 	case f.Better == Higher:
 		return v / f.scale()
 	case v <= 0:
-		return plotMost
+		return plotMax
 	}
 	return f.scale() / v
 }
@@ -95,11 +93,11 @@ func (m Measured) draw(b *strings.Builder, y int) {
 		x := plotX(m.times(m.Aim))
 		line(x, float64(top)-3, x, float64(top)+plotBar+3, "#1565c0", 3)
 	}
-	text(after, "start", fmt.Sprintf("%s (%s) %s", m.format(m.Median), m.demands(), m.Verdict))
+	text(after, "start", fmt.Sprintf("%s (%s) %s", m.format(m.Median), m.targets(), m.Verdict))
 }
 
-// demands are the floor and the aim, as far as they differ.
-func (f Figure) demands() string {
+// targets formats the floor and, if it differs, the aim.
+func (f Figure) targets() string {
 	switch {
 	case f.aimOnly():
 		return "aim " + f.bare(f.Aim)

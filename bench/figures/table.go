@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Table writes the figures as markdown.
+// Table formats the figures as Markdown.
 func Table(all []Measured) string {
 	var b strings.Builder
 	b.WriteString("| Figure | Floor | Aim | Measured (min to max) | Verdict | Other cores |\n|---|--:|--:|--:|---|--:|\n")
@@ -19,7 +19,7 @@ func Table(all []Measured) string {
 			remarks = append(remarks, m.Why)
 			verdict += fmt.Sprintf(" [%d]", len(remarks))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", m.What, m.floorText(), m.demand(m.Aim), m.text(), verdict, m.noise())
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", m.What, m.floorText(), m.target(m.Aim), m.text(), verdict, m.noise())
 	}
 	for i, why := range remarks {
 		fmt.Fprintf(&b, "\n[%d] %s.\n", i+1, why)
@@ -27,13 +27,13 @@ func Table(all []Measured) string {
 	return b.String()
 }
 
-// Counts says how many figures have each verdict, those not measured apart.
+// Counts summarises how many figures have each verdict.
 func Counts(all []Measured) string {
 	n := map[Verdict]int{}
 	for _, m := range all {
 		n[m.Verdict]++
 	}
-	return fmt.Sprintf("%d at their aim, %d more at their floor, %d missed, %d not measured, %d published without a demand",
+	return fmt.Sprintf("%d at their aim, %d more at their floor, %d missed, %d not measured, %d published without a target",
 		n[AimMet], n[FloorMet], n[Missed], n[Unmeasured], n[Shown])
 }
 
@@ -59,11 +59,11 @@ func (f Figure) floorText() string {
 	if f.aimOnly() {
 		return "published"
 	}
-	return f.demand(f.Floor)
+	return f.target(f.Floor)
 }
 
-// demand is a floor or an aim, "" when there is none.
-func (f Figure) demand(v float64) string {
+// target formats a floor or an aim. It returns "" if the figure has none.
+func (f Figure) target(v float64) string {
 	switch f.Better {
 	case Published:
 		return ""
@@ -80,7 +80,7 @@ func (f Figure) format(v float64) string {
 	return f.bare(v) + " " + f.Unit
 }
 
-// bare shows as many digits as such a value is good for.
+// bare formats v without a unit, with a precision that suits its magnitude.
 func (f Figure) bare(v float64) string {
 	switch {
 	case v == float64(int64(v)) && f.Unit != "x" || v >= 100:

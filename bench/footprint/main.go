@@ -1,6 +1,5 @@
-// Command footprint measures what a quorate node costs while it only holds data:
-// resident memory at rest, resident memory with a million records, and the time from
-// the start to /readyz after kill -9 with those records.
+// Command footprint measures an idle quorate node: its resident memory when empty and with a million
+// records, and its time to become ready after kill -9.
 //
 //	cd bench && go run ./footprint
 package main
@@ -36,13 +35,13 @@ func parse(args []string) (options, error) {
 	fs := flag.NewFlagSet("footprint", flag.ContinueOnError)
 	fs.IntVar(&o.nodes, "nodes", 3, "nodes, each of which holds every record (1 or 3)")
 	fs.IntVar(&o.records, "records", 1_000_000, "records")
-	fs.IntVar(&o.value, "value", 100, "bytes of a record's value")
-	fs.DurationVar(&o.rest, "rest", 20*time.Second, "idle time before memory at rest is read")
-	fs.IntVar(&o.restarts, "restarts", 3, "kill -9 and restart of one node, this many times")
-	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
+	fs.IntVar(&o.value, "value", 100, "value size in bytes")
+	fs.DurationVar(&o.rest, "rest", 20*time.Second, "idle time before measuring memory")
+	fs.IntVar(&o.restarts, "restarts", 3, "how many times to kill -9 and restart a node")
+	fs.StringVar(&o.repo, "repo", "..", "source tree to build quorate from")
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
-	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one)")
-	fs.StringVar(&o.md, "md", "", "write the table as markdown to this file too")
+	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory)")
+	fs.StringVar(&o.md, "md", "", "also write the table to this Markdown file")
 	fs.StringVar(&o.json, "json", "", "write the figures as JSON to this file")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
 	if err := fs.Parse(args); err != nil {
@@ -120,7 +119,7 @@ func publish(o options, rep *report) error {
 
 const bucket = "footprint"
 
-// measure does the three measurements in order on a fresh cluster.
+// measure takes the three measurements on a fresh cluster.
 func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) error {
 	step := func(s string) { fmt.Fprintln(os.Stderr, s) }
 	b := servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: o.nodes, R: o.nodes/2 + 1, W: o.nodes}
@@ -150,7 +149,7 @@ func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) er
 		if err != nil {
 			return fmt.Errorf("restart %d: %w", i+1, err)
 		}
-		step(fmt.Sprintf("ready %.2f s after the start that followed kill -9", took.Seconds()))
+		step(fmt.Sprintf("ready %.2f s after restarting from kill -9", took.Seconds()))
 		rep.Ready = append(rep.Ready, took.Seconds())
 	}
 	step("reading a sample back from all owners")
@@ -169,7 +168,7 @@ func idle(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// worst returns the MiB of the node that has the most resident, now or at its peak.
+// worst returns the largest current or peak resident memory of the processes, in MiB.
 func worst(pids []int, peak bool) float64 {
 	var most int64
 	for _, pid := range pids {
@@ -187,9 +186,8 @@ const (
 	fillMax     = 30 * time.Minute
 )
 
-// fill writes every record with w = n, so that each node holds all of them. On a busy
-// machine a node that is late now and then makes w = n impossible for a moment, which
-// is answered with 503, not applied: such a write is repeated.
+// fill writes every record with w = n, so that each node holds all of them. On a busy machine a slow node
+// can briefly cause 503 (not applied), so those writes are retried.
 func fill(ctx context.Context, o options, q *servers.Quorate, ks *load.Keyspace) error {
 	d, err := load.Open("http", q.Addrs(), load.Opts{"put": fmt.Sprintf("/v1/kv/%s/%%s?w=%d", bucket, o.nodes), "retry": "50"})
 	if err != nil {
@@ -206,13 +204,12 @@ func fill(ctx context.Context, o options, q *servers.Quorate, ks *load.Keyspace)
 	}
 	fmt.Fprintln(os.Stderr, r)
 	if r.Errs > 0 {
-		return fmt.Errorf("%d of %d writes failed, the first: %s", r.Errs, r.Ops, r.FirstErr)
+		return fmt.Errorf("%d of %d writes failed; first error: %s", r.Errs, r.Ops, r.FirstErr)
 	}
 	return nil
 }
 
-// restart kills the last node as kill -9 does and returns the time from its next
-// start to /readyz 200.
+// restart kills and restarts the last node, and returns how long it took to become ready.
 func restart(ctx context.Context, q *servers.Quorate) (time.Duration, error) {
 	i := len(q.Addrs()) - 1
 	q.Kill(i)
@@ -225,8 +222,8 @@ func restart(ctx context.Context, q *servers.Quorate) (time.Duration, error) {
 
 const samples = 1000
 
-// readBack reads a sample of the records through the restarted node with an answer
-// from every owner: a fast start that lost data would be no figure.
+// readBack reads a sample of the records from all owners through the restarted node. A fast restart does
+// not count if it lost data.
 func readBack(ctx context.Context, o options, q *servers.Quorate, ks *load.Keyspace) error {
 	node := len(q.Addrs()) - 1
 	for n := range samples {

@@ -8,7 +8,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// report holds the figures, each of the node that did worst.
+// report holds the worst value of each figure over all nodes.
 type report struct {
 	Machine   servers.Machine `json:"machine"`
 	Version   string          `json:"version"`
@@ -21,7 +21,7 @@ type report struct {
 	Ready     []float64       `json:"restart_ready_s"`
 }
 
-// The most the project allows a node, with a million records of 100 bytes.
+// Limits for a node with a million records of 100 bytes.
 const (
 	restMiBMax   = 100
 	loadedMiBMax = 300

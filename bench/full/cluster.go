@@ -20,7 +20,7 @@ const (
 	mib        = 1 << 20
 )
 
-// cluster is the nodes of one build in one round.
+// cluster holds the nodes of one build in one round.
 type cluster struct {
 	*servers.Quorate
 	name     string
@@ -28,7 +28,7 @@ type cluster struct {
 	unloaded uint64 // keys whose write failed, and which reads may therefore miss
 }
 
-// withCluster runs use on fresh nodes, and frees their disk space before the next ones start.
+// withCluster calls use with a fresh cluster and deletes the cluster's data afterwards.
 func withCluster(ctx context.Context, o options, name, bin string, use func(*cluster) error) (err error) {
 	dir := filepath.Join(o.dir, name)
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -54,7 +54,7 @@ func withCluster(ctx context.Context, o options, name, bin string, use func(*clu
 	return use(c)
 }
 
-// phase is a uniform load with values of 1 KiB.
+// phase returns the specification of a uniform load with 1 KiB values.
 func phase(mode string, workers int) string {
 	return fmt.Sprintf("%s:%d:%d:uniform", mode, workers, valueBytes)
 }
@@ -68,7 +68,7 @@ func (c *cluster) drive(ctx context.Context, d load.Driver, keys *load.Keyspace,
 	o.System, o.Pids = c.name, c.Pids()
 	r, err := load.Run(ctx, d, keys, p, o)
 	if failed(r) > 0 {
-		c.say("%s: %d of %d operations failed or were shed %s", spec, failed(r), r.Ops, r.FirstErr)
+		c.logf("%s: %d of %d operations failed or were shed %s", spec, failed(r), r.Ops, r.FirstErr)
 	}
 	if err == nil && (r.Wrong > 0 || r.Missing > 0 && c.unloaded == 0) {
 		err = fmt.Errorf("%s %s: %d wrong values and %d missing ones", c.name, spec, r.Wrong, r.Missing)
@@ -78,11 +78,11 @@ func (c *cluster) drive(ctx context.Context, d load.Driver, keys *load.Keyspace,
 
 func failed(r load.Result) uint64 { return r.Errs + r.Shed }
 
-func (c *cluster) say(format string, args ...any) {
+func (c *cluster) logf(format string, args ...any) {
 	fmt.Fprintln(os.Stderr, c.name, fmt.Sprintf(format, args...))
 }
 
-// dirMiB is the mean size of the data directories.
+// dirMiB returns the mean size of the data directories.
 func (c *cluster) dirMiB() (float64, error) {
 	var sum int64
 	for i := range nodes {

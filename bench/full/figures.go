@@ -12,7 +12,7 @@ type reading struct {
 	figure figures.Figure
 	value  float64
 	taken  bool
-	other  float64 // cores that anything else used
+	other  float64 // cores used by other processes
 	remark string
 }
 
@@ -28,7 +28,7 @@ func published(id, what, unit string) figures.Figure {
 	return figures.Figure{ID: id, What: what, Unit: unit, Better: figures.Published}
 }
 
-// loadReadings are the figures of the load. A load that was cut short has none.
+// loadReadings returns the figures of the load. They are not taken if the load was cut short.
 func (r round) loadReadings(o options) []reading {
 	at := func(steps []step, n int) step {
 		if n < 1 || n > len(steps) {
@@ -51,7 +51,7 @@ func (r round) loadReadings(o options) []reading {
 	return []reading{
 		of(higher("steady", "load rate in the last step against the first", "x", 0.8, 0.95), ratio(last.Put.Good, first.Put.Good)),
 		against,
-		of(lower("written", "written to disk for each byte put, a replica, in the last step", "x", 4, 2.5), last.Written),
+		of(lower("written", "disk bytes written per byte put and per replica, in the last step", "x", 4, 2.5), last.Written),
 		of(published("written-all", "the same over the whole load", "x"), written),
 		of(lower("resident", "resident after the load, the largest node", "MiB", 300, 200), last.Resident),
 		of(lower("put-p999", "p99.9 of PUT in the worst step", "ms", 60, 30), put),
@@ -69,16 +69,16 @@ func (r reclaim) readings() []reading {
 		{lower("reclaim", "p99 of clients while space is reclaimed, against undisturbed", "x", 1.5, 1.2), slower, slower > 0, other, r.Remark},
 		of("idle-p99", "p99 undisturbed", "ms", r.IdleP99, r.IdleP99 > 0),
 		of("busy-p99", "p99 while space is reclaimed", "ms", r.BusyP99, r.BusyP99 > 0),
-		of("busy-time", "time of reclaiming after the deletes", "s", r.BusySeconds, r.Done),
-		of("dir-before", "data directory before the deletes, a node", "MiB", r.DirBefore, r.Done),
-		of("dir-after", "data directory at the end, a node", "MiB", r.DirAfter, r.Done),
-		of("early", "reclaimed during the deletes, a node", "MiB", r.Early, r.Done),
-		of("late", "reclaimed after the deletes, a node", "MiB", r.Late, r.Done),
-		of("dead", "dead bytes at the end, a node", "MiB", r.Dead, r.Done),
+		of("busy-time", "time spent reclaiming after the deletes", "s", r.BusySeconds, r.Done),
+		of("dir-before", "data directory before the deletes, per node", "MiB", r.DirBefore, r.Done),
+		of("dir-after", "data directory at the end, per node", "MiB", r.DirAfter, r.Done),
+		of("early", "reclaimed during the deletes, per node", "MiB", r.Early, r.Done),
+		of("late", "reclaimed after the deletes, per node", "MiB", r.Late, r.Done),
+		of("dead", "dead bytes at the end, per node", "MiB", r.Dead, r.Done),
 	}
 }
 
-// ratio is 0 when either side was not measured.
+// ratio returns a/b, or 0 if either was not measured.
 func ratio(a, b float64) float64 {
 	if b == 0 {
 		return 0
@@ -86,7 +86,7 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// judge gives each figure its verdict over the rounds that measured it.
+// judge computes each figure's verdict from the rounds that measured it.
 func judge(o options, rounds []round) (out []figures.Measured) {
 	for _, r := range rounds {
 		for i, v := range append(r.loadReadings(o), r.Reclaim.readings()...) {

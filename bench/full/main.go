@@ -1,13 +1,12 @@
-// Command full measures a store as it fills:
+// Command full measures a store as it fills.
 //
 //	cd bench && go run ./full -old /path/to/quorate -svg full.svg
 //
-// In each round three fresh nodes take values of 1 KiB in steps, with a short phase of
-// reads after each step. Then one node is killed and restarted, every other key is
-// deleted, and clients run at a fixed rate while the space is reclaimed. An earlier
-// build only goes through the steps.
+// Each round loads 1 KiB values into three fresh nodes in steps, with a short read phase after each step.
+// It then kills and restarts one node, deletes every other key, and runs a fixed-rate load while the space
+// is reclaimed. An earlier build runs only the loading steps.
 //
-// Linux only; everything runs on the loopback with data of its own.
+// It runs only on Linux, on loopback and with fresh data.
 package main
 
 import (
@@ -24,7 +23,7 @@ import (
 
 func main() { command.Main("full", run) }
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	bin, old, repo, dir              string
 	keys, oldKeys, steps, rate       int
@@ -40,19 +39,19 @@ func parse(args []string) (o options, err error) {
 	fs.StringVar(&o.old, "old", "", "an earlier quorate binary to compare with")
 	fs.IntVar(&o.keys, "keys", 2_000_000, "values of 1 KiB to load")
 	fs.IntVar(&o.oldKeys, "old-keys", 1_000_000, "the earlier build stops after the last step within this many keys")
-	fs.IntVar(&o.steps, "steps", 10, "steps of the load")
+	fs.IntVar(&o.steps, "steps", 10, "number of loading steps")
 	fs.IntVar(&o.rounds, "rounds", 3, "rounds; the tables show medians")
 	fs.IntVar(&o.oldRounds, "old-rounds", 3, "measure the earlier build in at most this many rounds")
 	fs.IntVar(&o.reclaimRounds, "reclaim-rounds", 3, "delete and reclaim in at most this many rounds (0: never)")
-	fs.DurationVar(&o.get, "get", 2*time.Second, "time of the reads after each step (0: no reads)")
+	fs.DurationVar(&o.get, "get", 2*time.Second, "duration of the reads after each step (0: no reads)")
 	fs.BoolVar(&o.restart, "restart", true, "kill a node after the load and time its restart")
-	fs.IntVar(&o.rate, "rate", 2000, "operations a second, half of them writes, while space is reclaimed")
-	fs.DurationVar(&o.baseline, "baseline", 10*time.Second, "time of the same load before the deletes")
+	fs.IntVar(&o.rate, "rate", 2000, "operations per second, half of them writes, while space is reclaimed")
+	fs.DurationVar(&o.baseline, "baseline", 10*time.Second, "duration of the same load before the deletes")
 	fs.DurationVar(&o.reclaimWait, "reclaim-wait", 3*time.Minute, "longest wait after the deletes for reclaiming to end")
-	fs.StringVar(&o.repo, "repo", "..", "quorate's source tree, built first")
-	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary one); must be on a real disk")
+	fs.StringVar(&o.repo, "repo", "..", "source tree to build quorate from")
+	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory); must be on a real disk")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")
-	fs.StringVar(&o.md, "md", "", "write the report as markdown to this file too")
+	fs.StringVar(&o.md, "md", "", "also write the report to this Markdown file")
 	fs.StringVar(&o.json, "json", "", "write every run and the figures as JSON to this file")
 	fs.StringVar(&o.svg, "svg", "", "write the plot to this file")
 	switch err = fs.Parse(args); {
@@ -79,7 +78,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	var done func() error
-	if o.dir, o.bin, done, err = servers.Workplace(ctx, o.dir, "full", o.bin, o.repo, o.keep); err != nil {
+	if o.dir, o.bin, done, err = servers.Workspace(ctx, o.dir, "full", o.bin, o.repo, o.keep); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
@@ -93,14 +92,14 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	if rep.Machine.InMemory() {
-		return fmt.Errorf("%s is in memory; name a folder on a disk with -dir", o.dir)
+		return fmt.Errorf("%s is in memory; choose a directory on a disk with -dir", o.dir)
 	}
 	for i := 0; i < o.rounds && err == nil; i++ {
 		var r round
-		err = r.play(ctx, o, i+1)
+		err = r.run(ctx, o, i+1)
 		rep.Rounds = append(rep.Rounds, r)
 	}
-	if err != nil { // what was measured until then is still reported
+	if err != nil { // still report the results so far
 		rep.Cut = err.Error()
 	}
 	rep.Figures = judge(o, rep.Rounds)

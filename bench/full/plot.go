@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The plot's measures, in pixels.
+// Plot dimensions, in pixels.
 const (
 	areaWidth, areaHeight   = 390, 190 // inside the axes
 	panelWidth, panelHeight = 470, 275
@@ -22,13 +22,13 @@ type panel struct {
 }
 
 var panels = []panel{
-	{"Operations a second (solid: PUT, dashed: GET)", []column{putRate, getRate}},
+	{"Operations per second (solid: PUT, dashed: GET)", []column{putRate, getRate}},
 	{"p99.9 in ms (solid: PUT, dashed: GET)", []column{putTail, getTail}},
 	{"Resident memory of the largest node, MiB", []column{resident}},
-	{"Bytes written to disk for each byte put, a replica", []column{written}},
+	{"Disk bytes written per byte put, per replica", []column{written}},
 }
 
-// plot draws the medians of each build over the number of keys, as SVG.
+// plot draws each build's medians against the number of keys, as SVG.
 func plot(builds []build, keys int) string {
 	var w strings.Builder
 	fmt.Fprintf(&w, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="12">

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	deleters  = 256              // over frames: the deletes only set the scene, so they take the fastest way
-	settleMax = 30 * time.Second // for what the load left to do
-	pointsMin = 1000             // operations; a p99 of fewer is chance
-	sayEvery  = 10               // readings
+	deleters  = 256              // the deletes are only preparation, so they run as fast as possible
+	settleMax = 30 * time.Second // longest wait for background work after the load
+	pointsMin = 1000             // fewest operations that give a meaningful p99
+	logEvery  = 10               // readings per progress line
 )
 
-// reclaim is what deleting half of the keys led to. Sizes are MiB a node.
+// reclaim holds the results of deleting half of the keys. Sizes are in MiB per node.
 type reclaim struct {
 	Done        bool        `json:"done"`
 	Remark      string      `json:"remark,omitempty"`
 	Baseline    load.Result `json:"baseline"`
 	Deletes     load.Result `json:"deletes"`
 	After       load.Result `json:"after"`
-	IdleP99     float64     `json:"undisturbed_p99_ms"` // 0: too few operations
+	IdleP99     float64     `json:"undisturbed_p99_ms"` // 0 if there were too few operations
 	BusyP99     float64     `json:"reclaiming_p99_ms"`  // likewise
 	BusySeconds float64     `json:"reclaiming_seconds"`
 	DirBefore   float64     `json:"directory_before_mib"`
@@ -35,9 +35,9 @@ type reclaim struct {
 	Dead        float64     `json:"dead_at_end_mib"`
 }
 
-// measure compares the clients' latency before the deletes with that after them, while a
-// node reclaims. The time of the deletes does not count: they saturate the machine.
-// It calls restart after the baseline, which a node that has just started would disturb.
+// measure compares client latency before the deletes with latency while space is reclaimed. It excludes
+// the deletes themselves, which saturate the machine. It calls restart only after the baseline, because a
+// newly started node would disturb it.
 func (r *reclaim) measure(ctx context.Context, o options, c *cluster, restart func() error) error {
 	if _, err := c.space(ctx); errors.Is(err, errNoMetrics) {
 		r.Remark = err.Error()
@@ -60,7 +60,7 @@ func (r *reclaim) measure(ctx context.Context, o options, c *cluster, restart fu
 	if r.Deletes, err = c.deleteHalf(ctx, o.keys); err != nil {
 		return err
 	}
-	c.say("%d deletes in %.0f s", r.Deletes.Ops, r.Deletes.Seconds)
+	c.logf("%d deletes in %.0f s", r.Deletes.Ops, r.Deletes.Seconds)
 	if r.After, after, err = c.watch(ctx, o, o.reclaimWait, func(h history) bool { return h.over(before.last()) }); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (r *reclaim) measure(ctx context.Context, o options, c *cluster, restart fu
 		return err
 	}
 	r.summarise(o, before, after)
-	c.say("p99 %.1f ms undisturbed, %.1f ms in %.0f s of reclaiming; directory from %.0f to %.0f MiB %s",
+	c.logf("p99 %.1f ms undisturbed, %.1f ms in %.0f s of reclaiming; directory from %.0f to %.0f MiB %s",
 		r.IdleP99, r.BusyP99, r.BusySeconds, r.DirBefore, r.DirAfter, r.Remark)
 	return nil
 }
@@ -94,8 +94,8 @@ func p99(c load.Curve) float64 {
 	return c.P99().Seconds() * 1e3
 }
 
-// deleteHalf deletes the odd keys. That leaves every file half alive, so none can be
-// dropped without copying.
+// deleteHalf deletes the odd keys. Half of every file stays live, so no file can be dropped without
+// copying.
 func (c *cluster) deleteHalf(ctx context.Context, keys int) (load.Result, error) {
 	d, err := load.Open("frames", c.FrameAddrs(), load.Opts{"bucket": bucket})
 	if err != nil {
@@ -105,8 +105,8 @@ func (c *cluster) deleteHalf(ctx context.Context, keys int) (load.Result, error)
 	return c.drive(ctx, d, load.KeyRange(1, keys/2, 2), phase("del", deleters), load.Options{})
 }
 
-// watch runs the fixed-rate load on the even keys and reads the metrics meanwhile, until
-// enough says so or limit has passed.
+// watch runs the fixed-rate load on the even keys and samples the metrics, until enough returns true or
+// limit has passed.
 func (c *cluster) watch(ctx context.Context, o options, limit time.Duration, enough func(history) bool) (r load.Result, h history, err error) {
 	group, ctx := errgroup.WithContext(ctx)
 	stop := make(chan struct{})
@@ -125,8 +125,8 @@ func (c *cluster) watch(ctx context.Context, o options, limit time.Duration, eno
 			if h = append(h, s); enough(h) || s.at.Sub(h[0].at) >= limit {
 				return nil
 			}
-			if len(h)%sayEvery == 1 {
-				c.say("live %.0f, dead %.0f, reclaimed %.0f MiB a node; reclaiming: %t", s.live, s.dead, s.reclaimed, s.reclaiming)
+			if len(h)%logEvery == 1 {
+				c.logf("live %.0f, dead %.0f, reclaimed %.0f MiB per node; reclaiming: %t", s.live, s.dead, s.reclaimed, s.reclaiming)
 			}
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// report is what the JSON file holds.
+// report is the content of the JSON file.
 type report struct {
 	Machine    servers.Machine    `json:"machine"`
 	Version    string             `json:"version"`
@@ -19,7 +19,7 @@ type report struct {
 	Cut        string             `json:"cut_short,omitempty"` // the error that ended it early
 }
 
-// build is the steps of one binary: for each step, the rounds that completed it.
+// build holds the results of one binary, indexed by step and then by round.
 type build struct {
 	name, colour string
 	steps        [][]step
@@ -51,13 +51,13 @@ type column struct {
 }
 
 var (
-	putRate  = column{"puts a second", 0, func(s step) float64 { return s.Put.Good }}
+	putRate  = column{"puts per second", 0, func(s step) float64 { return s.Put.Good }}
 	putTail  = column{"PUT p99.9 ms", 1, func(s step) float64 { return s.Put.P999 }}
-	putCPU   = column{"server CPU us a put", 0, func(s step) float64 { return s.Put.ServerCPU }}
-	getRate  = column{"gets a second", 0, func(s step) float64 { return s.Get.Good }}
+	putCPU   = column{"server CPU us per put", 0, func(s step) float64 { return s.Put.ServerCPU }}
+	getRate  = column{"gets per second", 0, func(s step) float64 { return s.Get.Good }}
 	getTail  = column{"GET p99.9 ms", 1, func(s step) float64 { return s.Get.P999 }}
 	resident = column{"resident MiB", 0, func(s step) float64 { return s.Resident }}
-	written  = column{"written for each byte", 2, func(s step) float64 { return s.Written }}
+	written  = column{"written per byte", 2, func(s step) float64 { return s.Written }}
 	columns  = []column{putRate, putTail, putCPU, getRate, getTail, resident, written}
 )
 
@@ -77,7 +77,7 @@ func (rep *report) markdown(o options) string {
 		fmt.Fprintf(&w, "- earlier build: %s\n", rep.OldVersion)
 	}
 	fmt.Fprintf(&w, "- three nodes, n=3, w=2, r=2; %s values of 1 KiB from %d clients over HTTP in %d steps, %v of uniform reads after each\n", short(float64(o.keys)), clients, o.steps, o.get)
-	fmt.Fprintf(&w, "- reclaiming (rounds: %d): every other key deleted; %d operations a second on the rest, half of them writes\n", min(len(rep.Rounds), o.reclaimRounds), o.rate)
+	fmt.Fprintf(&w, "- reclaiming (rounds: %d): every other key deleted; %d operations per second on the rest, half of them writes\n", min(len(rep.Rounds), o.reclaimRounds), o.rate)
 	fmt.Fprintf(&w, "- operations that failed or were shed: %d\n", rep.failures())
 	if rep.Cut != "" {
 		fmt.Fprintf(&w, "- CUT SHORT: %s\n", rep.Cut)
@@ -117,7 +117,7 @@ func (b build) table(w *strings.Builder) {
 	}
 }
 
-// short writes 1500000 as 1.5M.
+// short formats 1500000 as 1.5M.
 func short(v float64) string {
 	switch {
 	case v >= 1e6:

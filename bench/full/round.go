@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 )
 
-// round is what one round measured; parts that did not run are zero.
+// round holds the results of one round. Parts that did not run are zero.
 type round struct {
 	New     []step  `json:"new"`
 	Old     []step  `json:"old,omitempty"`
@@ -19,18 +19,18 @@ type round struct {
 
 // step is one part of the load and the reads after it.
 type step struct {
-	Keys     int         `json:"keys"` // stored at its end
+	Keys     int         `json:"keys"` // total stored after this step
 	Put      load.Result `json:"put"`
 	Get      load.Result `json:"get,omitzero"`
 	Resident float64     `json:"resident_mib"` // of the largest node, after the writes or the reads
-	// Written is disk bytes for each byte of value and replica. It includes the time of the
-	// reads, in which compaction catches up.
+	// Written is the disk bytes written per value byte and replica. It includes the read phase, during
+	// which compaction catches up.
 	Written float64 `json:"written_per_byte"`
 }
 
-func (r *round) play(ctx context.Context, o options, n int) error {
+func (r *round) run(ctx context.Context, o options, n int) error {
 	err := withCluster(ctx, o, fmt.Sprint("new", n), o.bin, func(c *cluster) error {
-		return r.playNew(ctx, o, c, n <= o.reclaimRounds)
+		return r.runNew(ctx, o, c, n <= o.reclaimRounds)
 	})
 	if err != nil || o.old == "" || n > o.oldRounds {
 		return err
@@ -41,7 +41,7 @@ func (r *round) play(ctx context.Context, o options, n int) error {
 	})
 }
 
-func (r *round) playNew(ctx context.Context, o options, c *cluster, reclaims bool) (err error) {
+func (r *round) runNew(ctx context.Context, o options, c *cluster, reclaims bool) (err error) {
 	if r.New, err = c.fill(ctx, o, o.steps); err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (r *round) playNew(ctx context.Context, o options, c *cluster, reclaims boo
 			return err
 		}
 		r.Ready = time.Since(began).Seconds()
-		c.say("ready %.2f s after kill -9", r.Ready)
+		c.logf("ready %.2f s after kill -9", r.Ready)
 		return nil
 	}
 	if !reclaims {
@@ -81,11 +81,11 @@ func (c *cluster) fill(ctx context.Context, o options, steps int) (out []step, e
 		}
 		after := load.SampleProcs(c.Pids())
 		if dead := slices.Index(after.RSS, 0); dead >= 0 {
-			return out, fmt.Errorf("%s: node %d ended; -keep keeps its log", c.name, dead+1)
+			return out, fmt.Errorf("%s: node %d exited; -keep keeps its log", c.name, dead+1)
 		}
 		s.Resident = float64(max(slices.Max(s.Put.RSS), slices.Max(after.RSS))) / mib
 		s.Written = float64(after.WriteBytes-before.WriteBytes) / float64(n) / valueBytes / nodes
-		c.say("%8d keys  PUT %6.0f/s p99.9 %5.1f ms %3.0f us  GET %6.0f/s p99.9 %5.1f ms  resident %4.0f MiB  written %.2fx  other %.2f cores",
+		c.logf("%8d keys  PUT %6.0f/s p99.9 %5.1f ms %3.0f us  GET %6.0f/s p99.9 %5.1f ms  resident %4.0f MiB  written %.2fx  other %.2f cores",
 			s.Keys, s.Put.Good, s.Put.P999, s.Put.ServerCPU, s.Get.Good, s.Get.P999, s.Resident, s.Written, s.Put.Other)
 		out, before = append(out, s), after
 	}

@@ -11,12 +11,12 @@ import (
 const (
 	sampleEvery = 500 * time.Millisecond
 	idleEnough  = 5 * time.Second // a longer pause counts as the end of reclaiming
-	deadLittle  = 0.1             // of the live bytes: not worth waiting for
+	deadLittle  = 0.1             // dead bytes below this fraction of live bytes are not worth waiting for
 )
 
-var errNoMetrics = errors.New("this build has no metrics of reclaiming")
+var errNoMetrics = errors.New("this build has no metrics for reclaiming space")
 
-// space is one reading of the stores' metrics, in MiB a node.
+// space is one reading of the stores' metrics, in MiB per node.
 type space struct {
 	at                    time.Time
 	live, dead, reclaimed float64
@@ -42,7 +42,7 @@ func (c *cluster) space(ctx context.Context) (space, error) {
 	return s, nil
 }
 
-// history is readings in the order of time.
+// history is a chronological list of readings.
 type history []space
 
 func (h history) last() space { return h[len(h)-1] }
@@ -65,7 +65,7 @@ func (h history) over(before space) bool {
 	return now.at.Sub(h[0].at) >= idleEnough && now.reclaimed > before.reclaimed && now.dead < deadLittle*now.live
 }
 
-// split sorts operations by whether space was being reclaimed when they were due.
+// split divides operations by whether space was being reclaimed when they were due.
 func (h history) split(all load.Curve) (busy, idle load.Curve) {
 	for i := 1; i < len(h); i++ {
 		if part := all.Between(h[i-1].at, h[i].at); h.busy(i) {

@@ -1,10 +1,8 @@
-// Package layers says where a server's processor time went: it reads CPU profiles and
-// gives every sample to one layer of the server.
+// Package layers attributes the samples in CPU profiles to the layers of a server.
 //
-// A sample belongs to the innermost function on its stack that a layer claims; what no
-// layer claims (the scheduler, the collector's own goroutines) is the runtime's. So
-// memory that a shard allocates is the shard's, a socket written by a peer link is the
-// peers', and a journal's fsync is the disk's, not the store's.
+// A sample belongs to the layer of the innermost function on its stack that matches any layer. Unmatched
+// samples, such as the scheduler and the garbage collector, belong to the runtime. For example, a shard's
+// allocations count toward the shard, and a journal's fsync counts toward the disk and not the store.
 package layers
 
 import (
@@ -15,21 +13,21 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// A Layer claims functions by parts of their full names.
+// A Layer matches functions by substrings of their full names.
 type Layer struct {
 	Name  string
 	Parts []string
 }
 
-// runtimeLayer has what no layer claims.
+// runtimeLayer receives the samples that match no layer.
 const runtimeLayer = "runtime"
 
-// disk claims what writes and syncs files. Files and sockets share internal/poll, so
-// only what is about files alone is named; reads stay with the store.
+// disk matches file writes and syncs. It omits internal/poll, which sockets also use. File reads count
+// toward the store.
 var disk = Layer{"sync", []string{"os.(*File).Sync", "os.(*File).Write", "syscall.Fsync", "syscall.Fdatasync", "unix.Fdatasync", "fileutil.Fsync", "fileutil.Fdatasync", "bbolt.fdatasync", "bolt.fdatasync", "syscall.Fallocate", "unix.SyncFileRange"}}
 
-// Quorate's layers. The first that claims a function has it. None claims node/wire: an
-// encoding belongs to whoever asked for it.
+// Quorate lists quorate's layers. The first match wins. No layer matches node/wire, so encoding counts
+// toward its caller.
 var Quorate = []Layer{
 	disk,
 	{"store", []string{"syndtr/goleveldb", "quorate/node/store", "quorate/internal/leveldisk", "golang/snappy"}},
@@ -39,7 +37,7 @@ var Quorate = []Layer{
 	{"cluster", []string{"quorate/gossip", "hashicorp/memberlist", "hashicorp/raft", "quorate/hashring/"}},
 }
 
-// Etcd's layers, by the nearest likeness: its shard is the Raft node and the applier.
+// Etcd lists the closest equivalents in etcd. Its "shard" is the Raft node and the applier.
 var Etcd = []Layer{
 	disk,
 	{"store", []string{"/mvcc", "bbolt", "coreos/bbolt", "etcd/lease", "etcd/server/v3/lease"}},
@@ -51,16 +49,15 @@ var Etcd = []Layer{
 // Share is one layer's part of a profile.
 type Share struct {
 	Layer   string  `json:"layer"`
-	Share   float64 `json:"share"`   // of the processor time, 0 to 1
-	Kernel  float64 `json:"kernel"`  // of the processor time: in system calls
-	Memory  float64 `json:"memory"`  // of the processor time: allocating and assisting the collector
-	Micros  float64 `json:"us_op"`   // per operation: the share of what an operation costs
-	Leading string  `json:"leading"` // the function that has most of it by itself
+	Share   float64 `json:"share"`   // fraction of total CPU time
+	Kernel  float64 `json:"kernel"`  // fraction of total CPU time spent in this layer's system calls
+	Memory  float64 `json:"memory"`  // likewise for allocation and GC assists
+	Micros  float64 `json:"us_op"`   // CPU time per operation
+	Leading string  `json:"leading"` // the function with the most self time
 }
 
-// Of attributes the samples of all profiles together, and spreads cpuMicros, the
-// servers' processor time for an operation, over the layers: in the order of the
-// layers, the runtime last.
+// Of merges the profiles and divides cpuMicros, the server CPU time per operation, among the layers. The
+// result is in layer order, with the runtime last.
 func Of(profiles []*profile.Profile, layers []Layer, cpuMicros float64) ([]Share, error) {
 	c := counter{layers: layers, byName: map[string]int{}, parts: make([]part, len(layers)+1)}
 	for _, p := range profiles {
@@ -78,12 +75,12 @@ type part struct {
 
 type counter struct {
 	layers []Layer
-	byName map[string]int // a function's layer, -1: none
+	byName map[string]int // layer index by function, or -1
 	parts  []part
 	total  int64
 }
 
-// add counts a profile's samples by its CPU time.
+// add counts a profile's samples, weighted by CPU time.
 func (c *counter) add(p *profile.Profile) error {
 	value := slices.IndexFunc(p.SampleType, func(v *profile.ValueType) bool { return v.Type == "cpu" })
 	if value < 0 {
@@ -98,7 +95,7 @@ func (c *counter) add(p *profile.Profile) error {
 func (c *counter) sample(s *profile.Sample, v int64) {
 	layer, leaf := -1, ""
 	var kernel, memory bool
-	for _, loc := range s.Location { // innermost first, and so are inlined lines
+	for _, loc := range s.Location { // locations and inlined lines are ordered innermost first
 		for _, line := range loc.Line {
 			if line.Function == nil {
 				continue
@@ -143,13 +140,13 @@ func (c *counter) layerOf(function string) int {
 	return i
 }
 
-// inKernel tells a function that is nothing but a call into the kernel.
+// inKernel reports whether a function only wraps a system call.
 func inKernel(function string) bool {
 	return strings.Contains(function, "internal/runtime/syscall") || strings.Contains(function, "runtime/internal/syscall") || strings.HasPrefix(function, "syscall.") ||
 		slices.Contains([]string{"runtime.futex", "runtime.epollwait", "runtime.usleep", "runtime.madvise"}, function)
 }
 
-// allocates tells the entries to the allocator and the work it does for the collector.
+// allocates reports whether a function allocates memory or assists the garbage collector.
 func allocates(function string) bool {
 	return strings.HasPrefix(function, "runtime.mallocgc") || function == "runtime.growslice" || strings.HasPrefix(function, "runtime.gcAssist")
 }

@@ -40,7 +40,7 @@ func createCassandraTable(cfg *gocql.ClusterConfig) error {
 	if err := s.Query("SELECT count(*) FROM system.peers_v2").Scan(&peers); err != nil {
 		return err
 	}
-	if peers+1 < len(cfg.Hosts) { // QUORUM would pass with a replica too few
+	if peers+1 < len(cfg.Hosts) { // QUORUM would succeed with a replica missing
 		return fmt.Errorf("only %d of %d nodes have joined", peers+1, len(cfg.Hosts))
 	}
 	if err := s.Query("CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}").Exec(); err != nil {

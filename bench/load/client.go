@@ -8,12 +8,11 @@ import (
 	"github.com/quoratedb/quorate/client"
 )
 
-// clientDriver uses quorate's own Go client, one for all workers, as the goroutines of
-// an application share it: with its retries, its hedged reads and its ring.
+// clientDriver uses quorate's Go client, including its retries, hedged reads and cached ring. All workers
+// share one client, as an application's goroutines would.
 //
-// Options: bucket; transport=http|frames; route=owner sends a request to an owner of
-// its key by the client's ring, route=spread to any of the addresses, as through a
-// load balancer (the client's option NoOwnerRouting).
+// Options: bucket; transport=http|frames; route=owner sends each request to an owner of its key, and
+// route=spread to any address, like a load balancer.
 type clientDriver struct {
 	c *client.Client
 	b *client.Bucket
@@ -45,7 +44,7 @@ func newClient(addrs []string, o Opts) (Driver, error) {
 	return &clientDriver{c: c, b: c.Bucket(o["bucket"])}, nil
 }
 
-func (d *clientDriver) Close() { _ = d.c.Close() } // it has no failure to tell
+func (d *clientDriver) Close() { _ = d.c.Close() } // never fails
 
 func (d *clientDriver) Worker(ctx context.Context, _ int) (Worker, error) {
 	return clientWorker{ctx, d.b}, nil

@@ -9,8 +9,8 @@ import (
 
 const dialTimeout = 5 * time.Second
 
-// conn is one worker's connection, made when it is first needed and again after it
-// broke. It is closed when its context ends, which ends a request under way.
+// conn is one worker's connection. It dials on first use and again after a failure. Cancelling ctx closes
+// it, which aborts the request in progress.
 type conn struct {
 	ctx  context.Context
 	addr string
@@ -21,7 +21,7 @@ type conn struct {
 	stop func() bool
 }
 
-// open makes the connection when there is none.
+// open dials unless the connection is already open.
 func (c *conn) open() error {
 	if c.c != nil {
 		return nil

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// Point is one operation of an open loop: when it was due and how long it took from then.
+// Point records when an open-loop operation was due and its latency from that time.
 type Point struct {
 	Due    time.Time
 	Took   time.Duration
 	Failed bool
 }
 
-// Curve is what a run's operations took, in no order.
+// Curve holds the operations of a run, unordered.
 type Curve []Point
 
-// note keeps an operation that was due at a time and has just ended.
+// note records an operation that has just completed.
 func (t *tally) note(due time.Time, err error) {
 	if t.curve && !errors.Is(err, ErrShed) {
 		t.points = append(t.points, Point{due, time.Since(due), err != nil})
 	}
 }
 
-// Between are the points due from one time on and before another.
+// Between returns the points due in [from, to).
 func (c Curve) Between(from, to time.Time) (out Curve) {
 	for _, p := range c {
 		if !p.Due.Before(from) && p.Due.Before(to) {
@@ -33,7 +33,7 @@ func (c Curve) Between(from, to time.Time) (out Curve) {
 	return out
 }
 
-// P99 is the latency that one operation of a hundred exceeds, 0 of none.
+// P99 returns the 99th percentile latency, or 0 if c is empty.
 func (c Curve) P99() time.Duration {
 	if len(c) == 0 {
 		return 0
@@ -46,9 +46,8 @@ func (c Curve) P99() time.Duration {
 	return took[(len(took)*99-1)/100]
 }
 
-// Windows cuts the time from one moment to another into windows of the same length, the
-// last one as long as is left if that is at least half, and gives each its p99. Windows
-// in which nothing was due are left out.
+// Windows splits [from, to) into equal windows and returns the p99 of each. It skips empty windows, and a
+// final window of less than half the length.
 func (c Curve) Windows(from, to time.Time, each time.Duration) (p99 []time.Duration) {
 	for at := from; to.Sub(at) >= each/2; at = at.Add(each) {
 		end := at.Add(each)

@@ -72,7 +72,7 @@ func (w etcdWorker) Get(key []byte, stale bool) ([]byte, error) {
 	return r.Kvs[0].Value, nil
 }
 
-// Swap is a transaction: put if the key's revision is the one seen last, else get it.
+// Swap runs a transaction that writes the key if it has the last seen revision, and reads it otherwise.
 func (w etcdWorker) Swap(key, val []byte) (refused bool, err error) {
 	k := string(key)
 	r, err := w.c.Txn(w.ctx).If(clientv3.Compare(clientv3.ModRevision(k), "=", w.seen.get(k))).

@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// framesDriver speaks quorate's frames: many workers share few connections, as the
-// goroutines of one program do, and their requests are pipelined on them.
+// framesDriver uses quorate's binary protocol. The workers pipeline their requests over a few shared
+// connections, as an application's goroutines would.
 //
 // Options: bucket; conns is the number of connections to each address (default 2).
 type framesDriver struct {
@@ -49,7 +49,7 @@ func (d *framesDriver) Worker(ctx context.Context, id int) (Worker, error) {
 	return w, err
 }
 
-// framesSlot is one connection, made when it is first needed and again after it broke.
+// framesSlot holds one connection. It dials on first use and again after a failure.
 type framesSlot struct {
 	addr string
 	mu   sync.Mutex
@@ -71,12 +71,12 @@ func (s *framesSlot) conn(ctx context.Context) (*frames.Conn, error) {
 	return s.c, nil
 }
 
-// drop ends a connection, unless another has taken its place already.
+// drop closes c unless it has already been replaced.
 func (s *framesSlot) drop(c *frames.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c != nil && s.c == c {
-		_ = c.Close() // it is of no more use, however it ends
+		_ = c.Close() // the connection is discarded either way
 		s.c = nil
 	}
 }
@@ -112,7 +112,7 @@ func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
 	return w.reply.Value, err
 }
 
-// do leaves the verdict in reply.
+// do sends w.req and stores the result in w.reply.
 func (w *framesWorker) do() error {
 	w.reply = wire.ClientReply{}
 	c, err := w.slot.conn(w.ctx)

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// httpDriver puts and gets raw bodies over HTTP/1.1.
+// httpDriver reads and writes raw bodies over HTTP/1.1. Its options are:
 //
-// Options: put, get and sget are path templates with one %s for the key (default
-// /keys/%s); method is the writes' method (default PUT); retry=N repeats a write that
-// was answered 503 up to N times, each after retryPause, within the one operation;
-// route says which server a request goes to, see routes; bucket is what route=owner
-// places keys by.
+//	put, get, sget  path templates with one %s for the key (default /keys/%s)
+//	method          the method for writes (default PUT)
+//	retry           how often one operation retries a write after a 503
+//	route           how to choose a server; see route
+//	bucket          the bucket name, for routing by key
 type httpDriver struct {
 	addrs          []string
 	method         string
@@ -32,13 +32,13 @@ func newHTTP(addrs []string, o Opts) (Driver, error) {
 	if s := o["retry"]; s != "" {
 		var err error
 		if d.retry, err = strconv.Atoi(s); err != nil || d.retry < 0 {
-			return nil, fmt.Errorf("option retry: %q is not a number from 0", s)
+			return nil, fmt.Errorf("option retry: %q is not a non-negative integer", s)
 		}
 	}
 	for name, t := range map[string]*template{"put": &d.put, "get": &d.get, "sget": &d.sget} {
 		s := o.or(name, "/keys/%s")
 		if !strings.HasPrefix(s, "/") || strings.Count(s, "%s") != 1 {
-			return nil, fmt.Errorf("option %s: path %q must start with / and hold one %%s", name, s)
+			return nil, fmt.Errorf("option %s: path %q must start with / and contain one %%s", name, s)
 		}
 		t.before, t.after, _ = strings.Cut(s, "%s")
 	}
@@ -62,12 +62,12 @@ func (d *httpDriver) Worker(ctx context.Context, id int) (Worker, error) {
 	return w, w.conns[w.home].open()
 }
 
-// httpWorker is one client: a connection to each server that its route leads to.
+// httpWorker is one client, with a connection to each server that it uses.
 type httpWorker struct {
 	d     *httpDriver
 	ctx   context.Context
 	conns []httpConn
-	home  int // of a fixed route
+	home  int // the server for route=fixed
 	rng   *rand.Rand
 }
 
@@ -109,7 +109,7 @@ func (w *httpWorker) Get(key []byte, stale bool) ([]byte, error) {
 	return b, nil
 }
 
-// Swap writes if the key still has the ETag seen last; a refusal tells the present one.
+// Swap writes the key if it still has the last seen ETag. A rejection carries the current ETag.
 func (w *httpWorker) Swap(key, val []byte) (bool, error) {
 	c := &w.conns[w.d.route.pick(w, key)]
 	c.tags = true
@@ -128,8 +128,7 @@ func (w *httpWorker) Swap(key, val []byte) (bool, error) {
 	return false, refused(st, b)
 }
 
-// refused tells a request shed before any work from every other failure. It quotes
-// no more than quoteMax bytes of the reply.
+// refused converts an error reply to ErrShed, or to an error that quotes up to quoteMax bytes of the body.
 func refused(status int, body []byte) error {
 	if status == 503 && bytes.Contains(body, []byte(`"overloaded"`)) {
 		return ErrShed
@@ -139,15 +138,15 @@ func refused(status int, body []byte) error {
 
 const quoteMax = 200
 
-// httpConn is a minimal HTTP/1.1 client, one write for each request: net/http's
-// client would use more CPU than the servers that it shares the machine with.
+// httpConn is a minimal HTTP/1.1 client that sends each request in one write. The net/http client would
+// use more CPU than the servers on the same machine.
 type httpConn struct {
 	conn
-	tags bool   // ETags are wanted
+	tags bool   // parse the ETag header
 	etag string // of the last reply
 }
 
-// do sends one request; more are header lines.
+// do sends one request. more holds additional header lines.
 func (c *httpConn) do(method string, t template, key, body []byte, more string) (int, []byte, error) {
 	if err := c.open(); err != nil {
 		return 0, nil, err
@@ -207,7 +206,7 @@ func (c *httpConn) status() (int, error) {
 	return strconv.Atoi(string(l[9:12]))
 }
 
-// headers skips all but the two that frame the body, and the ETag.
+// headers parses Content-Length, Transfer-Encoding and ETag, and skips the other headers.
 func (c *httpConn) headers() (length int, chunked bool, err error) {
 	c.etag = ""
 	for {
@@ -231,7 +230,7 @@ func (c *httpConn) headers() (length int, chunked bool, err error) {
 	}
 }
 
-const bodyMax = 64 << 20 // no reply of any server here comes near
+const bodyMax = 64 << 20 // far larger than any expected reply
 
 func (c *httpConn) chunks() error {
 	for {

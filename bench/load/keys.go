@@ -7,7 +7,7 @@ import (
 
 const (
 	keyLen    = 20  // "qbench-" and 13 digits
-	largeFrom = 512 // values of this many bytes have keys of their own, "qlarge-"
+	largeFrom = 512 // values of at least this size use separate keys, prefixed "qlarge-"
 
 	zipfTheta = 0.99       // YCSB's
 	zipfMax   = 10_000_000 // keys; beyond, the tables would not fit and the choice is uniform
@@ -24,7 +24,7 @@ type Keyspace struct {
 	fill        []byte
 }
 
-// NewKeyspace makes n keys; the same n gives the same order of popularity always.
+// NewKeyspace returns n keys. Their order of popularity depends only on n.
 func NewKeyspace(n int) *Keyspace {
 	k := &Keyspace{n: n, step: 1, fill: make([]byte, valueMax+64)}
 	rng := rand.New(rand.NewPCG(42, 42))
@@ -43,8 +43,8 @@ func NewKeyspace(n int) *Keyspace {
 	return k
 }
 
-// KeyRange makes the n keys first, first+step, and so on. They are always picked
-// uniformly, and their values are cut from random bytes instead of random text.
+// KeyRange returns the n keys first, first+step, and so on. They are always picked uniformly, and their
+// values are random bytes instead of random text.
 func KeyRange(first, n, step int) *Keyspace {
 	k := &Keyspace{n: n, first: first, step: step, fill: make([]byte, valueMax+64)}
 	rng := rand.New(rand.NewPCG(42, uint64(first)))
@@ -54,7 +54,7 @@ func KeyRange(first, n, step int) *Keyspace {
 	return k
 }
 
-// scatter permutes the key numbers: the factor is a prime above any number of keys.
+// scatter permutes the key numbers. The factor is a prime larger than any key count.
 func (k *Keyspace) scatter(i int) int { return int(uint64(i) * 2654435761 % uint64(k.n)) }
 
 // zipfWeights returns the weight of each rank, scaled so that the mean is 1.
@@ -109,7 +109,7 @@ func (k *Keyspace) pick(r *rand.Rand, zipf bool) int {
 	return int(k.perm[i])
 }
 
-// Key returns key number n as a phase with values of this size uses it.
+// Key returns key number n for a phase with the given value size.
 func (k *Keyspace) Key(n, valueBytes int) []byte {
 	b := make([]byte, keyLen)
 	k.key(b, n, valueBytes >= largeFrom)
@@ -129,7 +129,7 @@ func (k *Keyspace) key(dst []byte, n int, large bool) {
 	}
 }
 
-// value fills dst with the key and then text that does not compress away.
+// value fills dst with the key followed by random data.
 func (k *Keyspace) value(dst, key []byte, r *rand.Rand) {
 	n := copy(dst, key)
 	if n < len(dst) {

@@ -11,16 +11,15 @@ import (
 	"sync/atomic"
 )
 
-// A Ledger remembers which writes were acknowledged, to read them back when the load
-// is over. Each key has one writer, which numbers its writes within the value, so a
-// value read back tells which write it is.
+// A Ledger records acknowledged writes so that they can be read back after the load. Each key has one
+// writer, which puts a sequence number into each value.
 //
-// A write that failed without being shed may have taken effect, then or later; to find
-// it in place of an acknowledged one is no loss.
-type Ledger struct{ pages []*page }
+// A write that failed without being shed may take effect at any later time. Finding it in place of an
+// acknowledged write does not count as a loss.
+type Ledger struct{ logs []*workerLog }
 
-// page is one worker's part; a nil page does nothing.
-type page struct {
+// workerLog is one worker's part of a Ledger. A nil workerLog records nothing.
+type workerLog struct {
 	id, workers, keys int
 	seq               uint64 // of the last write, over all keys
 	acked             map[int]uint64
@@ -33,15 +32,15 @@ const (
 	verifyTries   = 5 // reads of one key before it counts as unread
 )
 
-// page is worker id's part; nil without a ledger.
-func (l *Ledger) page(id int) *page {
+// workerLog returns the log of worker id, or nil if l is nil.
+func (l *Ledger) workerLog(id int) *workerLog {
 	if l == nil {
 		return nil
 	}
-	return l.pages[id]
+	return l.logs[id]
 }
 
-// open makes the pages of a run and forgets those of the last one.
+// open resets the ledger for a new run.
 func (l *Ledger) open(p Phase, keys int) error {
 	if l == nil {
 		return nil
@@ -50,15 +49,15 @@ func (l *Ledger) open(p Phase, keys int) error {
 		return fmt.Errorf("phase %s: a ledger needs writes only, a key for each of its workers and values of %d bytes or more", p, keyLen+seqLen)
 	}
 	workers := p.Workers
-	l.pages = nil
+	l.logs = nil
 	for id := range workers {
-		l.pages = append(l.pages, &page{id: id, workers: workers, keys: keys, acked: map[int]uint64{}, unknown: map[int][]uint64{}})
+		l.logs = append(l.logs, &workerLog{id: id, workers: workers, keys: keys, acked: map[int]uint64{}, unknown: map[int][]uint64{}})
 	}
 	return nil
 }
 
-// own turns a key number into one near it that only this worker writes.
-func (p *page) own(n int) int {
+// own maps a key number to a nearby one that only this worker writes.
+func (p *workerLog) own(n int) int {
 	if p == nil {
 		return n
 	}
@@ -69,8 +68,8 @@ func (p *page) own(n int) int {
 	return n
 }
 
-// stamp numbers the write: the number follows the key in the value.
-func (p *page) stamp(val []byte) {
+// stamp writes the next sequence number into val, after the key.
+func (p *workerLog) stamp(val []byte) {
 	if p == nil {
 		return
 	}
@@ -78,8 +77,8 @@ func (p *page) stamp(val []byte) {
 	copy(val[keyLen:], fmt.Appendf(nil, "%0*x", seqLen, p.seq))
 }
 
-// settle notes how the write last stamped ended.
-func (p *page) settle(n int, err error) {
+// settle records the outcome of the last stamped write.
+func (p *workerLog) settle(n int, err error) {
 	switch {
 	case p == nil || errors.Is(err, ErrShed):
 	case err != nil:
@@ -89,8 +88,8 @@ func (p *page) settle(n int, err error) {
 	}
 }
 
-// lost tells whether val is older than the last acknowledged write of key n.
-func (p *page) lost(n int, val []byte) bool {
+// lost reports whether val is older than the last acknowledged write of key n.
+func (p *workerLog) lost(n int, val []byte) bool {
 	if len(val) < keyLen+seqLen {
 		return true
 	}
@@ -98,15 +97,14 @@ func (p *page) lost(n int, val []byte) bool {
 	return err != nil || seq < p.acked[n] && !slices.Contains(p.unknown[n], seq)
 }
 
-// verify reads every acknowledged write back, through workers of its own, and enters
-// what it found into r.
+// verify reads back every acknowledged write, using new workers, and stores the counts in r.
 func (l *Ledger) verify(ctx context.Context, d Driver, ks *Keyspace, valueBytes int, r *Result) error {
 	type entry struct {
-		p *page
+		p *workerLog
 		n int
 	}
 	var all []entry
-	for _, p := range l.pages {
+	for _, p := range l.logs {
 		for n := range p.acked {
 			all = append(all, entry{p, n})
 		}

@@ -88,7 +88,7 @@ func TestLedgerPage(t *testing.T) {
 	writer := map[int]int{}
 	for id := range 7 {
 		for n := range 40 {
-			own := l.page(id).own(n)
+			own := l.workerLog(id).own(n)
 			if w, ok := writer[own]; own < 0 || own >= 40 || ok && w != id {
 				t.Fatalf("key %d of worker %d becomes %d, which is worker %d's", n, id, own, w)
 			}
@@ -98,10 +98,10 @@ func TestLedgerPage(t *testing.T) {
 	if len(writer) != 40 {
 		t.Errorf("%d of 40 keys have a writer", len(writer))
 	}
-	page, val := l.page(3), make([]byte, 80)
+	workerLog, val := l.workerLog(3), make([]byte, 80)
 	write := func(err error) []byte {
-		page.stamp(val)
-		page.settle(3, err)
+		workerLog.stamp(val)
+		workerLog.settle(3, err)
 		return append([]byte(nil), val...)
 	}
 	first, second, unknown, third, shed := write(nil), write(nil), write(errors.New("late")), write(nil), write(ErrShed)
@@ -109,7 +109,7 @@ func TestLedgerPage(t *testing.T) {
 		val  []byte
 		lost bool
 	}{{first, true}, {second, true}, {unknown, false}, {third, false}, {shed, false}, {nil, true}, {make([]byte, 80), true}} {
-		if page.lost(3, c.val) != c.lost {
+		if workerLog.lost(3, c.val) != c.lost {
 			t.Errorf("value %d: want lost %v", i, c.lost)
 		}
 	}
@@ -117,7 +117,7 @@ func TestLedgerPage(t *testing.T) {
 
 func TestUnread(t *testing.T) {
 	s := &shop{kv: map[string][]byte{}, loose: true}
-	l := &Ledger{pages: []*page{{acked: map[int]uint64{1: 1}}}}
+	l := &Ledger{logs: []*workerLog{{acked: map[int]uint64{1: 1}}}}
 	var r Result
 	if err := l.verify(t.Context(), s, NewKeyspace(40), 80, &r); err != nil || r.Unread != 1 || r.Lost != 0 {
 		t.Errorf("%+v, %v", r, err)

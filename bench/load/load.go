@@ -1,10 +1,9 @@
-// Package load drives a key-value cluster and measures what its clients and its
-// servers see: throughput, latency percentiles, and the CPU time the servers used.
+// Package load benchmarks a key-value cluster. It measures throughput, latency percentiles and the
+// servers' CPU time.
 //
-// One goroutine per worker issues one request at a time. Keys are 20 bytes; values
-// start with their key, so every read is verified. The same loop drives every
-// system, so that two of them can be compared within one run. The numbers come
-// from /proc: Linux only.
+// Each worker is a goroutine that sends one request at a time. Keys are 20 bytes long, and each value
+// starts with its key, so every read is verified. The same loop drives every system, which makes their
+// results comparable. The package reads /proc and runs only on Linux.
 package load
 
 import (
@@ -18,7 +17,7 @@ import (
 
 // A Worker issues one request at a time; it is used by one goroutine.
 type Worker interface {
-	// Put writes val under key, durably by the system's own measure.
+	// Put writes val under key, with the system's own durability guarantee.
 	Put(key, val []byte) error
 	// Get returns the value, valid until the next call, or nil when there is none.
 	// stale asks for the weakest read the system offers.
@@ -26,14 +25,14 @@ type Worker interface {
 	Close()
 }
 
-// ErrShed says that a server refused a request before any work because it had too many:
-// counted apart from failures.
+// ErrShed means that an overloaded server rejected a request without processing it. Shed requests are
+// counted separately from failures.
 var ErrShed = errors.New("shed: the server is overloaded")
 
-// A Swapper compares and sets: a Worker whose system has that.
+// A Swapper is a Worker that supports compare-and-set.
 type Swapper interface {
-	// Swap writes val under key if the key still is as the driver's workers last saw it,
-	// in one request that tells what it is otherwise. Refused: it was something else.
+	// Swap writes val if key still has the version that the driver last saw. Otherwise it returns refused
+	// and learns the current version from the same request.
 	Swap(key, val []byte) (refused bool, err error)
 }
 
@@ -42,9 +41,9 @@ type Deleter interface {
 	Delete(key []byte) error
 }
 
-// A Driver makes workers for one system.
+// A Driver creates workers for one system.
 type Driver interface {
-	// Worker makes worker number id. When ctx ends, a request under way ends too.
+	// Worker creates worker number id. Cancelling ctx aborts its request in progress.
 	Worker(ctx context.Context, id int) (Worker, error)
 	Close()
 }
@@ -63,7 +62,7 @@ var drivers = map[string]driver{
 	"client":    {newClient, []string{"bucket", "transport", "route"}},
 }
 
-// Drivers lists the names that Open takes, sorted.
+// Drivers returns the sorted names that Open accepts.
 func Drivers() []string {
 	names := make([]string, 0, len(drivers))
 	for n := range drivers {
@@ -73,8 +72,8 @@ func Drivers() []string {
 	return names
 }
 
-// Open makes the named driver for servers at addrs, which must be on the loopback:
-// a load generator pointed at somebody else's machine by a typo is an attack.
+// Open creates the named driver for the servers at addrs. The addresses must be on loopback, so that a
+// typo cannot flood someone else's machine.
 func Open(name string, addrs []string, o Opts) (Driver, error) {
 	d, ok := drivers[name]
 	if !ok {
@@ -110,7 +109,7 @@ func loopback(addr string) error {
 // Opts are a driver's options by name.
 type Opts map[string]string
 
-// ParseOpts reads "k=v;k=v".
+// ParseOpts parses "k=v;k=v".
 func ParseOpts(s string) (Opts, error) {
 	o := Opts{}
 	for kv := range strings.SplitSeq(s, ";") {

@@ -6,37 +6,39 @@ import (
 	"strings"
 )
 
-// A Phase is one shape of load, written MODE:WORKERS:VALUEBYTES:DIST[@RATE].
+// A Phase describes a workload, written MODE:WORKERS:VALUEBYTES:DIST[@RATE]. The modes are:
 //
-//	load  write every key once        put  writes
-//	get   strong reads                sget stale (the weakest offered) reads
-//	mix   half writes, half get       smix half writes, half sget
-//	rN    N percent get, the rest writes (YCSB A is r50, B is r95, C is get)
-//	del   delete every key once, in a scattered order
-//	cas   compares and sets, on the first casKeys keys
+//	load  write every key once
+//	del   delete every key once, in scattered order
+//	put   writes
+//	get   consistent reads
+//	sget  the weakest reads that the system offers
+//	mix   half put, half get
+//	smix  half put, half sget
+//	rN    N percent get, the rest put (YCSB A is r50, B is r95, C is get)
+//	cas   compare-and-set on the first casKeys keys
 //
-// DIST is uniform or zipf (theta 0.99, scrambled). With a rate the loop is open:
-// RATE operations a second fall due at fixed times and their latency counts from
-// then, so a stalled server is not spared the requests a closed loop would hold back.
+// DIST is uniform or zipf (theta 0.99, scrambled). RATE, in operations per second, selects an open loop,
+// which measures latency from each operation's scheduled time.
 type Phase struct {
 	Mode    string
 	Workers int
 	Value   int // bytes
 	Dist    string
-	Rate    float64 // operations a second over all workers; 0: closed loop
+	Rate    float64 // total operations per second; 0 selects a closed loop
 	reads   int     // percent
 }
 
-// casKeys is how many keys cas works on: few enough that clients meet now and then.
+// casKeys is the number of keys for cas, small enough that clients sometimes conflict.
 const casKeys = 1000
 
-// Bounds of a phase: beyond them the generator measures itself.
+// Limits on a phase. Beyond them the load generator becomes the bottleneck.
 const (
 	workersMax = 4096
-	valueMax   = 1 << 20 // the fill text that values are cut from
+	valueMax   = 1 << 20 // size of the random data that values are taken from
 )
 
-// ParsePhase reads one phase.
+// ParsePhase parses one phase.
 func ParsePhase(s string) (Phase, error) {
 	bad := func(why string) (Phase, error) {
 		return Phase{}, fmt.Errorf("phase %q: %s (want MODE:WORKERS:VALUEBYTES:DIST[@RATE])", s, why)
@@ -71,7 +73,7 @@ func ParsePhase(s string) (Phase, error) {
 	return p, nil
 }
 
-// ParsePhases reads a comma separated list.
+// ParsePhases parses a comma-separated list of phases.
 func ParsePhases(s string) ([]Phase, error) {
 	var out []Phase
 	for f := range strings.SplitSeq(s, ",") {

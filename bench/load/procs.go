@@ -9,14 +9,14 @@ import (
 
 const clockTicks = 100 // USER_HZ, the unit of CPU time in /proc on every Linux port
 
-// Procs is what a set of processes used since each of them started.
+// Procs is the cumulative resource usage of a set of processes.
 type Procs struct {
 	CPU, Sys   float64 // seconds; Sys is the part in the kernel
 	RSS        []int64 // bytes resident, in the order of the pids; 0 when the process is gone
-	WriteBytes int64   // sent towards storage
+	WriteBytes int64   // bytes sent to the storage layer
 }
 
-// SampleProcs reads /proc for the given processes; one that is gone counts nothing.
+// SampleProcs reads /proc for the given processes. Processes that have exited count as zero.
 func SampleProcs(pids []int) (p Procs) {
 	for _, pid := range pids {
 		dir := "/proc/" + strconv.Itoa(pid)
@@ -35,7 +35,7 @@ func SampleProcs(pids []int) (p Procs) {
 	return p
 }
 
-// PeakRSS returns the most bytes the process ever had resident, 0 when it is gone.
+// PeakRSS returns a process's peak resident bytes, or 0 if it has exited.
 func PeakRSS(pid int) int64 {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err != nil {
@@ -44,9 +44,9 @@ func PeakRSS(pid int) int64 {
 	return field(string(b), "VmHWM:") * 1024
 }
 
-// parseStat takes user seconds, system seconds and resident bytes from
-// /proc/PID/stat. The name may hold spaces and parentheses, so fields count from
-// the last parenthesis (proc(5): utime is 14, stime 15, rss 24).
+// parseStat extracts user seconds, system seconds and resident bytes from /proc/PID/stat. The process name
+// may contain spaces and parentheses, so fields are counted from the last parenthesis (proc(5): utime is
+// 14, stime 15, rss 24).
 func parseStat(s string) (user, sys float64, rss int64) {
 	f := strings.Fields(s[strings.LastIndexByte(s, ')')+1:])
 	if len(f) < 22 {
@@ -54,8 +54,8 @@ func parseStat(s string) (user, sys float64, rss int64) {
 	}
 	u, _ := strconv.ParseFloat(f[11], 64)
 	k, _ := strconv.ParseFloat(f[12], 64)
-	pages, _ := strconv.ParseInt(f[21], 10, 64)
-	return u / clockTicks, k / clockTicks, pages * int64(os.Getpagesize())
+	logs, _ := strconv.ParseInt(f[21], 10, 64)
+	return u / clockTicks, k / clockTicks, logs * int64(os.Getpagesize())
 }
 
 // field returns the number after name at the start of a line, 0 when absent.
@@ -97,7 +97,7 @@ func machineCPU() (busy, idle float64) {
 	return busy, idle
 }
 
-// meter is one reading of every clock that a run takes the difference of.
+// meter is a snapshot of resource usage, taken before and after a run.
 type meter struct {
 	servers    Procs
 	client     float64

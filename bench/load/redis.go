@@ -8,16 +8,16 @@ import (
 	"strconv"
 )
 
-// redisDriver sends writes and strong reads to the first address, the primary, and
-// stale reads to the others in turn. Option wait=N pipelines WAIT N after every
-// write; a write that fewer replicas have is an error.
+// redisDriver sends writes and consistent reads to the primary (the first address) and spreads stale reads
+// over the replicas. Option wait=N pipelines WAIT N after every write, and fails writes that reach fewer
+// replicas.
 type redisDriver struct {
 	addrs []string
 	wait  int64
 	after []byte // the pipelined WAIT
 }
 
-const waitLimit = "5000" // ms, WAIT's own
+const waitLimit = "5000" // the timeout argument of WAIT, in ms
 
 func newRedis(addrs []string, o Opts) (Driver, error) {
 	d := &redisDriver{addrs: addrs}
@@ -94,7 +94,7 @@ func (w *redisWorker) Get(key []byte, stale bool) (val []byte, err error) {
 // respConn reads RESP2, the protocol of Redis 2 to 7.
 type respConn struct{ conn }
 
-// closeOn drops the connection after any error: a reply may still be under way.
+// closeOn closes the connection after any error, because a reply may still be in flight.
 func (c *respConn) closeOn(err error) {
 	if err != nil {
 		c.Close()

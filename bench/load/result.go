@@ -6,38 +6,38 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result is what one run of a phase measured. CPU is in microseconds per operation,
-// summed over all servers.
+// Result holds the measurements of one run of a phase. CPU time is in microseconds per operation, summed
+// over all servers.
 type Result struct {
 	System    string  `json:"system"`
 	Phase     string  `json:"phase"`
 	Round     int     `json:"round"`
 	Seconds   float64 `json:"seconds"`
 	Ops       uint64  `json:"ops"`
-	Errs      uint64  `json:"errs"`              // of which failed
-	Shed      uint64  `json:"shed"`              // of which the server refused for overload
-	Refused   uint64  `json:"refused,omitempty"` // compare-and-set: the key was something else
+	Errs      uint64  `json:"errs"`              // operations that failed
+	Shed      uint64  `json:"shed"`              // operations rejected because of overload
+	Refused   uint64  `json:"refused,omitempty"` // compare-and-set operations whose condition failed
 	Missing   uint64  `json:"missing"`           // reads that found nothing
 	Wrong     uint64  `json:"wrong"`             // reads that found another key's value
 	Rate      float64 `json:"ops_s"`
-	Good      float64 `json:"good_ops_s"`             // neither failed nor shed nor refused
-	Target    float64 `json:"target_ops_s,omitempty"` // open loop: what was asked for
-	Mean      float64 `json:"mean_ms"`                // latencies: of all but the shed
+	Good      float64 `json:"good_ops_s"`             // excludes failed, shed and refused operations
+	Target    float64 `json:"target_ops_s,omitempty"` // the requested rate of an open loop
+	Mean      float64 `json:"mean_ms"`                // latencies exclude shed operations
 	P50       float64 `json:"p50_ms"`
 	P99       float64 `json:"p99_ms"`
 	P999      float64 `json:"p999_ms"`
 	Max       float64 `json:"max_ms"`
 	ServerCPU float64 `json:"server_cpu_us_per_op"`
-	ServerSys float64 `json:"server_sys_us_per_op"` // of which in the kernel
+	ServerSys float64 `json:"server_sys_us_per_op"` // the part spent in the kernel
 	ClientCPU float64 `json:"client_cpu_us_per_op"`
-	Other     float64 `json:"other_cores"` // cores kept busy by anything else meanwhile
+	Other     float64 `json:"other_cores"` // cores used by other processes
 	Idle      float64 `json:"idle_cores"`
 	RSS       []int64 `json:"rss_bytes"` // of each server at the end
 	WriteKiB  float64 `json:"server_write_kib_per_op"`
 	FirstErr  string  `json:"first_err,omitempty"`
 
-	// With a ledger: keys of which a write was acknowledged, those that read back
-	// older than that, and those that could not be read back.
+	// With a Ledger: keys with an acknowledged write, keys that read back an older value, and keys that
+	// could not be read back.
 	Acked  int `json:"acked_keys,omitempty"`
 	Lost   int `json:"lost_keys,omitempty"`
 	Unread int `json:"unread_keys,omitempty"`
@@ -64,7 +64,7 @@ type tally struct {
 
 func newTally() *tally { return &tally{h: hdr.New(1, latencyMax, latencyDigits)} }
 
-// result sums the workers' tallies and the differences of the meters.
+// result combines the workers' tallies with the resource usage between before and after.
 func result(p Phase, tallies []*tally, before, after meter, secs float64) Result {
 	r := Result{Phase: p.String(), Seconds: secs, Target: p.Rate, RSS: after.servers.RSS}
 	h := hdr.New(1, latencyMax, latencyDigits)
@@ -99,7 +99,7 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 	return r
 }
 
-// String is the one line printed for a run.
+// String formats the result on one line.
 func (r Result) String() string {
 	s := fmt.Sprintf("%-9s %-18s #%d %8.0f op/s  p50 %7.3f p99 %7.3f p99.9 %8.3f max %7.1f ms  server %5.1f us/op (kernel %5.1f) client %5.1f  idle %.2f other %.2f cores  rss %s MiB  written %.2f KiB/op  err %d missing %d wrong %d",
 		r.System, r.Phase, r.Round, r.Rate, r.P50, r.P99, r.P999, r.Max, r.ServerCPU, r.ServerSys, r.ClientCPU,

@@ -13,24 +13,24 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A route says which server a request goes to. Option route:
+// A route chooses the server for each request. The values of option route are:
 //
-//	fixed   a client keeps to one server (the default)
-//	spread  any server, drawn for each request: what a load balancer does
-//	owner   an owner of the key, drawn for each request, by quorate's ring
-//	primary the primary of the key's partition, by the ring at the start
+//	fixed    each client always uses the same server (the default)
+//	spread   a random server, like a load balancer
+//	owner    a random owner of the key
+//	primary  the primary of the key's partition when the run started
 //
-// Spread and owner use the same client, so that their difference is the route's.
+// All routes use the same client, so any difference in results is due to routing.
 type route struct {
 	kind   string
 	bucket string
-	owners [][]int // of each partition, as indices of the addresses
+	owners [][]int // address indices by partition
 }
 
 const (
-	routeSeed = 7                // of the draws; any constant will do
-	ringMax   = 16 << 20         // bytes of a ring document
-	ringWait  = 10 * time.Second // for it
+	routeSeed = 7                // arbitrary
+	ringMax   = 16 << 20         // size limit for the ring document
+	ringWait  = 10 * time.Second // timeout for fetching it
 )
 
 func newRoute(addrs []string, o Opts) (route, error) {
@@ -46,7 +46,7 @@ func newRoute(addrs []string, o Opts) (route, error) {
 		r.owners, err = fetchOwners(addrs, r.kind == "primary")
 		return r, err
 	}
-	return r, fmt.Errorf("option route: %q is none of fixed, spread, owner, primary", r.kind)
+	return r, fmt.Errorf("option route: %q is not one of fixed, spread, owner, primary", r.kind)
 }
 
 func (r *route) pick(w *httpWorker, key []byte) int {
@@ -60,7 +60,7 @@ func (r *route) pick(w *httpWorker, key []byte) int {
 	return w.home
 }
 
-// ringDocument is what is needed of GET /v1/cluster/ring.
+// ringDocument holds the fields of GET /v1/cluster/ring that routing needs.
 type ringDocument struct {
 	Partitions []struct {
 		Replicas []string `json:"replicas"`

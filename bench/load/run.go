@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// Options of a run.
+// Options configures a run.
 type Options struct {
 	System  string        // label in the result
 	Round   int           // label in the result
 	Warm    time.Duration // before the measured time
 	Dur     time.Duration // measured time
 	LoadMax time.Duration // upper bound on a load phase; 0: loadMaxDefault
-	Pids    []int         // servers to account
-	// Quiet repeats a run, up to twice, while other processes use more than this
-	// many cores (0: never): on a shared machine a noisy run measures the neighbour.
+	Pids    []int         // servers whose resource usage is measured
+	// Quiet repeats a run, up to twice, if other processes used more than this many cores. 0 disables the
+	// check.
 	Quiet float64
-	Note  func(string) // told of discarded runs; may be nil
-	// Ledger, when set, makes all operations of a write phase count: each key has one
-	// writer, and after the run every acknowledged write is read back.
+	Note  func(string) // called for each discarded run; may be nil
+	// Ledger, if set, verifies a write phase: each key has one writer, and every acknowledged write is
+	// read back after the run.
 	Ledger *Ledger
-	// Until ends the measured time before Dur has passed; nil: it is not asked.
+	// Closing Until ends the measurement early. It may be nil.
 	Until <-chan struct{}
-	// Curve keeps every operation's time and latency in Result.Curve: for open loops,
-	// whose rate bounds how many there are.
+	// Curve records every operation in Result.Curve. Use it with open loops, where the rate limits the
+	// number of operations.
 	Curve bool
 }
 
@@ -37,8 +37,8 @@ const (
 	loadMaxDefault = 10 * time.Minute
 	drainMax       = 10 * time.Second // a request may outlive its phase by this much
 	errorPause     = time.Millisecond // never spin on a dead server
-	quietPause     = 2 * time.Second  // let the neighbour finish
-	quietTries     = 3                // runs in all
+	quietPause     = 2 * time.Second  // lets the other processes finish
+	quietTries     = 3                // including the first run
 )
 
 const (
@@ -47,8 +47,8 @@ const (
 	done
 )
 
-// Run drives one phase and returns what it measured. It ends early, with ctx's
-// error, when ctx ends; no worker outlives it.
+// Run runs one phase and returns its measurements. If ctx is cancelled, it returns early with ctx's error.
+// All workers have stopped when it returns.
 func Run(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (Result, error) {
 	for try := 1; ; try++ {
 		r, err := runOnce(ctx, d, ks, p, o)
@@ -167,18 +167,18 @@ func (r *run) work(id int, w Worker, t *tally) {
 	rng := rand.New(rand.NewPCG(uint64(id)+1, uint64(time.Now().UnixNano())))
 	key, val := make([]byte, keyLen), make([]byte, r.p.Value)
 	pace := newPacer(r.p, rng)
-	page := r.ledger.page(id)
+	workerLog := r.ledger.workerLog(id)
 	for r.phase.Load() != done {
 		n := r.pick(rng)
 		if n < 0 {
 			return
 		}
-		n = page.own(n)
+		n = workerLog.own(n)
 		r.ks.key(key, n, r.p.Value >= largeFrom)
 		write := rng.IntN(100) >= r.p.reads
 		if write {
 			r.ks.value(val, key, rng)
-			page.stamp(val)
+			workerLog.stamp(val)
 		}
 		began, ok := pace.wait(r.stop)
 		if !ok {
@@ -193,7 +193,7 @@ func (r *run) work(id int, w Worker, t *tally) {
 			err = w.(Deleter).Delete(key)
 		} else if write {
 			err = w.Put(key, val)
-			page.settle(n, err)
+			workerLog.settle(n, err)
 		} else {
 			got, err = w.Get(key, r.p.stale())
 		}
@@ -230,7 +230,7 @@ func (r *run) pick(rng *rand.Rand) int {
 func (t *tally) count(el time.Duration, write bool, key, got []byte, err error) {
 	t.ops++
 	if errors.Is(err, ErrShed) {
-		t.shed++ // at once: its latency would flatter the others
+		t.shed++ // rejections are fast and would make the latency look better
 		return
 	}
 	// Within the range by the clamp, so it cannot fail.
@@ -298,7 +298,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// measured waits until the measured time is over.
+// measured waits until the measurement period is over.
 func measured(ctx context.Context, o Options) error {
 	t := time.NewTimer(o.Dur)
 	defer t.Stop()

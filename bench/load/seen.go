@@ -2,14 +2,13 @@ package load
 
 import "sync"
 
-// seen is what a driver's workers know of the versions of keys, together: each key's
-// newest one as far as some worker was told.
+// seen holds the last version of each key that any of a driver's workers received.
 type seen[V any] struct {
 	mu sync.Mutex
 	of map[string]V
 }
 
-// get is the zero version for a key that nobody was told of.
+// get returns the zero value for an unknown key.
 func (s *seen[V]) get(key string) V {
 	s.mu.Lock()
 	defer s.mu.Unlock()

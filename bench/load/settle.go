@@ -7,7 +7,7 @@ import (
 
 const (
 	settleStep  = 500 * time.Millisecond
-	settleCores = 0.10 // of all servers together
+	settleCores = 0.10 // total CPU usage below which the servers count as idle
 )
 
 // Settle returns once the servers are idle, or after limit.

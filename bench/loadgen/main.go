@@ -1,6 +1,5 @@
-// Command loadgen drives a running key-value cluster on the loopback with one load
-// after another and prints a line for each: throughput, latency percentiles, and
-// the CPU time that the servers (by pid) and the client used.
+// Command loadgen runs a series of phases against a running cluster on loopback. For each it prints
+// throughput, latency percentiles, and the CPU time of the servers and the client.
 package main
 
 import (
@@ -33,17 +32,17 @@ func run(ctx context.Context) error {
 	var (
 		name    = flag.String("driver", "http", "driver: "+strings.Join(load.Drivers(), ", "))
 		system  = flag.String("system", "", "label in the output (default: the driver)")
-		addrs   = flag.String("addrs", "127.0.0.1:7400", "comma separated host:port list; loopback only")
+		addrs   = flag.String("addrs", "127.0.0.1:7400", "comma-separated host:port list; loopback only")
 		opts    = flag.String("opts", "", "driver options, k=v separated by ;")
 		phases  = flag.String("phases", "load:64:80:uniform,put:64:80:zipf,get:64:80:zipf", "phases, MODE:WORKERS:VALUEBYTES:DIST[@RATE]; modes load, put, get, sget, mix, smix, rN; DIST uniform or zipf; a rate makes the loop open")
 		keys    = flag.Int("keys", 100000, "number of distinct keys")
 		dur     = flag.Duration("dur", 5*time.Second, "measured time of each run")
 		warm    = flag.Duration("warm", time.Second, "warm-up before each run")
 		repeat  = flag.Int("repeat", 1, "runs of each phase; rounds are interleaved")
-		pidList = flag.String("pids", "", "comma separated server pids to account")
+		pidList = flag.String("pids", "", "comma-separated pids of the servers whose CPU and memory to measure")
 		out     = flag.String("out", "", "append one JSON object per run to this file")
 		prof    = flag.String("cpuprofile", "", "write the client's own CPU profile")
-		quiet   = flag.Float64("quiet", 0, "repeat a run, up to twice, while other processes use more than this many cores (0: never)")
+		quiet   = flag.Float64("quiet", 0, "repeat a run, up to twice, if other processes use more than this many cores (0: never)")
 	)
 	flag.Parse()
 	if *system == "" {

@@ -1,14 +1,16 @@
-// Command scale measures what many partitions and nodes cost, against an earlier build:
+// Command scale measures the cost of many partitions and nodes, compared with an earlier build.
 //
 //	cd bench && go run ./scale -old /path/to/quorate
 //
-//	small  3 and 5 idle nodes, without and with a strong bucket; each build has its default
-//	       number of partitions, and all clusters run at the same time
-//	large  40 nodes with 1,024 partitions: the time until they are at rest after a strong
-//	       bucket is created, and their idle processor time; one build after the other
-//	list   processor time of listings with the default number of partitions; only if named
+// The scenarios are:
 //
-// Linux only; everything runs on the loopback with data of its own.
+//	small  CPU time of 3 and 5 idle nodes, with and without a strong bucket; each build uses
+//	       its default partition count, and all clusters run at the same time
+//	large  40 nodes with 1,024 partitions, one build at a time: the time to stabilise after
+//	       a strong bucket is created, and idle CPU time
+//	list   CPU time of listings with the default partition count; not run by default
+//
+// It runs only on Linux, on loopback and with fresh data.
 package main
 
 import (
@@ -26,7 +28,7 @@ import (
 
 func main() { command.Main("scale", run) }
 
-var scenes = map[string]func(context.Context, *bench) error{"small": small, "large": large, "list": list}
+var scenarios = map[string]func(context.Context, *bench) error{"small": small, "large": large, "list": list}
 
 // bench holds the options and the results so far.
 type bench struct {
@@ -40,15 +42,15 @@ type bench struct {
 
 func (b *bench) parse(args []string) error {
 	fs := flag.NewFlagSet("scale", flag.ContinueOnError)
-	fs.StringVar(&b.only, "only", "small,large", "scenes, comma separated: small, large, list")
+	fs.StringVar(&b.only, "only", "small,large", "scenarios, comma-separated: small, large, list")
 	fs.StringVar(&b.builds[0], "quorate", "", "measure this quorate binary instead of building one")
 	fs.StringVar(&b.builds[1], "old", "", "the earlier build (required)")
-	fs.IntVar(&b.nodes, "nodes", 40, "nodes in large")
-	fs.IntVar(&b.partitions, "partitions", 1024, "partitions in large")
-	fs.DurationVar(&b.window, "window", 11*time.Second, "how long idle processor time is measured; replicas are compared every 11 s")
-	fs.DurationVar(&b.patience, "patience", 45*time.Second, "how long a cluster may take to come to rest")
-	fs.StringVar(&b.repo, "repo", "..", "quorate's source tree, built first")
-	fs.StringVar(&b.dir, "dir", "", "parent of the data directories (default: the system's temporary one)")
+	fs.IntVar(&b.nodes, "nodes", 40, "large: number of nodes")
+	fs.IntVar(&b.partitions, "partitions", 1024, "large: number of partitions")
+	fs.DurationVar(&b.window, "window", 11*time.Second, "how long to measure idle CPU time; replicas are compared every 11 s")
+	fs.DurationVar(&b.patience, "patience", 45*time.Second, "how long to wait for a cluster to stabilise")
+	fs.StringVar(&b.repo, "repo", "..", "source tree to build quorate from")
+	fs.StringVar(&b.dir, "dir", "", "parent of the data directories (default: the system's temporary directory)")
 	fs.BoolVar(&b.keep, "keep", false, "keep data and logs")
 	if err := fs.Parse(args); err != nil {
 		return err
@@ -57,8 +59,8 @@ func (b *bench) parse(args []string) error {
 		return fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
 	for name := range strings.SplitSeq(b.only, ",") {
-		if scenes[name] == nil {
-			return fmt.Errorf("unknown scene %q, want small, large or list", name)
+		if scenarios[name] == nil {
+			return fmt.Errorf("unknown scenario %q, want small, large or list", name)
 		}
 	}
 	if b.builds[1] == "" || b.nodes < 3 || b.window < time.Second {
@@ -73,7 +75,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	var done func() error
-	if b.dir, b.builds[0], done, err = servers.Workplace(ctx, b.dir, "scale", b.builds[0], b.repo, b.keep); err != nil {
+	if b.dir, b.builds[0], done, err = servers.Workspace(ctx, b.dir, "scale", b.builds[0], b.repo, b.keep); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
@@ -86,7 +88,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}()
 	for name := range strings.SplitSeq(b.only, ",") {
 		fmt.Fprintln(os.Stderr, "===", name)
-		if err := scenes[name](ctx, b); err != nil {
+		if err := scenarios[name](ctx, b); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -98,7 +100,7 @@ func (b *bench) add(name string, now, old float64) {
 	fmt.Fprintf(&b.table, "| %s | %.1f | %.1f | %.2f |\n", name, now, old, now/old)
 }
 
-// start runs a cluster in a folder of its own.
+// start starts a cluster in its own directory.
 func (b *bench) start(ctx context.Context, bin string, nodes int, env ...string) (*servers.Quorate, error) {
 	dir, err := os.MkdirTemp(b.dir, "cluster")
 	if err != nil {

@@ -20,12 +20,12 @@ const (
 	stableFor = 5 * time.Second
 )
 
-var errNoRest = errors.New("the cluster did not come to rest")
+var errUnstable = errors.New("the cluster did not stabilise")
 
-// stability tracks since when a cluster has been healthy with one ring version.
+// stability tracks how long a cluster has been healthy with an unchanged ring version.
 type stability struct {
 	version uint64
-	since   time.Time // zero: it is not healthy
+	since   time.Time // zero while unhealthy
 }
 
 // observe takes a sample and reports whether the cluster has been stable for long enough.
@@ -39,9 +39,9 @@ func (s *stability) observe(now time.Time, version uint64, healthy bool) bool {
 	return healthy && now.Sub(s.since) >= stableFor
 }
 
-// awaitRest returns how long after began all nodes were alive, the given number of
-// partitions had an active primary, and the ring had stopped changing.
-func awaitRest(ctx context.Context, q *servers.Quorate, began time.Time, patience time.Duration, active int) (time.Duration, error) {
+// awaitStable waits until all nodes are alive, the given number of partitions have an active primary, and
+// the ring has stopped changing. It returns the time from began until that state started.
+func awaitStable(ctx context.Context, q *servers.Quorate, began time.Time, patience time.Duration, active int) (time.Duration, error) {
 	var s stability
 	for time.Since(began) < patience+stableFor {
 		var doc struct {
@@ -61,32 +61,32 @@ func awaitRest(ctx context.Context, q *servers.Quorate, began time.Time, patienc
 			return 0, err
 		}
 	}
-	return 0, errNoRest
+	return 0, errUnstable
 }
 
-// idle returns the milliseconds of processor time that each cluster uses in a second.
+// idle returns each cluster's CPU usage in milliseconds per second.
 func idle(ctx context.Context, window time.Duration, clusters ...*servers.Quorate) ([]float64, error) {
-	began, before := time.Now(), processorTimes(clusters)
+	began, before := time.Now(), cpuTimes(clusters)
 	if err := pause(ctx, window); err != nil {
 		return nil, err
 	}
-	seconds, ms := time.Since(began).Seconds(), processorTimes(clusters)
+	seconds, ms := time.Since(began).Seconds(), cpuTimes(clusters)
 	for i := range ms {
 		ms[i] = (ms[i] - before[i]) / seconds
 	}
 	return ms, nil
 }
 
-// processorTimes returns the milliseconds that each cluster has used. It reads the
-// scheduler's statistics: /proc/PID/stat counts in 10 ms, which an idle node uses in a second.
-func processorTimes(clusters []*servers.Quorate) []float64 {
+// cpuTimes returns each cluster's CPU time in milliseconds. It reads scheduler statistics, because
+// /proc/PID/stat has a resolution of 10 ms, about what an idle node uses per second.
+func cpuTimes(clusters []*servers.Quorate) []float64 {
 	ms := make([]float64, len(clusters))
 	for i, q := range clusters {
 		for _, pid := range q.Pids() {
 			threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
 			for _, file := range threads {
 				var ns float64
-				text, _ := os.ReadFile(file) // a thread that has ended counts nothing
+				text, _ := os.ReadFile(file) // skip threads that have exited
 				if _, err := fmt.Sscan(string(text), &ns); err == nil {
 					ms[i] += ns / 1e6
 				}

@@ -42,8 +42,8 @@ type Cassandra struct {
 	procs []*Proc
 }
 
-// StartCassandra starts n nodes with fresh data under dir and waits until each takes
-// clients. They share their ports and differ in their loopback address, as drivers expect.
+// StartCassandra starts n nodes with fresh data under dir and waits until all accept clients. The nodes
+// use the same ports on different loopback addresses, as drivers expect.
 func StartCassandra(ctx context.Context, dir string, n int) (*Cassandra, error) {
 	bin, err := find(CassandraBinary, installPeers)
 	if err != nil {
@@ -94,5 +94,5 @@ func (c *Cassandra) Addrs() []string { return c.addrs }
 // Pids returns the process ids, in the order of Addrs.
 func (c *Cassandra) Pids() []int { return pids(c.procs) }
 
-// Stop ends all nodes.
+// Stop stops all nodes.
 func (c *Cassandra) Stop() { stopAll(c.procs) }

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// ErrMissing says that a server to compare with is not installed, and how to get it.
+// ErrMissing means that a server needed for the comparison is not installed.
 var ErrMissing = errors.New("not installed")
 
 const installPeers = "run bench/install-peers.sh DIR and put DIR/bin first in PATH"
@@ -78,10 +78,10 @@ func (e *Etcd) Addrs() []string { return e.addrs }
 // Pids returns the process ids, in the order of Addrs.
 func (e *Etcd) Pids() []int { return pids(e.procs) }
 
-// Stop ends all members.
+// Stop stops all members.
 func (e *Etcd) Stop() { stopAll(e.procs) }
 
-// Version returns the first line of "BINARY ARG", "" when there is none.
+// Version returns the first line printed by "BINARY ARG", or "" on error.
 func Version(ctx context.Context, binary, arg string) string {
 	out, err := exec.CommandContext(ctx, binary, arg).Output()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Machine is where a measurement was made: what a reader needs to judge its numbers.
+// Machine describes the machine on which a benchmark ran.
 type Machine struct {
 	CPU        string  `json:"cpu"`
 	Cores      int     `json:"cores"`
@@ -50,7 +50,7 @@ func ReadMachine(dir string) (Machine, error) {
 	return m, err
 }
 
-// InMemory says that an fsync on this file system costs nothing and proves nothing.
+// InMemory reports whether the file system is in memory, where fsync does nothing.
 func (m Machine) InMemory() bool { return m.FileSystem == "tmpfs" }
 
 func (m Machine) String() string {

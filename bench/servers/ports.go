@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// Ports are taken below Linux's ephemeral range (32768 and up), so that no outgoing
-// connection of the load takes one between its choice and its use.
+// Ports are chosen below Linux's ephemeral range (32768 and up), so that an outgoing connection cannot
+// take one before the server binds it.
 const (
 	portLow   = 20000
 	portHigh  = 32000
@@ -18,7 +18,7 @@ const (
 func freePorts(n int) ([]string, error) {
 	var out []string
 	var held []interface{ Close() error }
-	defer func() { // only now, or the same port could be found twice
+	defer func() { // hold the ports until the end, so that none is found twice
 		for _, h := range held {
 			h.Close()
 		}

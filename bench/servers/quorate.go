@@ -19,7 +19,7 @@ import (
 func BuildQuorate(ctx context.Context, repo, dir string) (string, error) {
 	mod, err := os.ReadFile(filepath.Join(repo, "go.mod"))
 	if err != nil || !strings.HasPrefix(string(mod), "module github.com/quoratedb/quorate\n") {
-		return "", fmt.Errorf("%s is not quorate's source tree; run this in its bench folder, or name the tree with -repo", repo)
+		return "", fmt.Errorf("%s is not quorate's source tree; run this in its bench directory, or set -repo", repo)
 	}
 	bin := filepath.Join(dir, "quorate")
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", bin, "./cmd/quorate")
@@ -35,21 +35,20 @@ type Quorate struct {
 	bin, dir          string
 	env               []string
 	api, gossip, peer []string
-	frames            []string // none: it takes no frames
+	frames            []string // nil if frames are disabled
 	procs             []*Proc
-	first             int // nodes that found the cluster
+	first             int // number of nodes that bootstrap the cluster
 }
 
-// StartQuorate starts n nodes with fresh data under dir and waits until each is
-// ready. env is added to the environment, such as QUORATE_PROFILE=true. With frames
-// they take frames too.
+// StartQuorate starts n nodes with fresh data under dir and waits until all are ready. frames enables the
+// binary protocol. env holds additional variables, such as QUORATE_PROFILE=true.
 func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env ...string) (*Quorate, error) {
 	ports, err := freePorts(4 * n)
 	if err != nil {
 		return nil, err
 	}
 	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make([]*Proc, n), first: n}
-	if n > 20 { // earlier builds may never agree on so many founders; the others join before the first ring
+	if n > 20 { // earlier builds may fail to bootstrap with this many; the others join before the first ring
 		q.first = 3
 	}
 	if frames {
@@ -70,7 +69,7 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 	return q, nil
 }
 
-// Start starts node i on its data directory, fresh or not.
+// Start starts node i, keeping any existing data.
 func (q *Quorate) Start(i int) error {
 	name := "n" + strconv.Itoa(i+1)
 	args := []string{"serve", "--name", name, "--data", q.Data(i),
@@ -105,7 +104,7 @@ func (q *Quorate) Add(ctx context.Context) error {
 	return q.Restart(ctx, len(q.procs)-1)
 }
 
-// Post sends a request without a body to node i and wants one of these answers.
+// Post sends an empty POST to node i and fails unless the status is one of want.
 func (q *Quorate) Post(ctx context.Context, i int, path string, want ...int) error {
 	return expect(ctx, http.MethodPost, q.url(i, path), nil, want...)
 }
@@ -117,10 +116,10 @@ func (q *Quorate) AwaitReady(ctx context.Context, i int) error {
 	})
 }
 
-// Env sets what later starts add to their environment.
+// Env sets the additional environment for nodes started from now on.
 func (q *Quorate) Env(env ...string) { q.env = env }
 
-// Data is the data directory of node i.
+// Data returns the data directory of node i.
 func (q *Quorate) Data(i int) string { return filepath.Join(q.dir, "n"+strconv.Itoa(i+1)) }
 
 // Restart starts node i and returns once it is ready.
@@ -131,7 +130,7 @@ func (q *Quorate) Restart(ctx context.Context, i int) error {
 	return q.AwaitReady(ctx, i)
 }
 
-// Kill ends node i as kill -9 does.
+// Kill kills node i with SIGKILL and waits for it to exit.
 func (q *Quorate) Kill(i int) { q.procs[i].Kill() }
 
 // Addrs returns the API addresses.
@@ -143,12 +142,12 @@ func (q *Quorate) FrameAddrs() []string { return q.frames }
 // Pids returns the process ids, in the order of Addrs.
 func (q *Quorate) Pids() []int { return pids(q.procs) }
 
-// Stop ends all nodes.
+// Stop stops all nodes.
 func (q *Quorate) Stop() { stopAll(q.procs) }
 
 func (q *Quorate) url(i int, path string) string { return "http://" + q.api[i] + path }
 
-// Bucket is what POST /v1/buckets takes.
+// Bucket is the request body of POST /v1/buckets.
 type Bucket struct {
 	Name     string `json:"name"`
 	Mode     string `json:"mode"`
@@ -162,7 +161,7 @@ type Bucket struct {
 // CreateBucket creates a bucket and returns once every node knows it.
 func (q *Quorate) CreateBucket(ctx context.Context, b Bucket) error {
 	var ask any = b
-	if b.Mode == "strong" { // it has nothing else to choose
+	if b.Mode == "strong" { // strong buckets have no other settings
 		ask = map[string]string{"name": b.Name, "mode": b.Mode}
 	}
 	body, err := json.Marshal(ask)
@@ -180,8 +179,7 @@ func (q *Quorate) CreateBucket(ctx context.Context, b Bucket) error {
 	return err
 }
 
-// Receipt writes one key and returns the receipt: the proof of what an
-// acknowledgement in this bucket stands for.
+// Receipt writes one key and returns the receipt, which shows the quorum that the bucket really uses.
 func (q *Quorate) Receipt(ctx context.Context, bucket string) (string, error) {
 	res, err := send(ctx, http.MethodPut, q.url(0, "/v1/kv/"+bucket+"/receipt"), []byte("x"))
 	if err != nil {
@@ -203,7 +201,7 @@ func (q *Quorate) Get(ctx context.Context, i int, path string) (int, []byte, err
 	return res.StatusCode, b, err
 }
 
-// send does one request; the reply's body is read whole and needs no closing.
+// send performs one request. The response body is already buffered and need not be closed.
 func send(ctx context.Context, method, url string, body []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {

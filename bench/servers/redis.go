@@ -91,5 +91,5 @@ func (r *Redis) Addrs() []string { return r.addrs }
 // Pids returns the process ids, in the order of Addrs.
 func (r *Redis) Pids() []int { return pids(r.procs) }
 
-// Stop ends all servers.
+// Stop stops all servers.
 func (r *Redis) Stop() { stopAll(r.procs) }

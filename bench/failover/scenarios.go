@@ -14,20 +14,18 @@ import (
 )
 
 const (
-	// servesAgain is what the project allows at the 99th percentile: two seconds until a
-	// dead primary is believed dead, and two more.
-	servesAgain = 4.0
-	// outageMax ends the wait for a partition.
+	// outageTarget is the allowed p99 outage in seconds: two to detect the failure and two to recover.
+	outageTarget = 4.0
+	// outageMax limits the wait for a partition to recover.
 	outageMax = 60 * time.Second
-	// calmFor is how long nothing happens before a kill, to compare with.
-	calmFor = 3 * time.Second
-	// noticed is what a client of another partition may have to wait more than before,
-	// at the 99th percentile, on a machine that has lost a process and starts another.
-	noticed = 3.0
+	// baselineFor is the length of the undisturbed period before each kill.
+	baselineFor = 3 * time.Second
+	// slowdownMax is the factor by which the p99 of unaffected partitions may grow during a failover.
+	slowdownMax = 3.0
 )
 
-// kill kills the node with the most primaries under load, waits until every partition
-// serves again and starts it again, as often as asked.
+// kill repeatedly kills the node with the most primaries under load, waits until every partition serves
+// again, and restarts the node.
 func kill(ctx context.Context, b *bench) error {
 	q, err := b.start(ctx, "kill", b.o.nodes)
 	if err != nil {
@@ -38,9 +36,9 @@ func kill(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	f := newFleet(ctx, q, len(r.primaries), b.o.rate)
+	f := newProber(ctx, q, len(r.primaries), b.o.rate)
 	defer f.close()
-	var hit, calm, others []time.Duration
+	var hit, baseline, others []time.Duration
 	failed, reasons := 0, map[string]int{}
 	victim := -1
 	for n := 1; n <= b.o.kills; n++ {
@@ -48,13 +46,13 @@ func kill(ctx context.Context, b *bench) error {
 			return err
 		}
 		quiet := time.Now()
-		if err := rest(ctx, calmFor); err != nil {
+		if err := rest(ctx, baselineFor); err != nil {
 			return err
 		}
 		victim = r.busiest(b.o.nodes, victim)
 		name := fmt.Sprintf("n%d", victim+1)
 		f.dead.Store(int64(victim))
-		if err := rest(ctx, probeTimeout); err != nil { // who asks it now would lose an answer, not a primary
+		if err := rest(ctx, probeTimeout); err != nil { // let requests to the victim finish, so that they do not count as failures
 			return err
 		}
 		before := collect(f, quiet)
@@ -83,7 +81,7 @@ func kill(ctx context.Context, b *bench) error {
 		for p, list := range before {
 			for _, s := range list {
 				if r.primaries[p] != victim {
-					calm = append(calm, s.ended.Sub(s.began))
+					baseline = append(baseline, s.ended.Sub(s.began))
 				}
 			}
 		}
@@ -93,22 +91,21 @@ func kill(ctx context.Context, b *bench) error {
 		}
 		f.dead.Store(-1)
 	}
-	b.reportKills(hit, calm, others, failed, reasons)
+	b.reportKills(hit, baseline, others, failed, reasons)
 	return nil
 }
 
-func (b *bench) reportKills(hit, calm, others []time.Duration, failed int, reasons map[string]int) {
-	how := fmt.Sprintf("%d nodes, a probe for each partition, %g writes a second in all, %d kills, %d partitions hit", b.o.nodes, b.o.rate, b.o.kills, len(hit))
-	b.rep.add(figure{Name: "from the kill of a primary until its partition serves again, p50", Value: quantile(hit, 0.5), Unit: "s", Note: how})
-	b.rep.add(figure{Name: "the same, p99", Value: quantile(hit, 0.99), Unit: "s", Most: servesAgain})
+func (b *bench) reportKills(hit, baseline, others []time.Duration, failed int, reasons map[string]int) {
+	how := fmt.Sprintf("%d nodes, a probe for each partition, %g writes per second in all, %d kills, %d partitions hit", b.o.nodes, b.o.rate, b.o.kills, len(hit))
+	b.rep.add(figure{Name: "time from killing a primary until its partition serves again, p50", Value: quantile(hit, 0.5), Unit: "s", Note: how})
+	b.rep.add(figure{Name: "the same, p99", Value: quantile(hit, 0.99), Unit: "s", Most: outageTarget})
 	b.rep.add(figure{Name: "the same, longest", Value: quantile(hit, 1), Unit: "s"})
-	b.rep.add(figure{Name: "writes that failed in partitions with another primary meanwhile", Value: float64(failed), Unit: fmt.Sprintf("of %d", len(others)), Note: listed(reasons)})
-	b.rep.add(figure{Name: "p99 of writes in partitions with another primary meanwhile, as a part of the p99 before", Value: quantile(others, 0.99) / max(quantile(calm, 0.99), 1e-9), Unit: "x", Most: noticed,
-		Note: fmt.Sprintf("%.1f ms, before %.1f ms; longest %.0f ms, before %.0f ms", 1000*quantile(others, 0.99), 1000*quantile(calm, 0.99), 1000*quantile(others, 1), 1000*quantile(calm, 1))})
+	b.rep.add(figure{Name: "failed writes in the other partitions during failover", Value: float64(failed), Unit: fmt.Sprintf("of %d", len(others)), Note: listed(reasons)})
+	b.rep.add(figure{Name: "write p99 in the other partitions during failover, relative to before", Value: quantile(others, 0.99) / max(quantile(baseline, 0.99), 1e-9), Unit: "x", Most: slowdownMax,
+		Note: fmt.Sprintf("%.1f ms, before %.1f ms; longest %.0f ms, before %.0f ms", 1000*quantile(others, 0.99), 1000*quantile(baseline, 0.99), 1000*quantile(others, 1), 1000*quantile(baseline, 1))})
 }
 
-// listed says how often each reason was given, the most frequent first; nothing when there
-// is none.
+// listed formats the reasons and their counts, most frequent first.
 func listed(reasons map[string]int) string {
 	words := slices.Sorted(maps.Keys(reasons))
 	slices.SortStableFunc(words, func(a, b string) int { return reasons[b] - reasons[a] })
@@ -118,9 +115,9 @@ func listed(reasons map[string]int) string {
 	return strings.Join(words, ", ")
 }
 
-// collect is every partition's shots since a time.
-func collect(f *fleet, since time.Time) [][]shot {
-	out := make([][]shot, len(f.probes))
+// collect returns each partition's attempts since the given time.
+func collect(f *prober, since time.Time) [][]attempt {
+	out := make([][]attempt, len(f.probes))
 	for i, p := range f.probes {
 		out[i] = p.since(since)
 	}
@@ -134,9 +131,9 @@ func longest(of map[int]time.Duration) (most time.Duration) {
 	return most
 }
 
-// served waits until every partition whose primary was killed has acknowledged a write
-// that began after the kill, and tells how long that took.
-func (f *fleet) served(ctx context.Context, r ring, victim int, at time.Time) (map[int]time.Duration, error) {
+// served waits until every partition led by the victim has acknowledged a write that began after the kill.
+// It returns how long each partition took.
+func (f *prober) served(ctx context.Context, r ring, victim int, at time.Time) (map[int]time.Duration, error) {
 	out := map[int]time.Duration{}
 	want := 0
 	for _, p := range r.primaries {
@@ -169,18 +166,18 @@ func (f *fleet) served(ctx context.Context, r ring, victim int, at time.Time) (m
 	}
 }
 
-// Phases of raft, and what the project demands of them.
+// Parameters of the raft scenario.
 const (
 	raftKeys  = 10_000
 	raftWarm  = time.Second     // before each run
 	raftBatch = 5 * time.Second // one run
-	raftUsual = 3               // rounds before, and as many afterwards
-	fullRate  = 0.9             // "at full rate", with the noise of a shared machine
+	raftUsual = 3               // rounds before the pause, and again after it
+	fullRate  = 0.9             // the ratio that counts as full speed, allowing for noise
 )
 
 var raftPhases = []string{"put:64:80:uniform", "get:64:80:uniform"}
 
-// raft compares rates before the Raft group is stopped and while it is.
+// raft compares throughput with Raft running and paused.
 func raft(ctx context.Context, b *bench) error {
 	switches := filepath.Join(b.dir, "switches")
 	q, err := b.start(ctx, "raft", 3, "QUORATE_TESTING=1", "QUORATE_TESTING_SWITCHES="+switches)
@@ -215,7 +212,7 @@ func raft(ctx context.Context, b *bench) error {
 		paused bool
 		rounds int
 		into   []rates
-	}{{false, raftUsual, usual}, {true, rounds, meanwhile}, {false, raftUsual, usual}} { // before, meanwhile, afterwards
+	}{{false, raftUsual, usual}, {true, rounds, meanwhile}, {false, raftUsual, usual}} { // before, during, after
 		if err := os.WriteFile(switches, fmt.Appendf(nil, `{"raft-paused":%t}`, stage.paused), 0o600); err != nil {
 			return err
 		}
@@ -232,14 +229,14 @@ func raft(ctx context.Context, b *bench) error {
 	}
 	for i, what := range []string{"writes", "leader reads"} {
 		m, u := &meanwhile[i], &usual[i]
-		b.rep.add(figure{Name: "rate of strong " + what + " with Raft standing still on all nodes, as a part of the rate before and afterwards", Value: m.median() / max(u.median(), 1), Unit: "x", Least: fullRate,
-			Note: fmt.Sprintf("three nodes, HTTP, 64 clients; runs of %v, medians: %.0f a second of %d runs, the slowest %.0f; before and afterwards %.0f of %d; %d failed",
+		b.rep.add(figure{Name: "rate of strong " + what + " with Raft paused on all nodes, relative to before and after", Value: m.median() / max(u.median(), 1), Unit: "x", Least: fullRate,
+			Note: fmt.Sprintf("three nodes, HTTP, 64 clients; runs of %v, medians: %.0f per second of %d runs, the slowest %.0f; before and afterwards %.0f of %d; %d failed",
 				raftBatch, m.median(), len(m.good), slices.Min(m.good), u.median(), len(u.good), m.errs)})
 	}
 	return nil
 }
 
-// rates of the runs of one phase.
+// rates holds the results of all runs of one phase.
 type rates struct {
 	good []float64
 	errs uint64

@@ -10,14 +10,13 @@ import (
 	"github.com/quoratedb/quorate/bench/servers"
 )
 
-// rowKey is what a record's key adds to its encoded size, beside the value and what
-// the object has around it: partition, kind, bucket and the client's key.
+// rowKey is the encoded size of a record's key: partition, kind, bucket and the client's key.
 const rowKey = 4 + 1 + 8 + 20
 
-// held is the bytes of a node's records.
+// held returns the size of a node's records in bytes.
 func (m metrics) held() float64 { return m.must("record_bytes") + rowKey*m.must("keys") }
 
-// emptied takes one node's data directory away.
+// emptied deletes one node's data directory and measures the refill.
 func emptied(ctx context.Context, b *bench) error {
 	q, err := b.start(ctx, "emptied", 5, true)
 	if err != nil {
@@ -44,7 +43,7 @@ func emptied(ctx context.Context, b *bench) error {
 	if err := q.Restart(ctx, lost); err != nil {
 		return err
 	}
-	if _, err := whole(ctx, q, b.o.keys); err != nil {
+	if _, err := converged(ctx, q, b.o.keys); err != nil {
 		return err
 	}
 	took := time.Since(began)
@@ -54,12 +53,13 @@ func emptied(ctx context.Context, b *bench) error {
 	}
 	missing := had.held()
 	shipped := after.must("exchange_sent_bytes_total") - before.must("exchange_sent_bytes_total")
-	b.rep.add(figure{"bytes shipped for each byte missing, one of five replicas emptied", shipped / missing, "x", 1.2,
-		fmt.Sprintf("%d keys, %.0f of them on the node; whole %.0f s after its start; messages with hashes, of both ends", b.o.keys, had.must("keys"), took.Seconds())})
+	b.rep.add(figure{"bytes sent per missing byte, one of five nodes emptied", shipped / missing, "x", 1.2,
+		fmt.Sprintf("%d keys, %.0f of them on the node; refilled %.0f s after its start; includes hash messages in both directions", b.o.keys, had.must("keys"), took.Seconds())})
 	return nil
 }
 
-// spread has some keys differ that no hint knows of: with three nodes nobody can stand in.
+// spread measures the repair of differences that no hint covers. A three-node cluster has no fallback
+// nodes.
 func spread(ctx context.Context, b *bench) error {
 	q, err := b.start(ctx, "spread", 3, false)
 	if err != nil {
@@ -90,15 +90,15 @@ func spread(ctx context.Context, b *bench) error {
 	took := at.Sub(began)
 	store := after.must("record_bytes") + (rowKey+leafRow)*after.must("keys")
 	read := after.must("exchange_read_bytes_total") - before.must("exchange_read_bytes_total")
-	b.rep.add(figure{fmt.Sprintf("bytes read to repair %d differing keys of %d, as a part of the stores'", b.o.differ, b.o.keys), 100 * read / store, "%", 5,
-		fmt.Sprintf("three nodes, both ends counted, rows and records as they are encoded, index included; %.0f s after the start of the node that was away", took.Seconds())})
+	b.rep.add(figure{fmt.Sprintf("bytes read to repair %d differing keys of %d, relative to the store size", b.o.differ, b.o.keys), 100 * read / store, "%", 5,
+		fmt.Sprintf("three nodes, both sides counted, encoded sizes including the index; %.0f s after the node restarted", took.Seconds())})
 	return nil
 }
 
-// leafRow is what a key adds to the leaf index.
+// leafRow is the size of a key's entry in the leaf index.
 const leafRow = 4 + 1 + 2 + 8 + 8 + 20
 
-// overwrite writes keys spread evenly, whose places in the trees are random.
+// overwrite rewrites evenly spaced keys, which land at random positions in the hash trees.
 func overwrite(ctx context.Context, q *servers.Quorate, ks *load.Keyspace, o options) error {
 	d, err := load.Open("frames", q.FrameAddrs()[:2], load.Opts{"bucket": bucket})
 	if err != nil {
@@ -131,11 +131,11 @@ func overwrite(ctx context.Context, q *servers.Quorate, ks *load.Keyspace, o opt
 	return nil
 }
 
-// steady is for how long nothing must be owed before it is believed: a node that has
-// just come back does not know yet what it lacks.
+// steady is how long the cluster must report no pending work. A node that has just restarted does not yet
+// know what it is missing.
 const steady = 3 * time.Second
 
-// settled waits until nothing is owed and returns when that began.
+// settled waits until no repair work is pending and returns when that state began.
 func settled(ctx context.Context, q *servers.Quorate, until func(metrics) bool) (metrics, time.Time, error) {
 	var since time.Time
 	for began := time.Now(); ; {
@@ -148,8 +148,8 @@ func settled(ctx context.Context, q *servers.Quorate, until func(metrics) bool) 
 		case time.Since(since) > steady:
 			return m, since, nil
 		}
-		if time.Since(began) > wholeIn {
-			return nil, since, fmt.Errorf("not settled within %v: %v hints, %v keys owed, %v exchanges wanted (%w)", wholeIn, m["hints"], m["repair_debt_keys"], m["repair_wanted"], err)
+		if time.Since(began) > convergeMax {
+			return nil, since, fmt.Errorf("not settled within %v: %v hints, %v keys of repair debt, %v exchanges wanted (%w)", convergeMax, m["hints"], m["repair_debt_keys"], m["repair_wanted"], err)
 		}
 		if err := rest(ctx, poll); err != nil {
 			return nil, since, err

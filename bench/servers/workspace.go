@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 )
 
-// Workplace is a fresh folder below parent ("": the system's temporary one) for a command's
-// data and logs, and the quorate binary to measure: bin, or one built from repo. done
-// removes the folder, or says where it is if it is to be kept; call it in any case.
-func Workplace(ctx context.Context, parent, name, bin, repo string, keep bool) (dir, binary string, done func() error, err error) {
+// Workspace creates a directory for data and logs under parent, or under the system's temporary directory
+// if parent is empty. It also returns the binary to measure: bin, or one built from repo. The caller must
+// call done, which removes the directory or, if keep is set, prints its path.
+func Workspace(ctx context.Context, parent, name, bin, repo string, keep bool) (dir, binary string, done func() error, err error) {
 	none := func() error { return nil }
 	if dir, err = os.MkdirTemp(parent, "quorate-"+name+"-"); err != nil {
 		return "", "", none, err

@@ -36,7 +36,7 @@ func small(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
-		if err := pause(ctx, b.window); err != nil { // the first comparison of the replicas
+		if err := pause(ctx, b.window); err != nil { // wait out the first replica comparison
 			return err
 		}
 		ms, err := idle(ctx, b.window, clusters...)
@@ -44,7 +44,7 @@ func small(ctx context.Context, b *bench) error {
 			return err
 		}
 		for i, nodes := range sizes {
-			b.add(fmt.Sprintf("%d idle nodes, %s bucket: CPU ms a second", nodes, bucket.Mode), ms[2*i], ms[2*i+1])
+			b.add(fmt.Sprintf("%d idle nodes, %s bucket: CPU ms per second", nodes, bucket.Mode), ms[2*i], ms[2*i+1])
 		}
 	}
 	return nil
@@ -58,30 +58,30 @@ func large(ctx context.Context, b *bench) error {
 		if took[i], ms[i], err = b.largeCluster(ctx, bin); err != nil {
 			return fmt.Errorf("%s: %w", bin, err)
 		}
-		fmt.Fprintf(os.Stderr, "%s: at rest: %s; %.1f CPU ms a second\n", bin, took[i], ms[i])
+		fmt.Fprintf(os.Stderr, "%s: stable after: %s; %.1f CPU ms per second\n", bin, took[i], ms[i])
 	}
-	fmt.Fprintf(&b.table, "| %d nodes, %d partitions: at rest after a strong bucket is created | %s | %s | |\n", b.nodes, b.partitions, took[0], took[1])
-	b.add("the same without clients: CPU ms a second", ms[0], ms[1])
+	fmt.Fprintf(&b.table, "| %d nodes, %d partitions: time to stabilise after a strong bucket is created | %s | %s | |\n", b.nodes, b.partitions, took[0], took[1])
+	b.add("the same without clients: CPU ms per second", ms[0], ms[1])
 	return nil
 }
 
-// largeCluster measures one build. If it does not come to rest, its processor time is
-// measured all the same, and took says so.
+// largeCluster measures one build. If the cluster does not stabilise, took says so and the CPU time is
+// measured anyway.
 func (b *bench) largeCluster(ctx context.Context, bin string) (took string, ms float64, err error) {
 	q, err := b.start(ctx, bin, b.nodes, fmt.Sprint("QUORATE_PARTITIONS=", b.partitions))
 	if err != nil {
 		return "", 0, err
 	}
 	defer kill(q)
-	if _, err := awaitRest(ctx, q, time.Now(), b.patience, 0); err != nil {
+	if _, err := awaitStable(ctx, q, time.Now(), b.patience, 0); err != nil {
 		return "", 0, fmt.Errorf("before the bucket was created: %w", err)
 	}
 	began := time.Now()
 	if err := q.CreateBucket(ctx, strong); err != nil {
 		return "", 0, err
 	}
-	switch after, err := awaitRest(ctx, q, began, b.patience, b.partitions); {
-	case errors.Is(err, errNoRest):
+	switch after, err := awaitStable(ctx, q, began, b.patience, b.partitions); {
+	case errors.Is(err, errUnstable):
 		took = fmt.Sprint("not within ", b.patience)
 	case err != nil:
 		return "", 0, err
@@ -114,7 +114,7 @@ func list(ctx context.Context, b *bench) error {
 		clusters = append(clusters, q)
 	}
 	for _, query := range []string{"limit=100", "limit=1000", "limit=100&values=true"} {
-		before := processorTimes(clusters)
+		before := cpuTimes(clusters)
 		for i := range listPages {
 			for _, q := range clusters {
 				status, body, err := q.Get(ctx, i%3, "/v1/kv/"+eventual.Name+"?"+query)
@@ -123,8 +123,8 @@ func list(ctx context.Context, b *bench) error {
 				}
 			}
 		}
-		after := processorTimes(clusters)
-		b.add("listing with `"+query+"`: CPU ms a page", (after[0]-before[0])/listPages, (after[1]-before[1])/listPages)
+		after := cpuTimes(clusters)
+		b.add("listing with `"+query+"`: CPU ms per page", (after[0]-before[0])/listPages, (after[1]-before[1])/listPages)
 	}
 	return nil
 }
@@ -144,12 +144,12 @@ func fill(ctx context.Context, q *servers.Quorate) error {
 	defer d.Close()
 	r, err := load.Run(ctx, d, load.NewKeyspace(listKeys), phase, load.Options{System: "quorate", LoadMax: 5 * time.Minute})
 	if err == nil && r.Errs > 0 {
-		err = fmt.Errorf("%d of %d writes failed, the first: %s", r.Errs, r.Ops, r.FirstErr)
+		err = fmt.Errorf("%d of %d writes failed; first error: %s", r.Errs, r.Ops, r.FirstErr)
 	}
 	return err
 }
 
-// kill ends a cluster without the wait for primaries to be handed over.
+// kill stops a cluster without waiting for primaries to be handed over.
 func kill(q *servers.Quorate) {
 	for i := range q.Addrs() {
 		q.Kill(i)
