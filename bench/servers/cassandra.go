@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/process"
 )
 
 // CassandraBinary is the launcher that install-peers.sh writes.
@@ -39,7 +41,7 @@ seed_provider:
 // Cassandra is a cluster of Cassandra nodes.
 type Cassandra struct {
 	addrs []string
-	procs []*Proc
+	procs
 }
 
 // StartCassandra starts n nodes with fresh data under dir and waits until all accept clients. The nodes
@@ -58,14 +60,14 @@ func StartCassandra(ctx context.Context, dir string, n int) (*Cassandra, error) 
 	}
 	_, client, _ := net.SplitHostPort(ports[0])
 	_, peer, _ := net.SplitHostPort(ports[1])
-	c := &Cassandra{procs: make([]*Proc, n)}
+	c := &Cassandra{procs: make(procs, n)}
 	for i := 0; i < n && err == nil; i++ {
 		host, token := fmt.Sprint("127.0.0.", i+1), int64(math.MaxUint64/uint64(n)*uint64(i))
 		c.addrs = append(c.addrs, net.JoinHostPort(host, client))
 		c.procs[i], err = startCassandraNode(bin, dir, fmt.Sprint("cassandra-c", i+1), fmt.Sprintf(cassandraConfig, token, host, client, peer))
 	}
 	for i := 0; i < n && err == nil; i++ {
-		err = c.procs[i].within(ctx, cassandraReadyMax, "listening", func(ctx context.Context) error {
+		err = await(ctx, c.procs[i], "listening", cassandraReadyMax, func(ctx context.Context) error {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.addrs[i])
 			if err != nil {
 				return err
@@ -80,7 +82,7 @@ func StartCassandra(ctx context.Context, dir string, n int) (*Cassandra, error) 
 	return c, nil
 }
 
-func startCassandraNode(bin, dir, name, config string) (*Proc, error) {
+func startCassandraNode(bin, dir, name, config string) (*process.Child, error) {
 	data := filepath.Join(dir, name)
 	if err := os.WriteFile(data+".yaml", []byte(config), 0o644); err != nil {
 		return nil, err
@@ -90,9 +92,3 @@ func startCassandraNode(bin, dir, name, config string) (*Proc, error) {
 
 // Addrs returns the client addresses.
 func (c *Cassandra) Addrs() []string { return c.addrs }
-
-// Pids returns the process ids, in the order of Addrs.
-func (c *Cassandra) Pids() []int { return pids(c.procs) }
-
-// Stop stops all nodes.
-func (c *Cassandra) Stop() { stopAll(c.procs) }

@@ -27,7 +27,7 @@ func find(binary, advice string) (string, error) {
 // Etcd is a cluster of etcd members with default settings.
 type Etcd struct {
 	addrs []string
-	procs []*Proc
+	procs
 }
 
 // StartEtcd starts n members with fresh data under dir and waits until each is healthy.
@@ -41,7 +41,7 @@ func StartEtcd(ctx context.Context, dir string, n int, extra ...string) (*Etcd, 
 	if err != nil {
 		return nil, err
 	}
-	e := &Etcd{addrs: ports[:n], procs: make([]*Proc, n)}
+	e := &Etcd{addrs: ports[:n], procs: make(procs, n)}
 	name := func(i int) string { return "etcd-e" + strconv.Itoa(i+1) }
 	var initial []string
 	for i := range n {
@@ -61,7 +61,7 @@ func StartEtcd(ctx context.Context, dir string, n int, extra ...string) (*Etcd, 
 		}
 	}
 	for i, p := range e.procs {
-		err := p.until(ctx, "healthy", func(ctx context.Context) error {
+		err := await(ctx, p, "healthy", readyMax, func(ctx context.Context) error {
 			return expect(ctx, http.MethodGet, "http://"+e.addrs[i]+"/health", nil, http.StatusOK)
 		})
 		if err != nil {
@@ -74,12 +74,6 @@ func StartEtcd(ctx context.Context, dir string, n int, extra ...string) (*Etcd, 
 
 // Addrs returns the client addresses.
 func (e *Etcd) Addrs() []string { return e.addrs }
-
-// Pids returns the process ids, in the order of Addrs.
-func (e *Etcd) Pids() []int { return pids(e.procs) }
-
-// Stop stops all members.
-func (e *Etcd) Stop() { stopAll(e.procs) }
 
 // Version returns the first line printed by "BINARY ARG", or "" on error.
 func Version(ctx context.Context, binary, arg string) string {

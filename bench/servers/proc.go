@@ -1,154 +1,56 @@
-// Package servers starts the real processes that a measurement runs against, all on
-// the loopback with data of their own, and ends every one of them again.
+// Package servers starts and stops the servers under test. They run on loopback with fresh data.
 package servers
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/process"
 )
 
 const (
-	stopMax   = 10 * time.Second      // for an orderly end, before it is killed
-	readyMax  = 60 * time.Second      // for a cluster to serve after its start
-	pollEvery = 10 * time.Millisecond // while waiting for a server
-	tailBytes = 2 << 10               // of its log in an error
-	probeMax  = 5 * time.Second       // for one look whether a server is ready
+	stopMax   = 10 * time.Second // for a graceful stop, before the server is killed
+	readyMax  = 60 * time.Second // for a cluster to start serving
+	probeMax  = 5 * time.Second  // for one readiness probe
+	pollEvery = 10 * time.Millisecond
 )
 
-// Proc is one running server process.
-type Proc struct {
-	Name string
-	log  string
-	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended and was waited for
-	err  error         // how it ended; read after done
+// start starts a server that logs to NAME.log in logDir. env is added to the environment.
+func start(name, logDir string, env []string, path string, args ...string) (*process.Child, error) {
+	c := &process.Child{Name: name, Command: append([]string{path}, args...), Env: append(os.Environ(), env...),
+		Log: filepath.Join(logDir, name+".log"), StopSignal: syscall.SIGTERM}
+	return c, c.Start()
 }
 
-// start runs the command with its output appended to NAME.log in logDir. The kernel
-// kills it when this process ends in any way.
-func start(name, logDir string, env []string, path string, args ...string) (*Proc, error) {
-	p := &Proc{Name: name, log: filepath.Join(logDir, name+".log"), done: make(chan struct{})}
-	out, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	p.cmd = exec.Command(path, args...)
-	p.cmd.Stdout, p.cmd.Stderr = out, out
-	p.cmd.Env = append(os.Environ(), env...)
-	// A group of its own: Ctrl-C reaches this process alone, which then stops the
-	// servers in order.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	started := make(chan error)
-	go func() {
-		// The kernel's signal on the parent's death is tied to the thread that
-		// started the child, so that thread must live as long as the child.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		defer out.Close()
-		err := p.cmd.Start()
-		started <- err
-		if err == nil {
-			p.err = p.cmd.Wait()
-			close(p.done)
-		}
-	}()
-	if err := <-started; err != nil {
-		return nil, fmt.Errorf("start %s: %w", name, err)
-	}
-	return p, nil
+// await polls probe until it succeeds, the server exits or the timeout passes.
+func await(ctx context.Context, c *process.Child, condition string, timeout time.Duration, probe func(context.Context) error) error {
+	return c.Await(ctx, condition, timeout, pollEvery, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, probeMax)
+		defer cancel()
+		return probe(ctx)
+	})
 }
 
-// Pid returns the process id.
-func (p *Proc) Pid() int { return p.cmd.Process.Pid }
+// procs holds the processes of a cluster. Entries are nil until they are started.
+type procs []*process.Child
 
-// Kill ends the process as kill -9 does and returns once it is gone.
-func (p *Proc) Kill() {
-	_ = p.cmd.Process.Kill() // an error means that it is gone already
-	<-p.done
+func (p procs) started() procs {
+	return slices.DeleteFunc(slices.Clone(p), func(c *process.Child) bool { return c == nil })
 }
 
-// Stop asks the process to end and kills it when it does not.
-func (p *Proc) Stop() {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // an error means that it is gone already
-	select {
-	case <-p.done:
-	case <-time.After(stopMax):
-		p.Kill()
+// Pids returns the process IDs, in the order of the cluster's addresses.
+func (p procs) Pids() (pids []int) {
+	for _, c := range p.started() {
+		pids = append(pids, c.Pid())
 	}
+	return pids
 }
 
-// until polls ready until it returns nil; it fails with what the server last logged
-// when the process ends, ctx ends or readyMax passes.
-func (p *Proc) until(ctx context.Context, what string, ready func(context.Context) error) error {
-	return p.within(ctx, readyMax, what, ready)
-}
-
-// within is until with another limit.
-func (p *Proc) within(ctx context.Context, limit time.Duration, what string, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for {
-		one, done := context.WithTimeout(ctx, probeMax)
-		err := ready(one)
-		done()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-p.done:
-			return fmt.Errorf("%s ended (%v) before it was %s; its log ends:\n%s", p.Name, p.err, what, p.tail())
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return ctx.Err()
-			}
-			return fmt.Errorf("%s was not %s within %v: %w; its log ends:\n%s", p.Name, what, limit, err, p.tail())
-		}
-	}
-}
-
-// tail returns the end of the log, indented.
-func (p *Proc) tail() string {
-	b, err := os.ReadFile(p.log)
-	if err != nil {
-		return "    " + err.Error()
-	}
-	b = b[max(0, len(b)-tailBytes):]
-	return "    " + strings.ReplaceAll(strings.TrimSpace(string(b)), "\n", "\n    ")
-}
-
-// stopAll stops the processes side by side; nil ones were never started.
-func stopAll(procs []*Proc) {
-	ended := make(chan struct{})
-	for _, p := range procs {
-		go func() {
-			if p != nil {
-				p.Stop()
-			}
-			ended <- struct{}{}
-		}()
-	}
-	for range procs {
-		<-ended
-	}
-}
-
-func pids(procs []*Proc) []int {
-	var out []int
-	for _, p := range procs {
-		if p != nil {
-			out = append(out, p.Pid())
-		}
-	}
-	return out
+// Stop stops all servers.
+func (p procs) Stop() {
+	_ = process.StopAll(p.started(), stopMax) // a slow shutdown does not affect the results
 }

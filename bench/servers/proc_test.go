@@ -15,20 +15,20 @@ func TestProcEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	stopAll([]*Proc{p, nil})
-	if time.Since(began) >= stopMax || p.err == nil {
-		t.Errorf("stopped after %v with %v", time.Since(began), p.err)
+	procs{p, nil}.Stop()
+	if time.Since(began) >= stopMax || p.Wait() == nil {
+		t.Errorf("stopped after %v with %v", time.Since(began), p.Wait())
 	}
 }
 
-func TestUntilShowsLog(t *testing.T) {
+func TestAwaitShowsLog(t *testing.T) {
 	p, err := start("failing", t.TempDir(), []string{"WHY=no such luck"}, "sh", "-c", `echo "$WHY"; exit 3`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = p.until(t.Context(), "ready", func(context.Context) error { return errors.New("not yet") })
+	err = await(t.Context(), p, "ready", readyMax, func(context.Context) error { return errors.New("not yet") })
 	var exit *exec.ExitError
-	if err == nil || !strings.Contains(err.Error(), "no such luck") || !errors.As(p.err, &exit) || exit.ExitCode() != 3 {
+	if err == nil || !strings.Contains(err.Error(), "no such luck") || !errors.As(p.Wait(), &exit) || exit.ExitCode() != 3 {
 		t.Errorf("%v", err)
 	}
 	if _, err := start("absent", t.TempDir(), nil, "/no/such/binary"); err == nil {

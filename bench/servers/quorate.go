@@ -36,8 +36,8 @@ type Quorate struct {
 	env               []string
 	api, gossip, peer []string
 	frames            []string // nil if frames are disabled
-	procs             []*Proc
-	first             int // number of nodes that bootstrap the cluster
+	procs
+	first int // number of nodes that bootstrap the cluster
 }
 
 // StartQuorate starts n nodes with fresh data under dir and waits until all are ready. frames enables the
@@ -47,7 +47,7 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 	if err != nil {
 		return nil, err
 	}
-	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make([]*Proc, n), first: n}
+	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make(procs, n), first: n}
 	if n > 20 { // earlier builds may fail to bootstrap with this many; the others join before the first ring
 		q.first = 3
 	}
@@ -111,7 +111,7 @@ func (q *Quorate) Post(ctx context.Context, i int, path string, want ...int) err
 
 // AwaitReady returns once /readyz of node i answers 200.
 func (q *Quorate) AwaitReady(ctx context.Context, i int) error {
-	return q.procs[i].until(ctx, "ready", func(ctx context.Context) error {
+	return await(ctx, q.procs[i], "ready", readyMax, func(ctx context.Context) error {
 		return expect(ctx, http.MethodGet, q.url(i, "/readyz"), nil, http.StatusOK)
 	})
 }
@@ -131,19 +131,16 @@ func (q *Quorate) Restart(ctx context.Context, i int) error {
 }
 
 // Kill kills node i with SIGKILL and waits for it to exit.
-func (q *Quorate) Kill(i int) { q.procs[i].Kill() }
+func (q *Quorate) Kill(i int) {
+	_ = q.procs[i].Kill() // fails only if it has already exited
+	_ = q.procs[i].Wait()
+}
 
 // Addrs returns the API addresses.
 func (q *Quorate) Addrs() []string { return q.api }
 
 // FrameAddrs returns the addresses for frames, in the order of Addrs.
 func (q *Quorate) FrameAddrs() []string { return q.frames }
-
-// Pids returns the process ids, in the order of Addrs.
-func (q *Quorate) Pids() []int { return pids(q.procs) }
-
-// Stop stops all nodes.
-func (q *Quorate) Stop() { stopAll(q.procs) }
 
 func (q *Quorate) url(i int, path string) string { return "http://" + q.api[i] + path }
 
@@ -168,11 +165,11 @@ func (q *Quorate) CreateBucket(ctx context.Context, b Bucket) error {
 	if err != nil {
 		return err
 	}
-	err = q.procs[0].until(ctx, "able to create bucket "+b.Name, func(ctx context.Context) error {
+	err = await(ctx, q.procs[0], "able to create bucket "+b.Name, readyMax, func(ctx context.Context) error {
 		return expect(ctx, http.MethodPost, q.url(0, "/v1/buckets"), body, http.StatusCreated, http.StatusOK)
 	})
 	for i := 0; err == nil && i < len(q.procs); i++ {
-		err = q.procs[i].until(ctx, "aware of bucket "+b.Name, func(ctx context.Context) error {
+		err = await(ctx, q.procs[i], "aware of bucket "+b.Name, readyMax, func(ctx context.Context) error {
 			return expect(ctx, http.MethodGet, q.url(i, "/v1/buckets/"+b.Name), nil, http.StatusOK)
 		})
 	}

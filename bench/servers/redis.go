@@ -8,13 +8,14 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/internal/process"
 )
 
 // Redis is a primary and its replicas; each fsyncs its append-only file before it
 // answers (appendfsync always).
 type Redis struct {
 	addrs []string
-	procs []*Proc
+	procs
 }
 
 // StartRedis starts a primary and its replicas with fresh data under dir and waits
@@ -28,7 +29,7 @@ func StartRedis(ctx context.Context, dir string, replicas int) (*Redis, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Redis{addrs: ports, procs: make([]*Proc, len(ports))}
+	r := &Redis{addrs: ports, procs: make(procs, len(ports))}
 	for i := range ports {
 		if r.procs[i], err = r.start(bin, dir, i); err != nil {
 			r.Stop()
@@ -42,7 +43,7 @@ func StartRedis(ctx context.Context, dir string, replicas int) (*Redis, error) {
 	return r, nil
 }
 
-func (r *Redis) start(bin, dir string, i int) (*Proc, error) {
+func (r *Redis) start(bin, dir string, i int) (*process.Child, error) {
 	name := "redis-r" + strconv.Itoa(i+1)
 	data := filepath.Join(dir, name)
 	if err := os.MkdirAll(data, 0o755); err != nil {
@@ -75,7 +76,7 @@ func (r *Redis) awaitReplicas(ctx context.Context, replicas int) error {
 		return err
 	}
 	defer d.Close()
-	return r.procs[0].until(ctx, "replicated", func(ctx context.Context) error {
+	return await(ctx, r.procs[0], "replicated", readyMax, func(ctx context.Context) error {
 		w, err := d.Worker(ctx, 0)
 		if err != nil {
 			return err
@@ -87,9 +88,3 @@ func (r *Redis) awaitReplicas(ctx context.Context, replicas int) error {
 
 // Addrs returns the addresses, the primary's first.
 func (r *Redis) Addrs() []string { return r.addrs }
-
-// Pids returns the process ids, in the order of Addrs.
-func (r *Redis) Pids() []int { return pids(r.procs) }
-
-// Stop stops all servers.
-func (r *Redis) Stop() { stopAll(r.procs) }

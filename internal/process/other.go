@@ -10,14 +10,12 @@ import (
 
 var errNoPause = errors.New("this system cannot pause a process")
 
-// CanPause says whether Pause and Resume work here.
+// CanPause reports whether this system supports Pause and Resume.
 const CanPause = false
 
-// Tie does nothing here: the pipe of standard input ends the child with its parent.
-func Tie(*exec.Cmd) {}
+// tie does nothing on this system.
+func tie(*exec.Cmd) {}
 
-// Pause always fails here.
-func Pause(*os.Process) error { return errNoPause }
+func pause(*os.Process) error { return errNoPause }
 
-// Resume always fails here.
-func Resume(*os.Process) error { return errNoPause }
+func resume(*os.Process) error { return errNoPause }

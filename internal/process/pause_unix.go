@@ -7,11 +7,9 @@ import (
 	"syscall"
 )
 
-// CanPause says whether Pause and Resume work here.
+// CanPause reports whether this system supports Pause and Resume.
 const CanPause = true
 
-// Pause stops a process where it stands; its sockets stay open.
-func Pause(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }
+func pause(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }
 
-// Resume lets a paused process go on.
-func Resume(p *os.Process) error { return p.Signal(syscall.SIGCONT) }
+func resume(p *os.Process) error { return p.Signal(syscall.SIGCONT) }

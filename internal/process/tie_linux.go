@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// Tie keeps Ctrl-C of the terminal from the child, and ends it with its parent
-// even while it stands still.
-func Tie(cmd *exec.Cmd) {
+// tie shields the child from Ctrl-C on the terminal. It also makes the kernel kill the child when
+// the parent dies, even if the child is paused.
+func tie(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

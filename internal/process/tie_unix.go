@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// Tie keeps Ctrl-C of the terminal from the child.
-func Tie(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+// tie shields the child from Ctrl-C on the terminal.
+func tie(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

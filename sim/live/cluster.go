@@ -22,7 +22,6 @@ type cluster struct {
 	children []*child
 	spares   []*child // nodes that join later
 	links    *Links
-	end      func() // of the spawner
 
 	mu   sync.Mutex
 	died []string // unexpected exits, with the tails of their logs
@@ -48,25 +47,23 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 	if c.links, err = NewLinks(ends); err != nil {
 		return nil, err
 	}
-	var spawn process.Spawner
-	spawn, c.end = process.NewSpawner()
 	for i := range nodes {
-		n := &child{name: nodeName(i), api: at(3*i + 2), at: ends[i], command: o.Command, spawn: spawn, surprise: c.surprise}
-		n.log, n.switches = filepath.Join(dir, n.name+".log"), filepath.Join(dir, n.name+".switches")
-		n.args = []string{"serve", "--name", n.name, "--data", filepath.Join(dir, n.name), "--api", n.api, "--gossip", n.at.Gossip,
-			"--peer", n.at.Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864",
+		name := nodeName(i)
+		n := &child{api: at(3*i + 2), switches: filepath.Join(dir, name+".switches")}
+		args := []string{"serve", "--name", name, "--data", filepath.Join(dir, name), "--api", n.api, "--gossip", ends[i].Gossip,
+			"--peer", ends[i].Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864",
 			"--partitions", "64"} // fewer than the default, so that membership changes finish within a short run
 		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // other systems lack a suitable clock
-			n.args = append(n.args, "--strong-lease", "1s")
+			args = append(args, "--strong-lease", "1s")
 		}
 		if nodes > 1 {
-			n.args = append(n.args, "--join", strings.Join(join, ","))
+			args = append(args, "--join", strings.Join(join, ","))
 		}
 		if i < o.Nodes && o.Nodes > 1 {
-			n.args = append(n.args, "--bootstrap-expect", strconv.Itoa(o.Nodes))
+			args = append(args, "--bootstrap-expect", strconv.Itoa(o.Nodes))
 		}
-		n.args = append(n.args, c.links.Arguments(i)...)
-		n.env = append(append([]string(nil), o.Env...), TestingEnv)
+		n.Child = process.Child{Name: name, Command: slices.Concat(o.Command, args, c.links.Arguments(i)), Env: append(slices.Clone(o.Env), TestingEnv),
+			Log: filepath.Join(dir, name+".log"), OnExit: func(err error) { c.exited(n, err) }}
 		if i < o.Nodes {
 			c.children = append(c.children, n)
 		} else {
@@ -112,10 +109,14 @@ func portFree(port int) bool {
 	return l.Close() == nil && err == nil
 }
 
-func (c *cluster) surprise(n *child, err error) {
+// exited records that a node exited on its own, unless it did so because it was removed.
+func (c *cluster) exited(n *child, err error) {
+	if err == nil && n.leaving.Load() {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.died = append(c.died, fmt.Sprintf("%s exited unexpectedly (%v):\n%s", n.name, err, n.tail()))
+	c.died = append(c.died, fmt.Sprintf("%s exited unexpectedly (%v):\n%s", n.Name, err, n.Tail()))
 }
 
 // dead returns the unexpected exits so far.
@@ -139,14 +140,14 @@ func (c *cluster) heal() error {
 	c.links.Heal()
 	var errs []error
 	for _, n := range slices.Concat(c.children, c.spares) {
-		if n.idle() {
+		if n.State() == process.Unstarted {
 			continue
 		}
 		if err := os.Remove(n.switches); err != nil && !os.IsNotExist(err) {
 			errs = append(errs, err)
 		}
-		if n.runs() {
-			if err := n.pause(false); !n.leaving() { // a leaving node may have just exited
+		if n.State().Alive() {
+			if err := n.setPaused(false); !n.leaving.Load() { // a leaving node may have just exited
 				errs = append(errs, err)
 			}
 		} else {
@@ -158,14 +159,5 @@ func (c *cluster) heal() error {
 
 // stop shuts down all nodes and links and waits for them.
 func (c *cluster) stop() error {
-	var wg sync.WaitGroup
-	nodes := slices.Concat(c.children, c.spares)
-	errs := make([]error, len(nodes))
-	for i, n := range nodes {
-		wg.Go(func() { errs[i] = n.stop() })
-	}
-	wg.Wait()
-	err := errors.Join(append(errs, c.links.Close())...)
-	c.end()
-	return err
+	return errors.Join(process.StopAll(slices.Concat(c.children, c.spares), stopTimeout), c.links.Close())
 }

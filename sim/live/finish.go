@@ -47,7 +47,7 @@ func (r *run) finish(ctx context.Context) *finalState {
 		if err := r.members.wait(); err != nil {
 			r.stuck = append(r.stuck, "membership: "+err.Error())
 		}
-		r.servers = slices.DeleteFunc(r.servers, func(s server) bool { return s.process.leaving() })
+		r.servers = slices.DeleteFunc(r.servers, func(s server) bool { return s.process.leaving.Load() })
 	}
 	if err := r.ready(ctx); err != nil {
 		r.stuck = append(r.stuck, err.Error())

@@ -94,11 +94,11 @@ func (m *membership) shrink(ctx context.Context, node *child) error {
 		}
 	}
 	for _, c := range leavers {
-		c.leave(false)
+		c.leaving.Store(true)
 		if err := m.post(ctx, c, "decommission", "no node"); err != nil { // refused until it is drained
 			return err
 		}
-		c.leave(true)
+		c.removed.Store(true)
 	}
 	return m.reach(ctx, m.r.o.Nodes+Spares-len(leavers))
 }
@@ -108,14 +108,14 @@ func (m *membership) shrink(ctx context.Context, node *child) error {
 // counts as success only from a majority.
 func (m *membership) post(ctx context.Context, c *child, action, already string) error {
 	said := map[string]bool{}
-	err := m.repeat(ctx, http.MethodPost, "/v1/nodes/"+c.name+":"+action, func(s server, a *answer) bool {
+	err := m.repeat(ctx, http.MethodPost, "/v1/nodes/"+c.Name+":"+action, func(s server, a *answer) bool {
 		if already != "" && bytes.Contains(a.body, []byte(already)) {
 			said[s.name] = true
 		}
 		return a.outcome == check.OK || len(said) > len(m.r.servers)/2
 	})
 	if err == nil {
-		m.r.logf("membership: %s %s", action, c.name)
+		m.r.logf("membership: %s %s", action, c.Name)
 	}
 	return err
 }

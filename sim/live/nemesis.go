@@ -72,12 +72,12 @@ func (n *nemesis) apply(s step) error {
 	case "kill", "kill-all":
 		return n.each(f, func(c *child, _ int) error {
 			if on {
-				return c.kill()
+				return c.Kill()
 			}
 			return c.start()
 		})
 	case "pause":
-		return n.each(f, func(c *child, _ int) error { return c.pause(on) })
+		return n.each(f, func(c *child, _ int) error { return c.setPaused(on) })
 	case "partition":
 		n.c.links.Between(struck, Rule{Cut: on})
 	case "one-way":

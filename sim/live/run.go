@@ -144,7 +144,7 @@ func (r *run) setUp(ctx context.Context) error {
 			return err
 		}
 		for _, n := range r.cluster.children {
-			r.servers = append(r.servers, server{name: n.name, base: "http://" + n.api, process: n})
+			r.servers = append(r.servers, server{name: n.Name, base: "http://" + n.api, process: n})
 		}
 	}
 	for _, a := range r.o.Addrs {
@@ -180,8 +180,8 @@ func (r *run) ready(ctx context.Context) error {
 			if a.outcome == check.OK {
 				break
 			}
-			if s.process != nil && !s.process.runs() {
-				return fmt.Errorf("%s is not running:\n%s", s.process.name, strings.Join(r.cluster.dead(), "\n"))
+			if s.process != nil && !s.process.State().Alive() {
+				return fmt.Errorf("%s is not running:\n%s", s.process.Name, strings.Join(r.cluster.dead(), "\n"))
 			}
 			if time.Now().After(deadline) {
 				return fmt.Errorf("%s was not ready within %v: %s", s.base, readyTimeout, cmp.Or(a.code, "no answer"))

@@ -35,7 +35,6 @@ type demo struct {
 	children []*child
 	isolated map[int]bool // isolated nodes
 	links    *live.Links  // nil if the nodes connect to each other directly
-	spawn    process.Spawner
 	exits    chan exit
 	http     *http.Client
 	console  *console
@@ -71,11 +70,8 @@ func Run(ctx context.Context, o Options, stderr io.Writer) (err error) {
 		defer func() { err = errors.Join(err, d.links.Close()) }()
 	}
 	for _, p := range d.first() {
-		d.children = append(d.children, &child{plan: p, command: o.Command, env: d.o.Env})
+		d.addChild(p)
 	}
-	spawn, end := process.NewSpawner()
-	defer end() // after the children: on Linux they end with this thread
-	d.spawn = spawn
 	defer func() { err = errors.Join(err, d.stop()) }()
 	d.console.line("starting %d nodes in %s", o.Nodes, dir)
 	if err := d.startAll(ctx); err != nil {
@@ -86,7 +82,7 @@ func Run(ctx context.Context, o Options, stderr io.Writer) (err error) {
 
 func (d *demo) startAll(ctx context.Context) error {
 	for _, c := range d.children {
-		if err := c.start(d.spawn, d.first(), d.exits); err != nil {
+		if err := c.Start(); err != nil {
 			return err
 		}
 	}
@@ -100,14 +96,7 @@ func (d *demo) startAll(ctx context.Context) error {
 // stop shuts all nodes down gracefully and waits for them.
 func (d *demo) stop() error {
 	d.console.line("stopping %d nodes", len(d.children))
-	for _, c := range d.children {
-		c.release()
-	}
-	var g errgroup.Group
-	for _, c := range d.children {
-		g.Go(func() error { return c.join(stopPatience) })
-	}
-	err := g.Wait()
+	err := process.StopAll(d.children, stopTimeout)
 	d.wg.Wait()
 	return err
 }
@@ -156,7 +145,7 @@ func (d *demo) welcome() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
 	for i, p := range d.first() {
-		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, "http://"+p.api, p.gossip, p.peer, d.children[i].pid(), p.log)
+		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, "http://"+p.api, p.gossip, p.peer, d.children[i].Pid(), p.log)
 	}
 	b.WriteString("\nAny node accepts any request:\n")
 	for _, line := range d.curls() {
@@ -182,10 +171,4 @@ func (d *demo) curls() []string {
 		"curl -i " + at(1) + "/keys/greeting",
 		"curl -i " + at(2) + "/v1/inspect/default/greeting",
 	}
-}
-
-func (c *child) pid() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.proc.Pid
 }

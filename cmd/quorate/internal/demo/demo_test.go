@@ -300,7 +300,7 @@ func TestKeysDriveTheDemo(t *testing.T) {
 	}
 	press("k2", "kill n2: done")
 	press("s2", "n2 is ready again")
-	press("s2", "start n2: n2 runs already")
+	press("s2", "start n2: n2 is already running")
 	press("?", keyHelp)
 	press("d3", "drain n3: there are 2 nodes")
 	press("a", "n3 is ready")
@@ -341,7 +341,7 @@ func TestChildThatNeverStartsIsReportedWithItsLog(t *testing.T) {
 	o.Dir = t.TempDir()
 	o.Env = append(o.Env, "DEMO_TEST_DIES=n1")
 	err := Run(t.Context(), o, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "n1 ended before it was ready") || !strings.Contains(err.Error(), "the planted reason") {
+	if err == nil || !strings.Contains(err.Error(), "n1 exited before it was ready") || !strings.Contains(err.Error(), "the planted reason") {
 		t.Fatalf("got %v", err)
 	}
 }

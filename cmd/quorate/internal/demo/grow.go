@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/internal/process"
 	"github.com/quoratedb/quorate/sim/live"
 )
 
@@ -39,7 +40,7 @@ func (d *demo) add(ctx context.Context) {
 		d.console.line("add: %v", err)
 		return
 	}
-	d.children = append(d.children, &child{plan: d.plans[i], command: d.o.Command, env: d.o.Env})
+	d.addChild(d.plans[i])
 	d.act(ctx, Start, i)
 }
 
@@ -57,8 +58,8 @@ func (d *demo) drain(ctx context.Context, a Action, node int) {
 func (d *demo) ask(ctx context.Context, nodes []*child, r rest.Request) (*rest.Reply, error) {
 	c := rest.Client{HTTP: d.http, Timeout: time.Second}
 	for _, n := range nodes {
-		if n.is() == running {
-			c.Addrs = append(c.Addrs, "http://"+n.plan.api)
+		if n.State() == process.Running {
+			c.Addrs = append(c.Addrs, "http://"+n.api)
 		}
 	}
 	if len(c.Addrs) == 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
+	"github.com/quoratedb/quorate/internal/process"
 )
 
 // loop handles keyboard commands, script steps, node exits and the status line until the demo ends.
@@ -51,8 +52,8 @@ func (d *demo) loop(ctx context.Context, load *bench.Run) {
 			d.act(ctx, script[0].Action, script[0].Node)
 			script = script[1:]
 		case e := <-d.exits:
-			d.died = append(d.died, e.child.plan.name)
-			d.console.line("%s exited unexpectedly (%v):\n%s", e.child.plan.name, e.err, e.child.tail())
+			d.died = append(d.died, e.child.Name)
+			d.console.line("%s exited unexpectedly (%v):\n%s", e.child.Name, e.err, e.child.Tail())
 		case <-tick.C:
 			d.console.status(d.status(time.Since(began), load.Counts()))
 		}
@@ -98,18 +99,18 @@ func (d *demo) act(ctx context.Context, a Action, node int) {
 		return
 	}
 	c := d.children[node]
-	err := c.act(a, func() error { return c.start(d.spawn, d.first(), d.exits) })
+	err := map[Action]func() error{Start: c.Start, Kill: c.Kill, Pause: c.Pause, Resume: c.Resume}[a]()
 	if err != nil {
-		d.console.line("%s %s: %v", a, c.plan.name, err)
+		d.console.line("%s %s: %v", a, c.Name, err)
 		return
 	}
-	d.console.line("%s %s: done", a, c.plan.name)
+	d.console.line("%s %s: done", a, c.Name)
 	if a == Start {
 		d.wg.Go(func() {
 			began := time.Now()
 			if err := c.ready(ctx, d.http); err == nil {
-				d.console.line("%s is ready again after %v", c.plan.name, time.Since(began).Round(time.Millisecond))
-			} else if ctx.Err() == nil && c.is() == running {
+				d.console.line("%s is ready again after %v", c.Name, time.Since(began).Round(time.Millisecond))
+			} else if ctx.Err() == nil && c.State() == process.Running {
 				d.console.line("%v", err)
 			}
 		})
@@ -120,7 +121,7 @@ func (d *demo) status(since time.Duration, n bench.Counts) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%v ", since.Round(time.Second))
 	for i, c := range d.children {
-		fmt.Fprintf(&b, " %s %s", c.plan.name, c.is())
+		fmt.Fprintf(&b, " %s %s", c.Name, c.State())
 		if d.isolated[i] {
 			b.WriteString(" isolated")
 		}
