@@ -26,11 +26,7 @@ func (tb *testbed) addCassandra(ctx context.Context, o options, dir string) erro
 // warmJVM runs reads and writes before the measurement. A JVM is several times slower until it has
 // compiled both paths.
 func warmJVM(ctx context.Context, c target, keys int, dur time.Duration) error {
-	p, err := load.ParsePhase("mix:64:80:zipf")
-	if err != nil {
-		return err
-	}
-	r, err := load.Run(ctx, c.driver, load.NewKeyspace(keys), p, load.Options{System: c.name, Dur: dur, Pids: c.cluster.Pids()})
+	r, err := load.RunSpec(ctx, c.driver, load.NewKeyspace(keys), "mix:64:80:zipf", load.Options{System: c.name, Dur: dur, Pids: c.cluster.Pids()})
 	fmt.Fprintln(os.Stderr, r)
 	return err
 }

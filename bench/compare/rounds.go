@@ -62,12 +62,9 @@ func loadKeys(ctx context.Context, tb *testbed, ks *load.Keyspace, values []int)
 			if c.shares {
 				continue
 			}
-			p, err := load.ParsePhase(fmt.Sprintf("load:%d:%d:uniform", loadWorkers, value))
-			if err != nil {
-				return err
-			}
+			spec := fmt.Sprintf("load:%d:%d:uniform", loadWorkers, value)
 			for try := 1; ; try++ {
-				r, err := load.Run(ctx, c.driver, ks, p, load.Options{System: c.name, Pids: c.cluster.Pids()})
+				r, err := load.RunSpec(ctx, c.driver, ks, spec, load.Options{System: c.name, Pids: c.cluster.Pids()})
 				if err != nil {
 					return fmt.Errorf("load %s: %w", c.name, err)
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -79,16 +80,12 @@ func (b *bench) drive(ctx context.Context, q *servers.Quorate, ks *load.Keyspace
 }
 
 func (b *bench) driveAt(ctx context.Context, q *servers.Quorate, addrs []string, ks *load.Keyspace, phase string, warm, dur time.Duration) (load.Result, error) {
-	p, err := load.ParsePhase(phase)
-	if err != nil {
-		return load.Result{}, err
-	}
 	d, err := load.Open("frames", addrs, load.Opts{"bucket": bucket})
 	if err != nil {
 		return load.Result{}, err
 	}
 	defer d.Close()
-	r, err := load.Run(ctx, d, ks, p, load.Options{System: "quorate", Pids: q.Pids(), Warm: warm, Dur: dur, LoadMax: 30 * time.Minute})
+	r, err := load.RunSpec(ctx, d, ks, phase, load.Options{System: "quorate", Pids: q.Pids(), Warm: warm, Dur: dur, LoadMax: 30 * time.Minute})
 	if err == nil {
 		fmt.Fprintln(os.Stderr, r)
 	}
@@ -122,17 +119,8 @@ func converged(ctx context.Context, q *servers.Quorate, keys int) (time.Duration
 		if time.Since(began) > convergeMax {
 			return 0, fmt.Errorf("not converged within %v: %v keys of %d, %v hints, repair debt %v (%w)", convergeMax, m["keys"], copies*keys, m["hints"], m["repair_debt_keys"], err)
 		}
-		if err := rest(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return 0, err
 		}
-	}
-}
-
-func rest(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // In this scenario one of five nodes is lost permanently. The pacers run at a fixed rate, so the figure
@@ -55,7 +56,7 @@ func dead(ctx context.Context, b *bench) error {
 			if time.Since(killed) > deadAfter+deadGrace {
 				return errors.New("rebuilding did not start")
 			}
-			if err := rest(ctx, poll); err != nil {
+			if err := workload.Sleep(ctx, poll); err != nil {
 				return err
 			}
 		}

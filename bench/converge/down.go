@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const downRate = 2000 // default for -rate
@@ -50,7 +51,7 @@ func (b *bench) killAndRestart(ctx context.Context, q *servers.Quorate, away int
 		return t, err
 	}
 	q.Kill(away)
-	if err = rest(ctx, b.o.away); err != nil {
+	if err = workload.Sleep(ctx, b.o.away); err != nil {
 		return t, err
 	}
 	held, err := sumOf(ctx, q, away)

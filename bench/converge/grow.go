@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // grow adds a fourth node under load and then drains it. It measures client latency and the bytes sent per
@@ -133,7 +134,7 @@ func atRest(ctx context.Context, q *servers.Quorate) (since time.Time, err error
 		case time.Since(since) > steady:
 			return since, nil
 		}
-		if err := rest(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return since, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // Changes to a cluster are measured under constant load and compared with undisturbed baseline periods
@@ -28,10 +29,7 @@ const (
 // underLoad runs scenario under an open-loop mix of reads and writes, and returns the latency of each
 // operation.
 func (b *bench) underLoad(ctx context.Context, addrs []string, ks *load.Keyspace, rate float64, scenario func() error) (load.Curve, error) {
-	p, err := load.ParsePhase(fmt.Sprintf("mix:64:%d:uniform@%g", b.o.value, rate))
-	if err != nil {
-		return nil, err
-	}
+	spec := fmt.Sprintf("mix:64:%d:uniform@%g", b.o.value, rate)
 	d, err := load.Open("frames", addrs, load.Opts{"bucket": bucket})
 	if err != nil {
 		return nil, err
@@ -42,7 +40,7 @@ func (b *bench) underLoad(ctx context.Context, addrs []string, ks *load.Keyspace
 		defer close(stop)
 		result <- scenario()
 	}()
-	r, err := load.Run(ctx, d, ks, p, load.Options{System: "quorate", Dur: loadMax, Until: stop, Curve: true})
+	r, err := load.RunSpec(ctx, d, ks, spec, load.Options{System: "quorate", Dur: loadMax, Until: stop, Curve: true})
 	if err = errors.Join(err, <-result); err == nil {
 		fmt.Fprintln(os.Stderr, r)
 	}
@@ -51,11 +49,11 @@ func (b *bench) underLoad(ctx context.Context, addrs []string, ks *load.Keyspace
 
 // baseline lets an undisturbed period pass and returns its start and end.
 func baseline(ctx context.Context) (from, until time.Time, err error) {
-	if err = rest(ctx, baselineDelay); err != nil {
+	if err = workload.Sleep(ctx, baselineDelay); err != nil {
 		return from, until, err
 	}
 	from = time.Now()
-	err = rest(ctx, baselineFor)
+	err = workload.Sleep(ctx, baselineFor)
 	return from, time.Now(), err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // rowKey is the encoded size of a record's key: partition, kind, bucket and the client's key.
@@ -120,7 +121,7 @@ func overwrite(ctx context.Context, q *servers.Quorate, ks *load.Keyspace, o opt
 			if err = w.Put(key, val); err == nil || try == 50 {
 				break
 			}
-			if err := rest(ctx, 100*time.Millisecond); err != nil {
+			if err := workload.Sleep(ctx, 100*time.Millisecond); err != nil {
 				return err
 			}
 		}
@@ -151,7 +152,7 @@ func settled(ctx context.Context, q *servers.Quorate, until func(metrics) bool) 
 		if time.Since(began) > convergeMax {
 			return nil, since, fmt.Errorf("not settled within %v: %v hints, %v keys of repair debt, %v exchanges wanted (%w)", convergeMax, m["hints"], m["repair_debt_keys"], m["repair_wanted"], err)
 		}
-		if err := rest(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return nil, since, err
 		}
 	}

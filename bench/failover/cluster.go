@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -30,7 +31,7 @@ func settled(ctx context.Context, q *servers.Quorate, from int) (r ring, err err
 		if time.Since(began) > settleMax {
 			return r, fmt.Errorf("not settled within %v: %w", settleMax, err)
 		}
-		if err := rest(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return r, err
 		}
 	}
@@ -107,13 +108,4 @@ func (r ring) busiest(nodes, last int) int {
 		}
 	}
 	return best
-}
-
-func rest(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -46,13 +47,13 @@ func kill(ctx context.Context, b *bench) error {
 			return err
 		}
 		quiet := time.Now()
-		if err := rest(ctx, baselineFor); err != nil {
+		if err := workload.Sleep(ctx, baselineFor); err != nil {
 			return err
 		}
 		victim = r.busiest(b.o.nodes, victim)
 		name := fmt.Sprintf("n%d", victim+1)
 		f.dead.Store(int64(victim))
-		if err := rest(ctx, probeTimeout); err != nil { // let requests to the victim finish, so that they do not count as failures
+		if err := workload.Sleep(ctx, probeTimeout); err != nil { // let requests to the victim finish, so that they do not count as failures
 			return err
 		}
 		before := collect(f, quiet)
@@ -160,7 +161,7 @@ func (f *prober) served(ctx context.Context, r ring, victim int, at time.Time) (
 			_, state, _ := f.q.Get(ctx, (victim+1)%len(f.q.Addrs()), "/v1/cluster")
 			return out, fmt.Errorf("%d of %d partitions do not serve %v after the kill of n%d; the cluster says %s", want-len(out), want, outageMax, victim+1, state)
 		}
-		if err := rest(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return out, err
 		}
 	}
@@ -193,11 +194,7 @@ func raft(ctx context.Context, b *bench) error {
 	defer d.Close()
 	ks := load.NewKeyspace(raftKeys)
 	drive := func(phase string, dur time.Duration) (load.Result, error) {
-		p, err := load.ParsePhase(phase)
-		if err != nil {
-			return load.Result{}, err
-		}
-		r, err := load.Run(ctx, d, ks, p, load.Options{System: "quorate", Pids: q.Pids(), Warm: raftWarm, Dur: dur})
+		r, err := load.RunSpec(ctx, d, ks, phase, load.Options{System: "quorate", Pids: q.Pids(), Warm: raftWarm, Dur: dur})
 		if err == nil {
 			fmt.Fprintln(os.Stderr, r)
 		}

@@ -6,17 +6,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/quoratedb/quorate/bench/command"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 func main() { command.Main("footprint", run) }
@@ -64,28 +63,13 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(o.dir, "quorate-footprint-")
+	dir, bin, done, err := servers.Workspace(ctx, o.dir, "footprint", o.bin, o.repo, o.keep)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if o.keep {
-			fmt.Fprintln(os.Stderr, "data and logs are in", dir)
-			return
-		}
-		err = errors.Join(err, os.RemoveAll(dir))
-	}()
+	defer func() { err = errors.Join(err, done()) }()
 	rep := &report{Nodes: o.nodes, Records: o.records, Value: o.value}
 	if rep.Machine, err = servers.ReadMachine(dir); err != nil {
-		return err
-	}
-	bin := o.bin
-	if bin == "" {
-		if bin, err = servers.BuildQuorate(ctx, o.repo, dir); err != nil {
-			return err
-		}
-	}
-	if bin, err = filepath.Abs(bin); err != nil {
 		return err
 	}
 	rep.Version = servers.Version(ctx, bin, "version")
@@ -97,24 +81,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := measure(ctx, o, q, rep); err != nil {
 		return err
 	}
-	return publish(o, rep)
-}
-
-func publish(o options, rep *report) error {
-	text := rep.markdown()
-	fmt.Print("\n", text)
-	var errs []error
-	if o.md != "" {
-		errs = append(errs, os.WriteFile(o.md, []byte(text), 0o644))
-	}
-	if o.json != "" {
-		b, err := json.MarshalIndent(rep, "", "  ")
-		if err == nil {
-			err = os.WriteFile(o.json, append(b, '\n'), 0o644)
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	return command.Publish(rep.markdown(), rep, o.md, o.json)
 }
 
 const bucket = "footprint"
@@ -127,7 +94,7 @@ func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) er
 		return err
 	}
 	step(fmt.Sprintf("at rest for %v", o.rest))
-	if err := idle(ctx, o.rest); err != nil {
+	if err := workload.Sleep(ctx, o.rest); err != nil {
 		return err
 	}
 	rep.RestMiB = worst(q.Pids(), false)
@@ -139,7 +106,7 @@ func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) er
 	}
 	rep.PeakMiB = worst(q.Pids(), true)
 	step(fmt.Sprintf("at rest for %v", o.rest))
-	if err := idle(ctx, o.rest); err != nil {
+	if err := workload.Sleep(ctx, o.rest); err != nil {
 		return err
 	}
 	rep.LoadedMiB = worst(q.Pids(), false)
@@ -157,15 +124,6 @@ func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) er
 		return err
 	}
 	return nil
-}
-
-func idle(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // worst returns the largest current or peak resident memory of the processes, in MiB.
@@ -194,11 +152,8 @@ func fill(ctx context.Context, o options, q *servers.Quorate, ks *load.Keyspace)
 		return err
 	}
 	defer d.Close()
-	p, err := load.ParsePhase(fmt.Sprintf("load:%d:%d:uniform", fillWorkers, o.value))
-	if err != nil {
-		return err
-	}
-	r, err := load.Run(ctx, d, ks, p, load.Options{System: "quorate", Pids: q.Pids(), LoadMax: fillMax})
+	spec := fmt.Sprintf("load:%d:%d:uniform", fillWorkers, o.value)
+	r, err := load.RunSpec(ctx, d, ks, spec, load.Options{System: "quorate", Pids: q.Pids(), LoadMax: fillMax})
 	if err != nil {
 		return err
 	}

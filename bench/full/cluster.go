@@ -61,12 +61,8 @@ func phase(mode string, workers int) string {
 
 // drive runs a phase. A wrong or missing value is an error.
 func (c *cluster) drive(ctx context.Context, d load.Driver, keys *load.Keyspace, spec string, o load.Options) (load.Result, error) {
-	p, err := load.ParsePhase(spec)
-	if err != nil {
-		return load.Result{}, err
-	}
 	o.System, o.Pids = c.name, c.Pids()
-	r, err := load.Run(ctx, d, keys, p, o)
+	r, err := load.RunSpec(ctx, d, keys, spec, o)
 	if failed(r) > 0 {
 		c.logf("%s: %d of %d operations failed or were shed %s", spec, failed(r), r.Ops, r.FirstErr)
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // httpDriver reads and writes raw bodies over HTTP/1.1. Its options are:
@@ -81,7 +83,7 @@ func (w *httpWorker) Put(key, val []byte) error {
 	c := &w.conns[w.d.route.pick(w, key)]
 	st, b, err := c.do(w.d.method, w.d.put, key, val, "")
 	for try := 0; err == nil && st == 503 && try < w.d.retry; try++ {
-		if err := sleep(w.ctx, retryPause); err != nil {
+		if err := workload.Sleep(w.ctx, retryPause); err != nil {
 			return err
 		}
 		st, b, err = c.do(w.d.method, w.d.put, key, val, "")

@@ -1,26 +1,24 @@
 package load
 
 import (
-	"math"
 	"math/rand/v2"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
 	keyLen    = 20  // "qbench-" and 13 digits
 	largeFrom = 512 // values of at least this size use separate keys, prefixed "qlarge-"
 
-	zipfTheta = 0.99       // YCSB's
-	zipfMax   = 10_000_000 // keys; beyond, the tables would not fit and the choice is uniform
+	zipfMax = 10_000_000 // with more keys the permutation is too large, and the choice is uniform
 )
 
-// Keyspace picks keys uniformly or by a scrambled zipfian (alias method, O(1)).
-// It is read only once made.
+// Keyspace is an immutable set of keys, picked uniformly or by a scrambled Zipf distribution.
 type Keyspace struct {
 	n           int
-	first, step int // key i is named first + i*step
-	prob        []float64
-	alias       []int32
-	perm        []int32
+	first, step int           // key i is named first + i*step
+	zipf        workload.Keys // picks a rank; nil if the choice is always uniform
+	perm        []int32       // key number by rank
 	fill        []byte
 }
 
@@ -33,7 +31,7 @@ func NewKeyspace(n int) *Keyspace {
 		k.fill[i] = abc[rng.Uint32()&63]
 	}
 	if n <= zipfMax {
-		k.prob, k.alias = aliasTable(zipfWeights(n))
+		k.zipf = workload.Zipf(n)
 		k.perm = make([]int32, n)
 		for i := range k.perm {
 			k.perm[i] = int32(i)
@@ -57,56 +55,11 @@ func KeyRange(first, n, step int) *Keyspace {
 // scatter permutes the key numbers. The factor is a prime larger than any key count.
 func (k *Keyspace) scatter(i int) int { return int(uint64(i) * 2654435761 % uint64(k.n)) }
 
-// zipfWeights returns the weight of each rank, scaled so that the mean is 1.
-func zipfWeights(n int) []float64 {
-	w := make([]float64, n)
-	var sum float64
-	for i := range w {
-		w[i] = math.Pow(float64(i+1), -zipfTheta)
-		sum += w[i]
-	}
-	for i := range w {
-		w[i] *= float64(n) / sum
-	}
-	return w
-}
-
-// aliasTable is Walker's method as Vose built it: a column is its own rank with
-// probability prob, else its alias. It consumes w.
-func aliasTable(w []float64) (prob []float64, alias []int32) {
-	prob, alias = make([]float64, len(w)), make([]int32, len(w))
-	var small, large []int32
-	for i := range w {
-		if w[i] < 1 {
-			small = append(small, int32(i))
-		} else {
-			large = append(large, int32(i))
-		}
-	}
-	for len(small) > 0 && len(large) > 0 {
-		s, l := small[len(small)-1], large[len(large)-1]
-		small = small[:len(small)-1]
-		prob[s], alias[s] = w[s], l
-		if w[l] -= 1 - w[s]; w[l] < 1 {
-			large = large[:len(large)-1]
-			small = append(small, l)
-		}
-	}
-	for _, i := range append(small, large...) {
-		prob[i] = 1
-	}
-	return prob, alias
-}
-
 func (k *Keyspace) pick(r *rand.Rand, zipf bool) int {
-	i := r.IntN(k.n)
-	if !zipf || k.prob == nil {
-		return i
+	if zipf && k.zipf != nil {
+		return int(k.perm[k.zipf(r)])
 	}
-	if r.Float64() >= k.prob[i] {
-		i = int(k.alias[i])
-	}
-	return int(k.perm[i])
+	return r.IntN(k.n)
 }
 
 // Key returns key number n for a phase with the given value size.

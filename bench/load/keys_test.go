@@ -4,10 +4,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
-// The alias method against the dumb sum: the most popular key must come up as often
-// as its weight says, and the ranks after it in proportion.
+// After scrambling, each key is drawn in proportion to the weight of its rank.
 func TestZipfFrequencies(t *testing.T) {
 	const n, draws = 1000, 400_000
 	ks := NewKeyspace(n)
@@ -18,10 +19,10 @@ func TestZipfFrequencies(t *testing.T) {
 	}
 	var sum float64
 	for i := range n {
-		sum += math.Pow(float64(i+1), -zipfTheta)
+		sum += math.Pow(float64(i+1), -workload.Theta)
 	}
 	for _, rank := range []int{0, 1, 9, 99} {
-		want := draws * math.Pow(float64(rank+1), -zipfTheta) / sum
+		want := draws * math.Pow(float64(rank+1), -workload.Theta) / sum
 		got := float64(seen[ks.perm[rank]])
 		if math.Abs(got-want) > 6*math.Sqrt(want) {
 			t.Errorf("rank %d: drawn %.0f times, want about %.0f", rank, got, want)

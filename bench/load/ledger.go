@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // A Ledger records acknowledged writes so that they can be read back after the load. Each key has one
@@ -142,7 +144,7 @@ func readBack(ctx context.Context, w Worker, key []byte) (val []byte, err error)
 		if val, err = w.Get(key, false); err == nil {
 			return val, nil
 		}
-		if stopped := sleep(ctx, retryPause); stopped != nil {
+		if stopped := workload.Sleep(ctx, retryPause); stopped != nil {
 			return nil, stopped
 		}
 	}

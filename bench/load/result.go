@@ -2,8 +2,9 @@ package load
 
 import (
 	"fmt"
+	"time"
 
-	hdr "github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // Result holds the measurements of one run of a phase. CPU time is in microseconds per operation, summed
@@ -45,15 +46,14 @@ type Result struct {
 	Curve Curve `json:"-"` // with Options.Curve
 }
 
-// Latencies are kept to 1 % up to a minute; beyond, they count as a minute.
-const (
-	latencyMax    = int64(60e9) // ns
-	latencyDigits = 2
-)
+// newHistogram returns a histogram that is accurate to 1 % up to a minute.
+func newHistogram() *workload.Histogram {
+	return workload.NewHistogram(time.Nanosecond, time.Minute, 2)
+}
 
 // tally is one worker's share of a result; only its worker writes it.
 type tally struct {
-	h                               *hdr.Histogram
+	h                               *workload.Histogram
 	ops, errs, shed, missing, wrong uint64
 	refused                         uint64
 	firstErr                        string
@@ -62,12 +62,12 @@ type tally struct {
 	_                               [64]byte // tallies of two workers never share a cache line
 }
 
-func newTally() *tally { return &tally{h: hdr.New(1, latencyMax, latencyDigits)} }
+func newTally() *tally { return &tally{h: newHistogram()} }
 
 // result combines the workers' tallies with the resource usage between before and after.
 func result(p Phase, tallies []*tally, before, after meter, secs float64) Result {
 	r := Result{Phase: p.String(), Seconds: secs, Target: p.Rate, RSS: after.servers.RSS}
-	h := hdr.New(1, latencyMax, latencyDigits)
+	h := newHistogram()
 	for _, t := range tallies {
 		h.Merge(t.h)
 		r.Ops += t.ops
@@ -81,9 +81,8 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 			r.FirstErr = t.firstErr
 		}
 	}
-	ms := func(q float64) float64 { return float64(h.ValueAtQuantile(q)) / 1e6 }
-	r.Mean = h.Mean() / 1e6
-	r.P50, r.P99, r.P999, r.Max = ms(50), ms(99), ms(99.9), float64(h.Max())/1e6
+	s, ms := h.Summary(), func(ns int64) float64 { return float64(ns) / 1e6 }
+	r.Mean, r.P50, r.P99, r.P999, r.Max = s.Mean/1e6, ms(s.P50), ms(s.P99), ms(s.P999), ms(s.Max)
 	servers := after.servers.CPU - before.servers.CPU
 	client := after.client - before.client
 	r.Rate = float64(r.Ops) / secs

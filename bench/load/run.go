@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // Options configures a run.
@@ -58,10 +60,19 @@ func Run(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (Resul
 		if o.Note != nil {
 			o.Note(fmt.Sprintf("%s %s: run discarded, others used %.2f cores", o.System, p, r.Other))
 		}
-		if err := sleep(ctx, quietPause); err != nil {
+		if err := workload.Sleep(ctx, quietPause); err != nil {
 			return r, err
 		}
 	}
+}
+
+// RunSpec parses spec with ParsePhase and calls Run.
+func RunSpec(ctx context.Context, d Driver, ks *Keyspace, spec string, o Options) (Result, error) {
+	p, err := ParsePhase(spec)
+	if err != nil {
+		return Result{}, err
+	}
+	return Run(ctx, d, ks, p, o)
 }
 
 func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (Result, error) {
@@ -70,7 +81,9 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 	}
 	reqCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	run := &run{ks: ks, p: p, start: time.Now(), stop: make(chan struct{}), ledger: o.Ledger}
+	phaseCtx, endPhase := context.WithCancel(ctx) // wakes waiting workers without aborting requests
+	defer endPhase()
+	run := &run{ks: ks, p: p, start: time.Now(), ledger: o.Ledger}
 	workers := make([]Worker, 0, p.Workers)
 	defer func() {
 		for _, w := range workers {
@@ -102,7 +115,7 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 		t := newTally()
 		t.curve = o.Curve
 		run.tallies = append(run.tallies, t)
-		wg.Go(func() { run.work(i, w, t) })
+		wg.Go(func() { run.work(phaseCtx, i, w, t) })
 	}
 	finished := make(chan struct{})
 	go func() { wg.Wait(); close(finished) }()
@@ -110,7 +123,7 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 	var err error
 	if p.Sweeps() {
 		err = run.awaitLoad(ctx, finished, o)
-	} else if err = sleep(ctx, o.Warm); err == nil {
+	} else if err = workload.Sleep(ctx, o.Warm); err == nil {
 		before = readMeter(o.Pids)
 		run.start = time.Now()
 		run.phase.Store(measuring)
@@ -119,7 +132,7 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 	secs := time.Since(run.start).Seconds()
 	run.phase.Store(done)
 	after := readMeter(o.Pids)
-	close(run.stop)
+	endPhase()
 	select {
 	case <-finished:
 	case <-time.After(drainMax):
@@ -142,7 +155,6 @@ type run struct {
 	next    atomic.Int64 // next key of a load
 	start   time.Time
 	ledger  *Ledger
-	stop    chan struct{} // closed when the phase is over: wakes those waiting to be due
 	tallies []*tally
 }
 
@@ -153,7 +165,7 @@ func (r *run) awaitLoad(ctx context.Context, finished chan struct{}, o Options) 
 	}
 	select {
 	case <-finished:
-		return nil
+		return ctx.Err() // cancellation also stops the workers
 	case <-time.After(limit):
 		return fmt.Errorf("load of %d keys not done within %v, at key %d", r.ks.n, limit, r.next.Load())
 	case <-ctx.Done():
@@ -161,26 +173,26 @@ func (r *run) awaitLoad(ctx context.Context, finished chan struct{}, o Options) 
 	}
 }
 
-// work issues requests until the phase is done or, in a load, the keys are. A
-// request counts when it completes in the measured time, whenever it began.
-func (r *run) work(id int, w Worker, t *tally) {
+// work sends requests until the phase ends or a sweep runs out of keys. A request counts if it
+// completes during the measurement, regardless of when it began.
+func (r *run) work(ctx context.Context, id int, w Worker, t *tally) {
 	rng := rand.New(rand.NewPCG(uint64(id)+1, uint64(time.Now().UnixNano())))
 	key, val := make([]byte, keyLen), make([]byte, r.p.Value)
-	pace := newPacer(r.p, rng)
-	workerLog := r.ledger.workerLog(id)
+	ticker := newSchedule(r.p, rng).Ticker()
+	log := r.ledger.workerLog(id)
 	for r.phase.Load() != done {
 		n := r.pick(rng)
 		if n < 0 {
 			return
 		}
-		n = workerLog.own(n)
+		n = log.own(n)
 		r.ks.key(key, n, r.p.Value >= largeFrom)
 		write := rng.IntN(100) >= r.p.reads
 		if write {
 			r.ks.value(val, key, rng)
-			workerLog.stamp(val)
+			log.stamp(val)
 		}
-		began, ok := pace.wait(r.stop)
+		began, ok := ticker.Next(ctx)
 		if !ok {
 			return
 		}
@@ -193,7 +205,7 @@ func (r *run) work(id int, w Worker, t *tally) {
 			err = w.(Deleter).Delete(key)
 		} else if write {
 			err = w.Put(key, val)
-			workerLog.settle(n, err)
+			log.settle(n, err)
 		} else {
 			got, err = w.Get(key, r.p.stale())
 		}
@@ -233,8 +245,7 @@ func (t *tally) count(el time.Duration, write bool, key, got []byte, err error) 
 		t.shed++ // rejections are fast and would make the latency look better
 		return
 	}
-	// Within the range by the clamp, so it cannot fail.
-	_ = t.h.RecordValue(min(max(int64(el), 1), latencyMax))
+	t.h.Record(el)
 	fail := func(n *uint64, why string) {
 		*n++
 		if t.firstErr == "" {
@@ -252,50 +263,14 @@ func (t *tally) count(el time.Duration, write bool, key, got []byte, err error) 
 	}
 }
 
-// pacer says when a worker's next request falls due: at once in a closed loop.
-type pacer struct {
-	every time.Duration
-	due   time.Time
-	timer *time.Timer
-}
-
-func newPacer(p Phase, rng *rand.Rand) *pacer {
-	if p.Rate == 0 {
-		return &pacer{}
+// newSchedule returns the schedule of one worker. In an open loop each worker is an independent
+// client with an equal share of the rate and a random offset.
+func newSchedule(p Phase, rng *rand.Rand) *workload.Schedule {
+	s := &workload.Schedule{Rate: p.Rate / float64(p.Workers)}
+	if s.Rate > 0 {
+		s.Start = time.Now().Add(time.Duration(rng.Float64() / s.Rate * float64(time.Second)))
 	}
-	every := time.Duration(float64(p.Workers) / p.Rate * float64(time.Second))
-	first := time.Now().Add(time.Duration(rng.Int64N(max(int64(every), 1))))
-	return &pacer{every: every, due: first, timer: time.NewTimer(0)}
-}
-
-// wait returns the time from which the next request's latency counts; not ok when
-// the phase ended first.
-func (p *pacer) wait(stop <-chan struct{}) (time.Time, bool) {
-	if p.every == 0 {
-		return time.Now(), true
-	}
-	due := p.due
-	p.due = due.Add(p.every)
-	if d := time.Until(due); d > 0 {
-		p.timer.Reset(d)
-		select {
-		case <-p.timer.C:
-		case <-stop:
-			return due, false
-		}
-	}
-	return due, true
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return s
 }
 
 // measured waits until the measurement period is over.

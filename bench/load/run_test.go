@@ -190,9 +190,9 @@ func TestOpenLoopRate(t *testing.T) {
 	if r.Ops == 0 || r.Ops > 40 {
 		t.Errorf("0.1 s at 200 a second did %d operations", r.Ops)
 	}
-	p := newPacer(Phase{Workers: 1, Rate: 1000}, rand.New(rand.NewPCG(1, 1)))
-	p.due = time.Now().Add(-time.Second)
-	began, ok := p.wait(nil)
+	s := newSchedule(Phase{Workers: 1, Rate: 1000}, rand.New(rand.NewPCG(1, 1)))
+	s.Start = time.Now().Add(-time.Second)
+	began, ok := s.Ticker().Next(t.Context())
 	if !ok || time.Since(began) < time.Second {
 		t.Errorf("a request a second late counts from %v ago", time.Since(began))
 	}

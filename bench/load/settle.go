@@ -3,6 +3,8 @@ package load
 import (
 	"context"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -14,10 +16,8 @@ const (
 func Settle(ctx context.Context, pids []int, limit time.Duration) error {
 	until := time.Now().Add(limit)
 	for before := SampleProcs(pids).CPU; time.Now().Before(until); {
-		select {
-		case <-time.After(settleStep):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := workload.Sleep(ctx, settleStep); err != nil {
+			return err
 		}
 		now := SampleProcs(pids).CPU
 		if now-before < settleCores*settleStep.Seconds() {

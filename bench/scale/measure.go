@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -57,7 +58,7 @@ func awaitStable(ctx context.Context, q *servers.Quorate, began time.Time, patie
 		if s.observe(time.Now(), doc.Version, healthy) {
 			return s.since.Sub(began), nil
 		}
-		if err := pause(ctx, poll); err != nil {
+		if err := workload.Sleep(ctx, poll); err != nil {
 			return 0, err
 		}
 	}
@@ -67,7 +68,7 @@ func awaitStable(ctx context.Context, q *servers.Quorate, began time.Time, patie
 // idle returns each cluster's CPU usage in milliseconds per second.
 func idle(ctx context.Context, window time.Duration, clusters ...*servers.Quorate) ([]float64, error) {
 	began, before := time.Now(), cpuTimes(clusters)
-	if err := pause(ctx, window); err != nil {
+	if err := workload.Sleep(ctx, window); err != nil {
 		return nil, err
 	}
 	seconds, ms := time.Since(began).Seconds(), cpuTimes(clusters)
@@ -94,13 +95,4 @@ func cpuTimes(clusters []*servers.Quorate) []float64 {
 		}
 	}
 	return ms
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

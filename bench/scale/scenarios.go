@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 var (
@@ -36,7 +37,7 @@ func small(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
-		if err := pause(ctx, b.window); err != nil { // wait out the first replica comparison
+		if err := workload.Sleep(ctx, b.window); err != nil { // wait out the first replica comparison
 			return err
 		}
 		ms, err := idle(ctx, b.window, clusters...)
@@ -133,16 +134,12 @@ func fill(ctx context.Context, q *servers.Quorate) error {
 	if err := q.CreateBucket(ctx, eventual); err != nil {
 		return err
 	}
-	phase, err := load.ParsePhase("load:64:80:uniform")
-	if err != nil {
-		return err
-	}
 	d, err := load.Open("frames", q.FrameAddrs(), load.Opts{"bucket": eventual.Name})
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	r, err := load.Run(ctx, d, load.NewKeyspace(listKeys), phase, load.Options{System: "quorate", LoadMax: 5 * time.Minute})
+	r, err := load.RunSpec(ctx, d, load.NewKeyspace(listKeys), "load:64:80:uniform", load.Options{System: "quorate", LoadMax: 5 * time.Minute})
 	if err == nil && r.Errs > 0 {
 		err = fmt.Errorf("%d of %d writes failed; first error: %s", r.Errs, r.Ops, r.FirstErr)
 	}

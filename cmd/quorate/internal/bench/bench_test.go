@@ -3,8 +3,6 @@ package bench
 import (
 	"bytes"
 	"context"
-	"math"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -262,34 +260,6 @@ func TestProgressIsPrinted(t *testing.T) {
 	run(t, o)
 	if !strings.Contains(out.String(), "ops/s") {
 		t.Fatalf("got %q", out.String())
-	}
-}
-
-func TestZipfMatchesItsLaw(t *testing.T) {
-	const n, draws = 1000, 200_000
-	z, rng := newZipf(n), rand.New(rand.NewPCG(1, 2))
-	count := make([]int, n)
-	for range draws {
-		count[z.next(rng)]++
-	}
-	for _, rank := range []int{0, 1, 9, 99} {
-		want := 1 / math.Pow(float64(rank+1), zipfTheta) / z.zetan
-		got := float64(count[rank]) / draws
-		// The generator is exact for the first two ranks and approximate beyond.
-		if tolerance := 0.35; math.Abs(got-want)/want > tolerance {
-			t.Errorf("rank %d: got %.4f, want %.4f", rank, got, want)
-		}
-	}
-	if first := float64(count[0]) / draws; math.Abs(first-1/z.zetan) > 0.01 {
-		t.Errorf("first key: got %.4f, want %.4f", first, 1/z.zetan)
-	}
-	for _, small := range []int{1, 2, 3} {
-		c := newZipf(small)
-		for range 1000 {
-			if i := c.next(rng); i < 0 || i >= small {
-				t.Fatalf("%d keys: drew %d", small, i)
-			}
-		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/httpsent"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 const (
@@ -103,22 +104,7 @@ func (c *cluster) pause(ctx context.Context, rng *rand.Rand, attempt int) bool {
 	}
 	round := min((attempt+1)/len(c.base)-1, 6)
 	wait := min(backoffMin<<round, backoffMax)
-	return sleep(ctx, wait/2+time.Duration(rng.Int64N(int64(wait))))
-}
-
-// sleep waits for d; false when ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if ctx.Err() != nil {
-		return false
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return workload.Sleep(ctx, wait/2+time.Duration(rng.Int64N(int64(wait)))) == nil
 }
 
 func (c *cluster) attempt(ctx context.Context, base *url.URL, k *call) (*answer, *failure, verdict) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // Run holds the workers of one benchmark run and their shared state.
@@ -17,7 +19,7 @@ type Run struct {
 	o          Options
 	id         string // identifies this run in keys and values
 	nodes      *cluster
-	pace       *pacer
+	schedule   *workload.Schedule
 	warmEnd    time.Time
 	prefix     string // path before the key
 	readQuery  string
@@ -123,9 +125,9 @@ func (b *Run) Do(ctx context.Context) (*Report, error) {
 
 func (b *Run) load(ctx context.Context) time.Duration {
 	start := time.Now()
-	b.pace = &pacer{start: start, rate: b.o.Rate}
+	b.schedule = &workload.Schedule{Start: start, Rate: b.o.Rate}
 	if b.o.Duration > 0 {
-		b.pace.end = start.Add(b.o.Duration)
+		b.schedule.End = start.Add(b.o.Duration)
 	}
 	b.warmEnd = start.Add(b.o.Warmup)
 	stop := b.watch(start)

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	hdr "github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // tally counts events by reason.
@@ -36,19 +36,7 @@ func (t *tally) snapshot() map[string]uint64 {
 	return out
 }
 
-// Histogram range in microseconds, three significant digits: beyond an hour every
-// number says the same.
-const (
-	latencyMinUS = 1
-	latencyMaxUS = int64(time.Hour / time.Microsecond)
-	digits       = 3
-)
-
-func newHist() *hdr.Histogram { return hdr.New(latencyMinUS, latencyMaxUS, digits) }
-
-func record(h *hdr.Histogram, d time.Duration) {
-	_ = h.RecordValue(min(max(d.Microseconds(), latencyMinUS), latencyMaxUS)) // in range by construction
-}
+func newHist() *workload.Histogram { return workload.NewHistogram(time.Microsecond, time.Hour, 3) }
 
 // Latency summarises a histogram, in microseconds.
 type Latency struct {
@@ -61,7 +49,7 @@ type Latency struct {
 	MaxUS  int64   `json:"max_us"`
 }
 
-func summary(h *hdr.Histogram) Latency {
-	return Latency{Count: h.TotalCount(), MeanUS: h.Mean(), P50US: h.ValueAtQuantile(50), P90US: h.ValueAtQuantile(90),
-		P99US: h.ValueAtQuantile(99), P999US: h.ValueAtQuantile(99.9), MaxUS: h.Max()}
+func summary(h *workload.Histogram) Latency {
+	s := h.Summary()
+	return Latency{Count: s.Count, MeanUS: s.Mean, P50US: s.P50, P90US: s.P90, P99US: s.P99, P999US: s.P999, MaxUS: s.Max}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // recheck is the delay before the final read of an incorrect key is repeated.
@@ -159,7 +161,7 @@ func (w *worker) verifyAll(ctx context.Context, v *Verify) {
 			}
 			return ok
 		})
-		if len(pending) > 0 && !sleep(ctx, recheck) {
+		if len(pending) > 0 && workload.Sleep(ctx, recheck) != nil {
 			break
 		}
 	}

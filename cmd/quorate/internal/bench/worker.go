@@ -8,18 +8,17 @@ import (
 	"strconv"
 	"time"
 
-	hdr "github.com/HdrHistogram/hdrhistogram-go"
-
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
 // worker runs one operation at a time. Other goroutines read its fields only after it has finished.
 type worker struct {
 	b           *Run
 	rng         *rand.Rand
-	choose      chooser
+	choose      workload.Keys
 	keys        []keyState // verify: the keys that only this worker writes
-	read, write *hdr.Histogram
+	read, write *workload.Histogram
 	notFound    uint64
 	acked       uint64
 	unknown     uint64
@@ -28,8 +27,9 @@ type worker struct {
 }
 
 func (w *worker) run(ctx context.Context) {
+	ticker := w.b.schedule.Ticker()
 	for {
-		due, ok := w.b.pace.next(ctx)
+		due, ok := ticker.Next(ctx)
 		if !ok {
 			return
 		}
@@ -40,7 +40,7 @@ func (w *worker) run(ctx context.Context) {
 // step runs one operation. An operation that the user interrupts is not counted.
 func (w *worker) step(ctx context.Context, due time.Time) {
 	b := w.b
-	i := w.choose.next(w.rng)
+	i := w.choose(w.rng)
 	read := w.rng.IntN(100) < b.o.ReadPercent
 	opCtx, cancel := context.WithTimeout(ctx, b.o.OpTimeout)
 	defer cancel()
@@ -56,9 +56,9 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 		return
 	}
 	if read {
-		record(w.read, time.Since(due))
+		w.read.Record(time.Since(due))
 	} else {
-		record(w.write, time.Since(due))
+		w.write.Record(time.Since(due))
 	}
 }
 
@@ -140,7 +140,7 @@ func (w *worker) writeFirst(ctx context.Context, c *keyState) *failure {
 		}
 		w.b.tries.add(f.reason)
 		w.rename(c, base)
-		if !sleep(ctx, backoffMin) {
+		if workload.Sleep(ctx, backoffMin) != nil {
 			return f
 		}
 	}
