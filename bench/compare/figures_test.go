@@ -97,7 +97,7 @@ func TestDoc(t *testing.T) {
 	}
 }
 
-// The document of this repository can take what is measured.
+// The repository's own document has the markers.
 func TestOurDocHasMarks(t *testing.T) {
 	if err := checkDoc("../../docs/BENCHMARKS.md"); err != nil {
 		t.Error(err)

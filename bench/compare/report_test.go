@@ -56,7 +56,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// What ran at the same time is compared round by round: the machine was as fast for both.
+// Simultaneous runs are compared round by round, because they shared the same noise.
 func TestAbreast(t *testing.T) {
 	o, err := parse([]string{"-phases", "put:64:80:zipf", "-systems", "strong,oldstrong", "-old", "bin", "-abreast"})
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 )
 
-// A difference of three percent is seen through noise of ten, and the interval holds it
-// about as often as it says.
+// A 3 % difference is detected despite 10 % noise, and the confidence interval has about its stated
+// coverage.
 func TestDifference(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	const tries = 400
@@ -18,7 +18,7 @@ func TestDifference(t *testing.T) {
 	for range tries {
 		var base, with []float64
 		for range 30 {
-			weather := 1 + rng.Float64() // of the machine, the same for both
+			weather := 1 + rng.Float64() // machine noise, the same for both
 			base = append(base, weather*(1+0.05*rng.NormFloat64()))
 			with = append(with, weather*1.03*(1+0.05*rng.NormFloat64()))
 		}
@@ -33,8 +33,8 @@ func TestDifference(t *testing.T) {
 	}
 }
 
-// The time of a drain is held against the time before and after it; a burst of one second
-// changes nothing, a figure that is missed is an error.
+// Latency during hint delivery is compared with the baselines. A one-second burst has no effect, and a
+// missed target is an error.
 func TestDownIsJudgedByMedians(t *testing.T) {
 	at := func(s int) time.Time { return time.Unix(1_700_000_000+int64(s), 0) }
 	tm := times{baseline: at(0), gone: at(20), back: at(80), ready: at(81), drained: at(90), again: at(95), end: at(115)}
@@ -45,7 +45,7 @@ func TestDownIsJudgedByMedians(t *testing.T) {
 			switch {
 			case s == 5 || s == 85:
 				took = time.Second
-			case s >= 20 && s < 80: // while it is away: no part of either
+			case s >= 20 && s < 80: // the outage belongs to neither period
 				took = time.Minute
 			case s >= 80 && s < 90:
 				took = slow

@@ -66,7 +66,7 @@ func TestReasonsAreListed(t *testing.T) {
 	}
 }
 
-// What is older than asked for is forgotten.
+// Attempts older than the requested time are discarded.
 func TestShotsAreForgotten(t *testing.T) {
 	p := &probe{}
 	now := time.Now()

@@ -22,8 +22,8 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-// roundOf answers each need of every figure with the given rate, and an overload that
-// sheds half.
+// roundOf returns a round in which every run has the given rate and the overload sheds half of its
+// requests.
 func roundOf(rates map[string]float64) Runs {
 	r := Runs{}
 	for _, f := range All() {

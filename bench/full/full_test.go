@@ -43,8 +43,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// story makes a reading a second: r is reclaiming, + is a counter that grew.
-func story(text string, dead float64) (h history) {
+// historyOf returns one reading per second: r means reclaiming, + means that the counter grew.
+func historyOf(text string, dead float64) (h history) {
 	for i, c := range text {
 		h = append(h, space{at: time.Unix(int64(i), 0), live: 100, dead: dead, reclaiming: c == 'r', reclaimed: float64(strings.Count(text[:i+1], "+"))})
 	}
@@ -63,7 +63,7 @@ func TestEndOfReclaiming(t *testing.T) {
 		{"ended during the deletes", "+.......", 1, true},
 		{"more to come", "+.......", 50, false},
 	} {
-		if got := story(c.text, c.dead).over(space{}); got != c.want {
+		if got := historyOf(c.text, c.dead).over(space{}); got != c.want {
 			t.Errorf("%s: over is %t", c.why, got)
 		}
 	}
@@ -79,7 +79,7 @@ func TestIdleTimeDoesNotDiluteReclaiming(t *testing.T) {
 		curve = append(curve, p)
 	}
 	r := reclaim{Baseline: load.Result{Curve: curve}, After: load.Result{Curve: curve}}
-	r.summarise(options{rate: 1000}, story("...+", 0), story("+..+"+strings.Repeat(".", 120), 0))
+	r.summarise(options{rate: 1000}, historyOf("...+", 0), historyOf("+..+"+strings.Repeat(".", 120), 0))
 	if r.IdleP99 != 2 || r.BusyP99 != 6 || r.BusySeconds != 1 || r.Remark != "" {
 		t.Error(r.IdleP99, r.BusyP99, r.BusySeconds, r.Remark)
 	}

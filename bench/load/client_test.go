@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// ringServers are servers that share one store and tell a ring in which each
-// partition belongs to one of them, or to none.
+// ringServers share one store and report a ring in which each partition has at most one owner.
 type ringServers struct {
 	srvs    []*httptest.Server
 	foreign atomic.Int64 // requests for keys of another server

@@ -16,7 +16,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// framesBackend is a store in memory behind the real server of frames.
+// framesBackend is an in-memory store behind the real frames server.
 type framesBackend struct {
 	ring   *hashring.Ring
 	mu     sync.Mutex

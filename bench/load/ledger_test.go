@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// shop is a store in memory that can be made to shed, to fail and to forget.
-type shop struct {
+// faultyStore is an in-memory store that can shed, fail and lose writes.
+type faultyStore struct {
 	mu     sync.Mutex
 	kv     map[string][]byte
 	n      int
-	shed   int  // every so many-th write is shed
-	fail   int  // every so many-th write fails, and yet takes effect
+	shed   int  // shed every nth write
+	fail   int  // fail every nth write, but apply it
 	forget bool // acknowledged writes are not kept
 	loose  bool // reads fail
 }
 
-func (s *shop) Worker(context.Context, int) (Worker, error) { return s, nil }
-func (s *shop) Close()                                      {}
+func (s *faultyStore) Worker(context.Context, int) (Worker, error) { return s, nil }
+func (s *faultyStore) Close()                                      {}
 
-func (s *shop) Put(key, val []byte) error {
+func (s *faultyStore) Put(key, val []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.n++
@@ -39,7 +39,7 @@ func (s *shop) Put(key, val []byte) error {
 	return nil
 }
 
-func (s *shop) Get(key []byte, _ bool) ([]byte, error) {
+func (s *faultyStore) Get(key []byte, _ bool) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.loose {
@@ -48,7 +48,7 @@ func (s *shop) Get(key []byte, _ bool) ([]byte, error) {
 	return s.kv[string(key)], nil
 }
 
-func withLedger(t *testing.T, s *shop, phase string) (Result, error) {
+func withLedger(t *testing.T, s *faultyStore, phase string) (Result, error) {
 	t.Helper()
 	p, err := ParsePhase(phase)
 	if err != nil {
@@ -59,18 +59,18 @@ func withLedger(t *testing.T, s *shop, phase string) (Result, error) {
 }
 
 func TestLedger(t *testing.T) {
-	r, err := withLedger(t, &shop{shed: 3, fail: 5}, "put:7:80:zipf")
+	r, err := withLedger(t, &faultyStore{shed: 3, fail: 5}, "put:7:80:zipf")
 	if err != nil || r.Acked == 0 || r.Acked > 40 || r.Lost+r.Unread != 0 {
 		t.Errorf("an honest store: %+v, %v", r, err)
 	}
 	if r.Shed == 0 || r.Errs == 0 || r.Good >= r.Rate || !strings.Contains(r.String(), "shed") {
 		t.Errorf("shed %d, failed %d, good %.0f of %.0f", r.Shed, r.Errs, r.Good, r.Rate)
 	}
-	if r, err = withLedger(t, &shop{forget: true}, "put:7:80:zipf"); err != nil || r.Lost == 0 {
+	if r, err = withLedger(t, &faultyStore{forget: true}, "put:7:80:zipf"); err != nil || r.Lost == 0 {
 		t.Errorf("a store that keeps only first writes: %+v, %v", r, err)
 	}
 	for _, phase := range []string{"mix:2:80:zipf", "put:41:80:zipf", "put:2:30:zipf", "load:2:80:zipf"} {
-		if _, err := withLedger(t, &shop{}, phase); err == nil {
+		if _, err := withLedger(t, &faultyStore{}, phase); err == nil {
 			t.Errorf("%s taken with a ledger", phase)
 		}
 	}
@@ -116,7 +116,7 @@ func TestLedgerPage(t *testing.T) {
 }
 
 func TestUnread(t *testing.T) {
-	s := &shop{kv: map[string][]byte{}, loose: true}
+	s := &faultyStore{kv: map[string][]byte{}, loose: true}
 	l := &Ledger{logs: []*workerLog{{acked: map[int]uint64{1: 1}}}}
 	var r Result
 	if err := l.verify(t.Context(), s, NewKeyspace(40), 80, &r); err != nil || r.Unread != 1 || r.Lost != 0 {

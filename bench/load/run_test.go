@@ -23,8 +23,8 @@ type mapServer struct {
 	mu   sync.Mutex
 	kv   map[string][]byte
 	lie  bool
-	tags map[string]int // writes of each key: its ETag; nil: it compares nothing
-	busy int            // answer so many requests with 503 first
+	tags map[string]int // write count per key, used as its ETag; nil disables conditions
+	busy int            // answer this many requests with 503 first
 	hang chan struct{}  // when set, requests wait until it is closed
 }
 
@@ -72,7 +72,7 @@ func (s *mapServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// compare tells whether a write's condition holds, and refuses it otherwise.
+// compare reports whether a write's condition holds, and rejects the write if not.
 func (s *mapServer) compare(w http.ResponseWriter, r *http.Request, key string) bool {
 	tag := func() string { return fmt.Sprintf("\"1.1.%d\"", s.tags[key]) }
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
@@ -135,7 +135,7 @@ func TestRunOverHTTP(t *testing.T) {
 	}
 }
 
-// Compare-and-set: what was refused is counted apart, and the workers learn from it.
+// Failed conditions are counted separately, and the workers learn the current version from them.
 func TestSwap(t *testing.T) {
 	s := &mapServer{kv: map[string][]byte{}, tags: map[string]int{}}
 	d := httpDriverFor(t, s, "")
@@ -161,7 +161,7 @@ func TestSwap(t *testing.T) {
 	}
 }
 
-// blindDriver cannot compare.
+// blindDriver does not support compare-and-set.
 type blindDriver struct{}
 
 func (blindDriver) Close()                                      {}

@@ -208,7 +208,7 @@ func TestGoldenOutputs(t *testing.T) {
 	}
 }
 
-// A key without a value: the exit code says so, and the context to write with is there.
+// Reading a missing key sets the exit code and still prints a context.
 func TestGetOfNothing(t *testing.T) {
 	srv := httptest.NewServer(sample)
 	defer srv.Close()
@@ -251,7 +251,7 @@ func TestExitCodes(t *testing.T) {
 			w.WriteHeader(409)
 			_, _ = io.WriteString(w, `{"code":"siblings","siblings":[{},{}]}`)
 		},
-		"forked": func(w http.ResponseWriter, _ *http.Request) { // by a node of an older build
+		"forked": func(w http.ResponseWriter, _ *http.Request) { // as sent by older versions
 			w.WriteHeader(300)
 			_, _ = io.WriteString(w, `{"siblings":[{},{}]}`)
 		},
@@ -316,8 +316,8 @@ func TestListLimitSaysThatMoreFollows(t *testing.T) {
 	}
 }
 
-// The next address is asked where the first is down or refused, and a write that may
-// have happened is repeated under the same idempotency key.
+// The client tries the next address if the first is down or refuses. It retries a write of unknown outcome
+// with the same idempotency key.
 func TestFailoverBetweenAddresses(t *testing.T) {
 	var keys recorder
 	good := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -416,7 +416,7 @@ func TestHelpVersionAndCompletion(t *testing.T) {
 	}
 }
 
-// The list of API.md; what later issues bring must not be promised yet.
+// The commands match API.md. Unimplemented ones must not be listed.
 func TestCommandsAreThoseThereAre(t *testing.T) {
 	var names []string
 	for _, c := range (&app{}).root().Commands() {

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// garbage is thrown at every gossip and peer port: nothing dies, everything serves.
+// garbage sends random bytes to every gossip and peer port. All nodes must keep serving.
 func garbage(t *testing.T, nodes []*tnode) {
 	rng := rand.NewChaCha8([32]byte{7})
 	for _, n := range nodes {
@@ -61,7 +61,7 @@ func throw(t *testing.T, network, addr string, junk []byte) {
 	}
 }
 
-// refused is a start that must fail: exit code 1, and words that help.
+// refused checks that a start fails with exit code 1 and a helpful message.
 func refused(t *testing.T, n *tnode, want ...string) {
 	t.Helper()
 	if code := n.exits(20 * time.Second); code != exitOther {
@@ -95,7 +95,7 @@ func TestE2EPortInUse(t *testing.T) {
 	}
 }
 
-// A running node and everything that must not disturb it.
+// Conflicting starts must not disturb a running node.
 func TestE2EDataDirectory(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
@@ -151,7 +151,7 @@ func TestE2EUnwritableDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := newNode(t, "n1")
-	n.dir = filepath.Join(file, "data") // below a file even root cannot make one
+	n.dir = filepath.Join(file, "data") // not even root can create a directory below a file
 	n.start()
 	refused(t, n, regexp.QuoteMeta(file))
 }
@@ -175,8 +175,8 @@ func TestE2EConfigurationError(t *testing.T) {
 	}
 }
 
-// A node of one cluster that is told to join another: refused with both ids, and both
-// clusters go on.
+// A node that tries to join another cluster is rejected with both cluster IDs, and both clusters keep
+// running.
 func TestE2EForeignCluster(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a1"), newNode(t, "b1")
@@ -223,8 +223,8 @@ func clusterID(t *testing.T, n *tnode) string {
 	return ""
 }
 
-// A newcomer under a live name waits (30 s unless it is told otherwise), then ends
-// and names the other's address.
+// A new node with the name of a live node waits (30 s by default), then exits and reports the other node's
+// address.
 func TestE2ESecondNodeUnderOneName(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
@@ -242,7 +242,7 @@ func TestE2ESecondNodeUnderOneName(t *testing.T) {
 	must(t, http.MethodGet, "http://"+n.api+"/readyz", "", 200)
 }
 
-// The demo as a newcomer runs it, with its printed lines, a kill and a restart.
+// Runs the demo as a new user would: the printed examples, a kill and a restart.
 func TestE2EDemo(t *testing.T) {
 	t.Parallel()
 	port := strconv.Itoa(freePorts(t, 30))

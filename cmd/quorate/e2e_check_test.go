@@ -18,8 +18,7 @@ import (
 	"github.com/quoratedb/quorate/sim/live"
 )
 
-// quorate check as a user runs it: kills and partitions on real nodes, every promise
-// held, nothing left behind.
+// Runs quorate check with kills and partitions. All guarantees must hold, and nothing may be left behind.
 func TestE2ECheck(t *testing.T) {
 	t.Parallel()
 	nodes, length, faults := 3, "9s", []string{"kill", "partition"}
@@ -32,7 +31,7 @@ func TestE2ECheck(t *testing.T) {
 	}
 }
 
-// The same on strong buckets alone, with clocks that jump and disks that are full too.
+// The same for strong buckets only, with clock jumps and full disks added.
 func TestE2EStrongCheck(t *testing.T) {
 	if !long() {
 		t.Parallel()
@@ -56,7 +55,7 @@ func TestE2EStrongCheck(t *testing.T) {
 	}
 }
 
-// checked runs quorate check, in which every promise must hold.
+// checked runs quorate check and requires all guarantees to hold.
 func checked(t *testing.T, nodes int, length string, faults []string, more ...string) *live.Report {
 	t.Helper()
 	tmp := t.TempDir()
@@ -102,8 +101,8 @@ func TestE2ECheckUsage(t *testing.T) {
 	}
 }
 
-// The demo isolates a node: the others see it as gone, it serves what needs nobody
-// else, and after healing all is well. Then a check is pointed at that cluster.
+// The demo isolates a node. The others see it as down, it serves only requests that need no peers, and it
+// recovers after healing. Then quorate check runs against that cluster.
 func TestE2EDemoIsolatesANode(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 30)

@@ -16,7 +16,7 @@ import (
 
 // Run it as root: go test -tags mount -run TestE2EFullDisk ./cmd/quorate
 
-// smallDisk mounts a file system of its own, so that it can be really full.
+// smallDisk mounts a small file system that the test can fill completely.
 func smallDisk(t *testing.T, bytes int) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -48,8 +48,8 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// On a disk that another program has filled a node serves reads and deletes, refuses new
-// values, and can be stopped, killed and started again and again (D3).
+// On a disk that another program has filled, a node serves reads and deletes, rejects new values, and
+// survives repeated stops, kills and restarts (D3).
 func TestE2EFullDisk(t *testing.T) {
 	t.Parallel()
 	const reserve = 64 << 20

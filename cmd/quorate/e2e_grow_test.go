@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// A bucket loses a replica and gets it back.
-// Three nodes become four and three again, another three, while clients read and write: no
-// request fails, nothing is lost, and no command has to come at the right moment.
+// Under load, a bucket drops a replica and regains it, a fourth node joins, and an original node leaves.
+// No request fails, no write is lost, and no command depends on timing.
 func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 	t.Parallel()
 	nodes := make([]*tnode, 4)

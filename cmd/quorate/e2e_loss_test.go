@@ -16,8 +16,8 @@ import (
 
 // What an operator can do when data is really lost.
 
-// flipJournal flips a bit in the first header of the log's newest segment: whole frames
-// follow, so no crash explains it.
+// flipJournal flips a bit in the first header of the newest log segment. Complete frames follow it, so the
+// damage cannot be mistaken for a crash.
 func flipJournal(t *testing.T, dir string) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
@@ -37,7 +37,7 @@ func flipJournal(t *testing.T, dir string) {
 	}
 }
 
-// resort runs a last resort and gives what it said.
+// resort runs a last-resort command and returns its output.
 func resort(t *testing.T, n *tnode, code int, args ...string) (d lossDoc, said string) {
 	t.Helper()
 	r := quorate(t, append(args, "--addrs", n.api, "-o", "json")...)
@@ -52,13 +52,13 @@ func resort(t *testing.T, n *tnode, code int, args ...string) (d lossDoc, said s
 	return d, r.err
 }
 
-// Of three replicas one is being built and two are damaged: nothing is served until an
-// operator gives those two up, and then what the third has been given is all there is.
+// One of three replicas is building and two are damaged. Nothing is served until an operator gives up
+// those two, after which only the third replica's data remains.
 func TestE2EForceFull(t *testing.T) {
 	t.Parallel()
 	off := []string{"QUORATE_TESTING=1", "QUORATE_TESTING_REPAIR_OFF=true"} // nothing is filled
 	nodes := startClusterEnv(t, 3, off...)
-	awaitCluster(t, nodes[1], `"voters":3`) // else the wipe may take the Raft group with it
+	awaitCluster(t, nodes[1], `"voters":3`) // otherwise the wipe could cost Raft its majority
 	early, late := names("early", 40), names("late", 40)
 	crowd(t, nodes, early, change(http.MethodPut, strings.Repeat("value ", 50)))
 	built := nodes[0]
@@ -143,8 +143,8 @@ func TestE2EForceFull(t *testing.T) {
 	}
 }
 
-// All three stores are damaged at once: nobody has anything to give the others, and they
-// begin anew one after the other, because the Raft group needs most of them meanwhile.
+// All three stores are damaged at once, so none can refill the others. They restart empty one at a time,
+// because Raft needs a majority throughout.
 func TestE2EForceFullOfNothing(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3)
@@ -165,8 +165,8 @@ func TestE2EForceFullOfNothing(t *testing.T) {
 		}
 		return nil
 	})
-	// A node may start its new store before it has told the operator: what counts is that
-	// the command is accepted, or finds in the end that nothing is left to give up.
+	// A node may start its new store before it replies. The command must either succeed or eventually find
+	// nothing left to give up.
 	empty := false
 	waitFor(t, "an operator gives all of it up", 3*readyWithin, func() error {
 		plan := quorate(t, "repair", "force-full", "--addrs", nodes[1].api)
@@ -194,8 +194,8 @@ func TestE2EForceFullOfNothing(t *testing.T) {
 	inSync(t, nodes[0], "default", fresh, syncedWithin)
 }
 
-// Two of five nodes are gone for good, and with them a majority of some partitions'
-// members: what the third one has goes on when an operator says so, and not before.
+// Two of five nodes are lost, which leaves some partitions without a majority. Those partitions resume
+// from the surviving member only on an operator's command.
 func TestE2ERecover(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 5)
@@ -203,7 +203,7 @@ func TestE2ERecover(t *testing.T) {
 	votes := clusterNodes(t, nodes[0])
 	hasNone := func(n *tnode) bool { return !votes[n.name].Voter }
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *tnode) bool { return !hasNone(n) })
-	nodes = append(slices.DeleteFunc(nodes, hasNone), others...) // the two that go have no vote: the Raft group stays
+	nodes = append(slices.DeleteFunc(nodes, hasNone), others...) // the two lost nodes are not voters, so Raft survives
 	first := nodes[0]
 	keys := names("k", 60)
 	client := &http.Client{Timeout: 10 * time.Second}
@@ -228,7 +228,7 @@ func TestE2ERecover(t *testing.T) {
 		t.Fatal("no partition has both as members")
 	}
 	resort(t, first, 4, "ring", "recover", "--partition", fmt.Sprint(slices.Min(slices.Collect(maps.Keys(lost)))), "--yes") // while they live
-	inSync(t, first, strongBucket, keys, syncedWithin)                                                                      // a majority was enough for the answers, and it is the majority that goes
+	inSync(t, first, strongBucket, keys, syncedWithin)                                                                      // the majority that acknowledged the writes may be the one that is lost
 	for _, n := range nodes[3:] {
 		n.kill()
 		if err := os.RemoveAll(n.dir); err != nil {

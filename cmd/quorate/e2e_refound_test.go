@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Backups of different age, and clusters of which too little is left for a Raft group.
+// Recovery from backups of different ages, and from the loss of the Raft majority.
 
 // backUp copies a stopped node's data directory.
 func backUp(t *testing.T, n *tnode) (dir string) {
@@ -23,7 +23,7 @@ func backUp(t *testing.T, n *tnode) (dir string) {
 	return dir
 }
 
-// awaitLost waits until the nodes see that the Raft group is lost, and gives the plan.
+// awaitLost waits until the nodes see that the Raft group is lost, and returns the plan.
 func awaitLost(t *testing.T, n *tnode, states map[string]string) {
 	t.Helper()
 	waitFor(t, "the plan of a recovery", 2*readyWithin, func() error {
@@ -63,9 +63,8 @@ func awaitValues(t *testing.T, nodes []*tnode, paths []string) {
 	}
 }
 
-// Each node was stopped in turn, copied and started again, while clients went on writing.
-// Then all of them are set back to their copies. Only the last one knows of no later start of
-// its own, and it is no majority.
+// Each node in turn is stopped, backed up and restarted while clients write. Then all are restored. Only
+// the last one cannot be detected as rolled back, and it is not a majority.
 func TestE2ERecoverARollingBackup(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 3)
@@ -82,7 +81,7 @@ func TestE2ERecoverARollingBackup(t *testing.T) {
 	put(0, 12)
 	var backups []string
 	for i, n := range nodes {
-		if i == 2 { // two have acknowledged all writes, and the last copy is to have them
+		if i == 2 { // two nodes acknowledged each write; the last backup must contain them all
 			for _, bucket := range []string{"default", strongBucket} {
 				inSync(t, n, bucket, names("k", 24), readyWithin)
 			}
@@ -106,7 +105,7 @@ func TestE2ERecoverARollingBackup(t *testing.T) {
 	}
 	awaitLost(t, nodes[0], map[string]string{"n1": "rolled back", "n2": "rolled back", "n3": "in service"})
 
-	// Two operators at once: one of them may be told to look again.
+	// Two operators act at once. One of them may be told to retry.
 	var wg sync.WaitGroup
 	results := make([]result, 2)
 	for i, via := range []*tnode{nodes[0], nodes[2]} {
@@ -146,8 +145,8 @@ func TestE2ERecoverARollingBackup(t *testing.T) {
 	}
 }
 
-// One node has its data back, the others come up with empty disks: they cannot join without
-// a Raft group, and the group cannot be without them.
+// One node is restored and the others start with empty disks. They cannot join without a Raft group, and
+// the group has no majority without them.
 func TestE2ERecoverOneNodeBesideEmptyDisks(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 3)

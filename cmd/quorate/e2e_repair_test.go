@@ -20,7 +20,7 @@ import (
 
 // Convergence over real processes. /v1/inspect repairs nothing, and nothing else reads.
 
-// syncedWithin is the contract: after the /readyz of a node that was away.
+// syncedWithin is the guaranteed time from a restarted node's /readyz until it is in sync.
 const syncedWithin = 20 * time.Second
 
 // keysOf is how many keys these tests use.
@@ -31,7 +31,7 @@ func keysOf() int {
 	return 2_000
 }
 
-// crowd does one thing for each of many keys, some at a time, through any of nodes.
+// crowd runs an operation for many keys concurrently, spread over the nodes.
 func crowd(t *testing.T, nodes []*tnode, keys []string, do func(c *http.Client, api, key string) error) {
 	t.Helper()
 	const workers = 16
@@ -57,7 +57,7 @@ func crowd(t *testing.T, nodes []*tnode, keys []string, do func(c *http.Client, 
 	}
 }
 
-// change sends one write, again while it gets a definite refusal.
+// change sends one write and retries it after definite rejections.
 func change(method, value string) func(*http.Client, string, string) error {
 	return func(c *http.Client, api, key string) error {
 		var last error
@@ -102,7 +102,7 @@ type replica struct {
 	InSync bool   `json:"in_sync"`
 }
 
-// behind is what keeps the key from being the same at all its owners; "": nothing.
+// behind describes how the key differs between its owners, or returns "".
 func behind(c *http.Client, api, bucket, key string) (string, error) {
 	res, err := c.Get("http://" + api + "/v1/inspect/" + bucket + "/" + key)
 	if err != nil {
@@ -179,8 +179,7 @@ type nodeState struct {
 	Note  string `json:"note"`
 }
 
-// rebuilt waits until the node has another store than before, which is full, and the
-// Raft group three voters that are up; of three nodes that is all.
+// rebuilt waits until the node has a new, full store and Raft has three live voters.
 func rebuilt(t *testing.T, via *tnode, before nodeState, within time.Duration) {
 	t.Helper()
 	waitFor(t, before.Name+" is rebuilt", within, func() error {
@@ -198,8 +197,8 @@ func rebuilt(t *testing.T, via *tnode, before nodeState, within time.Duration) {
 	})
 }
 
-// A node that was killed, away for many writes and deletes, is the same as the others
-// soon after it is back, by itself; so is one whose data directory was lost.
+// A node that missed many writes and deletes converges automatically soon after its restart. So does a
+// node that lost its data directory.
 func TestE2EConvergence(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 5)
@@ -258,8 +257,8 @@ func TestE2EDamagedTable(t *testing.T) {
 	flipTable(t, sick.dir)
 	sick.start()
 	sick.ready()
-	// The scrub takes a day. One look at every key finds the place at once, if the start
-	// has not, which reads counters.
+	// A scrub takes a day. Inspecting every key finds the damage immediately, unless startup already found
+	// it while reading counters.
 	crowd(t, nodes[:1], keys, func(c *http.Client, api, key string) error {
 		_, err := behind(c, api, "default", key)
 		return err

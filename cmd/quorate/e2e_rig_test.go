@@ -34,8 +34,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintf(os.Stderr, "building the binary: %v\n%s", err, out)
 		os.Exit(1)
 	}
-	// These tests mostly wait for processes: more of them at a time than there are
-	// processors shortens the whole, and only the default is overridden.
+	// These tests mostly wait for processes, so raise the default parallelism.
 	flag.Parse()
 	if f := flag.Lookup("test.parallel"); f.Value.String() == strconv.Itoa(runtime.GOMAXPROCS(0)) {
 		if err := flag.Set("test.parallel", "6"); err != nil {
@@ -49,7 +48,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// long says that the runs of the full length are wanted.
+// long reports whether the full-length runs were requested.
 func long() bool { return os.Getenv("QUORATE_E2E") == "long" }
 
 func freeAddr(t *testing.T) string {
@@ -57,7 +56,7 @@ func freeAddr(t *testing.T) string {
 	return "127.0.0.1:" + strconv.Itoa(freePorts(t, 1))
 }
 
-// freePorts is the first of count free ports in a row.
+// freePorts returns the first of count consecutive free ports.
 func freePorts(t *testing.T, count int) int {
 	t.Helper()
 	port, err := freeport.Block(count)
@@ -67,18 +66,18 @@ func freePorts(t *testing.T, count int) int {
 	return port
 }
 
-// tnode is one node under test and its present process.
+// tnode is a node under test and its current process.
 type tnode struct {
 	t                            *testing.T
 	name, dir, api, gossip, peer string
-	extra, env                   []string // more flags, more of the environment
+	extra, env                   []string // additional flags and environment variables
 	cmd                          *exec.Cmd
 	log                          *logBuffer
 	gone                         chan struct{}
 	err                          error
 }
 
-// logBuffer keeps what a process said.
+// logBuffer collects a process's output.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -191,7 +190,7 @@ func waitFor(t *testing.T, what string, within time.Duration, ok func() error) {
 
 var httpClient = &http.Client{Timeout: 10 * time.Second}
 
-// httpDo sends one request and wants one of the statuses.
+// httpDo sends one request and fails unless the status is in want.
 func httpDo(t *testing.T, method, url, body string, want ...int) (string, error) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(context.Background(), method, url, strings.NewReader(body))
@@ -224,13 +223,13 @@ func must(t *testing.T, method, url, body string, want ...int) string {
 	return got
 }
 
-// cluster starts count nodes that know each other and waits until all are ready.
+// startCluster starts a cluster of count nodes and waits until all are ready.
 func startCluster(t *testing.T, count int) []*tnode {
 	t.Helper()
 	return startClusterEnv(t, count)
 }
 
-// startClusterEnv is startCluster with more in the processes' environment.
+// startClusterEnv is startCluster with additional environment variables.
 func startClusterEnv(t *testing.T, count int, env ...string) []*tnode {
 	t.Helper()
 	nodes := make([]*tnode, count)
@@ -258,7 +257,7 @@ func apis(nodes []*tnode) string {
 	return strings.Join(list, ",")
 }
 
-// quorate runs the binary to its end.
+// quorate runs the binary and waits for it to exit.
 func quorate(t *testing.T, args ...string) result {
 	t.Helper()
 	var out, errOut bytes.Buffer

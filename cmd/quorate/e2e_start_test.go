@@ -21,22 +21,21 @@ var (
 	startSeed  = flag.Uint64("start", 0, "seed of one start of TestE2EManyStarts")
 )
 
-// manyStart is one first start of many nodes at once, as an operator may have it.
+// manyStart describes the simultaneous first start of many nodes.
 type manyStart struct {
 	nodes, k, listed int
 	leaveOut         bool // each node leaves its own address out of the list
-	kills            int  // kill -9 while the cluster comes to be; the node is started again
+	kills            int  // nodes killed and restarted during bootstrap
 }
 
 func drawStart(r *rand.Rand, most int) manyStart {
 	s := manyStart{nodes: 6 + r.IntN(most-5), listed: 2 + r.IntN(4), leaveOut: r.IntN(2) == 0, kills: r.IntN(4)}
-	s.k = 2 + r.IntN(s.nodes/2-1) // at most half: promises enough for two
+	s.k = 2 + r.IntN(s.nodes/2-1) // at most half, so there are enough promises for two clusters
 	return s
 }
 
-// A start of any number of nodes with one --join list makes one cluster (B7). The long
-// run is 200 starts of 6 to 40 nodes; -starts changes their number, and -start plays one
-// of them again.
+// Any number of nodes started with the same --join list form one cluster (B7). The long run performs 200
+// starts of 6 to 40 nodes. -starts changes that number, and -start replays one.
 func TestE2EManyStarts(t *testing.T) {
 	starts, most := 3, 8
 	if long() {

@@ -75,7 +75,7 @@ func awaitPrimaries(t *testing.T, nodes []*tnode, within time.Duration) time.Dur
 	return time.Since(began)
 }
 
-// metricSums adds up the figures of strong buckets over all nodes.
+// metricSums sums the metrics of strong buckets over all nodes.
 func metricSums(t *testing.T, nodes []*tnode) map[string]float64 {
 	t.Helper()
 	sums := map[string]float64{}
@@ -131,9 +131,8 @@ type opSeen struct {
 	complaint string
 }
 
-// strongLoad writes and reads some keys, each by a goroutine of its own, through all
-// nodes that are not taken out, and remembers what came of it. Each key holds a number
-// that only its goroutine raises, so every read can be held against what was acked.
+// strongLoad reads and writes keys, one goroutine per key, and records the results. Each key holds a
+// number that only its goroutine increases, so every read can be checked against the last ack.
 type strongLoad struct {
 	t     *testing.T
 	began time.Time
@@ -159,7 +158,7 @@ func startLoad(t *testing.T, nodes []*tnode, keys int) *strongLoad {
 	return l
 }
 
-// end stops the load and gives what it has seen.
+// end stops the load and returns its results.
 func (l *strongLoad) end() []opSeen {
 	select {
 	case <-l.stop:
@@ -170,7 +169,7 @@ func (l *strongLoad) end() []opSeen {
 	return l.ops
 }
 
-// avoid keeps requests away from a node, or no longer.
+// avoid excludes a node from the load, or includes it again.
 func (l *strongLoad) avoid(n *tnode, on bool) {
 	for i := range l.nodes {
 		if l.nodes[i] == n {
@@ -224,8 +223,8 @@ func (l *strongLoad) write(c *http.Client, at, key, value int) (bool, string) {
 	return true, ""
 }
 
-// patiently asks again where a node is at its limit, as clients do: other tests share the
-// machine. The time that it takes is the operation's.
+// patiently retries while a node is overloaded, since other tests share the machine. The retries count
+// toward the operation's latency.
 func (l *strongLoad) patiently(c *http.Client, method string, at, key int, value string, head ...string) (status int, etag, body string, err error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -237,7 +236,7 @@ func (l *strongLoad) patiently(c *http.Client, method string, at, key int, value
 	}
 }
 
-// read complains of a value older than what was acked, or newer than what was tried.
+// read reports a value older than the last ack or newer than the last attempt.
 func (l *strongLoad) read(c *http.Client, at, key, acked, tried int) (bool, string) {
 	status, _, body, err := l.patiently(c, http.MethodGet, at, key, "", "Quorate-Timeout: "+loadTimeout.String())
 	if err != nil || status != 200 && status != 404 {
@@ -255,8 +254,7 @@ func (l *strongLoad) read(c *http.Client, at, key, acked, tried int) (bool, stri
 	return true, ""
 }
 
-// window is what the load saw of some keys in a time: the longest operation, how many
-// there were, and those that failed.
+// window summarises the operations on some keys in a period: the slowest, the count and the failures.
 func window(ops []opSeen, from, to time.Duration, of func(key int) bool) (longest time.Duration, count int, failed []string) {
 	for _, o := range ops {
 		if o.began+o.took < from || o.began > to || !of(o.key) {
@@ -273,7 +271,7 @@ func window(ops []opSeen, from, to time.Duration, of func(key int) bool) (longes
 
 func anyKey(int) bool { return true }
 
-// rates are successes a second between two times.
+// rates returns the successes per second between two times.
 func rate(ops []opSeen, from, to time.Duration) float64 {
 	n := 0
 	for _, o := range ops {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Of many that create a key at once through all nodes one wins; increments by
-// compare-and-set are neither lost nor doubled.
+// Exactly one of many concurrent creates wins. Increments by compare-and-set are neither lost nor
+// duplicated.
 func TestE2EStrongCompareAndSet(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 3)
@@ -81,15 +81,15 @@ func raise(client *http.Client, api string) error {
 }
 
 const (
-	// failoverWithin is the contract: Tfail, 2 s, and 2 s more.
+	// failoverWithin is the guarantee: Tfail (2 s) plus 2 s.
 	failoverWithin = 4 * time.Second
-	// othersWithin is what a partition with another primary may see of a failover: of
-	// its own nothing, of the machine, on which the tests' nodes compete, something.
+	// othersWithin limits the latency of unaffected partitions during a failover. It only allows for
+	// contention on the test machine.
 	othersWithin = 1500 * time.Millisecond
 )
 
-// strained is a bound for the tests of every day, which run beside each other on two
-// cores; the long forms run alone and are held to the contract.
+// strained relaxes a limit for the short tests, which share two cores. The long tests run alone and must
+// meet the guarantee.
 func strained(d time.Duration) time.Duration {
 	if long() {
 		return d
@@ -97,7 +97,7 @@ func strained(d time.Duration) time.Duration {
 	return 4 * d
 }
 
-// A killed primary's partitions serve again within Tfail + 2 s, those of others go on.
+// A killed primary's partitions serve again within Tfail + 2 s. The others are unaffected.
 func TestE2EStrongKilledPrimary(t *testing.T) {
 	t.Parallel()
 	count, kills := 3, 2
@@ -159,8 +159,8 @@ func settle(l *strongLoad, d time.Duration) {
 	}
 }
 
-// awaitServed waits until every key has been written by a request that was sent after
-// now, just after the fault, and returns how long after killed the last one was.
+// awaitServed waits until every key has been written by a request sent after the fault. It returns the
+// time from killed until the last such write.
 func awaitServed(t *testing.T, asked *tnode, l *strongLoad, killed time.Duration) (last time.Duration) {
 	t.Helper()
 	now := time.Since(l.began)
@@ -185,8 +185,7 @@ func awaitServed(t *testing.T, asked *tnode, l *strongLoad, killed time.Duration
 	return last
 }
 
-// Without a quorum of the Raft group strong reads and writes go on at the rate that
-// they had.
+// Strong reads and writes keep their throughput while Raft has no quorum.
 func TestE2EStrongWithRaftPaused(t *testing.T) {
 	t.Parallel()
 	pause := 6 * time.Second
@@ -218,8 +217,8 @@ func TestE2EStrongWithRaftPaused(t *testing.T) {
 	was, meanwhile, later := rate(ops, time.Second, before), rate(ops, paused, after), rate(ops, after+time.Second, end)
 	longest, n, failed := window(ops, before, after, anyKey)
 	t.Logf("%.0f operations a second before, %.0f while Raft is paused for %v, %.0f later; the longest of %d took %v", was, meanwhile, pause, later, n, longest.Round(time.Millisecond))
-	// Other tests come and go on this machine meanwhile: what the load had less of at
-	// both ends is the measure, and half of that is far from what waiting would leave.
+	// Other tests share the machine, so the baseline is the lower of the rates before and after. Waiting
+	// for Raft would leave far less than half of it.
 	share := 2.0
 	if !long() {
 		share = 8
@@ -241,8 +240,7 @@ func awaitCluster(t *testing.T, n *tnode, want string) {
 	})
 }
 
-// Nodes that are stopped one after the other hand their primaries over first: nobody
-// waits for Tfail, and nothing fails.
+// In a rolling restart each node hands its primaries over first, so no request fails or waits for Tfail.
 func TestE2EStrongRollingRestart(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 3)
@@ -302,7 +300,7 @@ func TestE2EStrongWipedMember(t *testing.T) {
 		return nil
 	})
 	t.Logf("a full member of %d partitions %v after it was ready", len(old.Partitions), time.Since(began).Round(time.Millisecond))
-	// One of the other two goes: what is left needs the new store for every majority.
+	// Take down one of the other two, so that every majority needs the new store.
 	load.avoid(nodes[2], true)
 	killed := time.Since(load.began)
 	nodes[2].kill()
@@ -312,7 +310,7 @@ func TestE2EStrongWipedMember(t *testing.T) {
 	t.Logf("%d operations, %d failed: %v", n, len(failed), failed)
 }
 
-// One node with strong data becomes three: the newcomers become members by themselves.
+// A single node with strong data grows to three. The new nodes become members automatically.
 func TestE2EStrongGrows(t *testing.T) {
 	t.Parallel()
 	first := newNode(t, "n1")
@@ -367,7 +365,7 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	if now := ringOfNode(t, nodes[2]).Partitions[5]; now.primary() != to {
 		t.Errorf("%s leads, not %s", now.primary(), to)
 	}
-	// Shards publish their figures once a second.
+	// Shards publish their metrics once per second.
 	waitFor(t, "the metrics show 64 active primaries, and what they did", 10*time.Second, func() error {
 		sum := metricSums(t, nodes)
 		if sum["quorate_strong_primaries_active"] != 64 || sum["quorate_strong_partitions"] != 3*64 || sum["quorate_strong_commits_total"] == 0 ||
@@ -387,8 +385,8 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	}
 }
 
-// A node whose disk hangs gives its primaries up by itself (Tdisk, 3 s), though it
-// answers everybody, and takes part again when the disk does.
+// A node whose disk hangs gives up its primaries after Tdisk (3 s), although it is still reachable. It
+// rejoins when the disk recovers.
 func TestE2EStrongHangingDisk(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "switches.json")
@@ -431,7 +429,7 @@ func TestE2EStrongHangingDisk(t *testing.T) {
 		}
 		return err
 	})
-	// Another one goes: the store whose disk hung is needed for every majority.
+	// Take down another node, so that every majority needs the store whose disk hung.
 	load.avoid(nodes[1], true)
 	killed := time.Since(load.began)
 	nodes[1].kill()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A primary that stands still and goes on, the leader of the Raft group among them, has
-// been replaced meanwhile. Read through it from the first moment on it shows nothing old.
+// A paused primary is replaced, even if it is also the Raft leader. After it resumes, it never serves a
+// stale read.
 func TestE2EStrongPausedPrimary(t *testing.T) {
 	t.Parallel()
 	nodes := startStrong(t, 3)
@@ -18,7 +18,7 @@ func TestE2EStrongPausedPrimary(t *testing.T) {
 	for i, victim := range nodes {
 		asked := nodes[(i+1)%len(nodes)]
 		load.avoid(victim, true)
-		settle(load, 300*time.Millisecond) // what was sent to it directly would wait for it
+		settle(load, 300*time.Millisecond) // requests sent directly to it would block
 		paused := time.Since(load.began)
 		if err := victim.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 			t.Fatal(err)

@@ -78,7 +78,7 @@ func TestE2EFormerDefaultPartitions(t *testing.T) {
 	}
 }
 
-// Five nodes: one cluster for everything that leaves it healthy.
+// One five-node cluster serves all subtests that leave it healthy.
 func TestE2EFiveNodes(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 5)
@@ -148,14 +148,14 @@ func commandLine(t *testing.T, nodes []*tnode) {
 	}
 }
 
-// kill is a kill -9 at a time of a run.
+// kill schedules a kill -9 during a run.
 type kill struct {
 	at   time.Duration
 	node int
 }
 
-// verifyUnderKills runs the benchmark's check through all nodes while nodes are killed
-// and started again: no error after retries, nothing acknowledged lost.
+// verifyUnderKills runs bench --verify while nodes are killed and restarted. No operation may fail after
+// retries, and no acknowledged write may be lost.
 func verifyUnderKills(t *testing.T, nodes []*tnode, length time.Duration, concurrency int, kills []kill, away time.Duration, extra ...string) *bench.Report {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -195,8 +195,7 @@ func killAll(t *testing.T, nodes []*tnode, cycles int) {
 		}
 		o.Verify, o.ReadPercent, o.Concurrency, o.Keys = true, 0, 32, 2000
 		moment := 300*time.Millisecond + rand.N(900*time.Millisecond)
-		// The load ends with the kill, but for what is in flight, so that later writes
-		// do not hide what is lost.
+		// The load ends at the kill, so that later writes cannot hide a loss.
 		o.Duration, o.Warmup, o.OpTimeout = moment+20*time.Millisecond, 0, readyWithin+15*time.Second
 		run, err := bench.New(t.Context(), o)
 		if err != nil {

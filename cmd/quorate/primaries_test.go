@@ -17,7 +17,7 @@ func ringOf(primary string, epoch int, active bool) string {
 		{"id":2,"epoch":%d,"primary":%q,"replicas":["n1","n2","n3"],"strong":{"epoch":%d,"active":%v,"sets":[["n1","n2","n3"]]}}]}`, epoch, primary, epoch, active)
 }
 
-// A primary that has died is active in the ring until there is another: it is not counted.
+// The ring shows a dead primary as active until it is replaced. It must not count as active.
 func TestPrimariesGolden(t *testing.T) {
 	srv := httptest.NewServer(canned{"GET /v1/cluster/ring": jsonReply(ringOf("n2", 7, true)),
 		"GET /v1/cluster": jsonReply(`{"ring_version":21,"raft_leader":"n2","nodes":[],"partitions":{"total":3,"ok":3},
@@ -96,7 +96,7 @@ func TestMovePrimaryFails(t *testing.T) {
 	}
 }
 
-// Many partitions without a primary leave the nodes on the screen.
+// Many inactive partitions are grouped, so that the output fits on a screen.
 func TestInactiveGroups(t *testing.T) {
 	var list []inactive
 	for i := range 11 {

@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// From a planted bug to its page, as a user gets it: found by a random seed, replayed,
-// shrunk, drawn; and porcupine's picture, since the bug is about a register.
+// Follows a planted bug to its report: a random seed finds it, and the run is replayed, shrunk and
+// rendered. The bug affects a register, so porcupine's visualisation is written too.
 func TestSimShowsAPlantedBug(t *testing.T) {
 	plant.Set(plant.LWWByDot)
 	defer plant.Set(plant.None)
@@ -35,7 +35,7 @@ func TestSimShowsAPlantedBug(t *testing.T) {
 	}
 }
 
-// Its one command plays a failure again, and a smaller one that fails too.
+// The printed commands reproduce the failure and the shrunk failure.
 func TestSimShowsAndShrinksAFailure(t *testing.T) {
 	plant.Set(plant.AckBeforeSync)
 	defer plant.Set(plant.None)
@@ -58,7 +58,7 @@ func TestSimShowsAndShrinksAFailure(t *testing.T) {
 	}
 }
 
-// The page of a failing run is the smaller one: its faults, its findings, its replay.
+// The report describes the shrunk run.
 func TestSimShowsAFailureOnAPage(t *testing.T) {
 	plant.Set(plant.AckBeforeSync)
 	defer plant.Set(plant.None)

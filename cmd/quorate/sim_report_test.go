@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/sim/report"
 )
 
-// Everything that a run is gets onto its page, and violations name their operations.
+// The report contains all parts of a run, and violations name their operations.
 func TestReportOfARun(t *testing.T) {
 	o := sim.Options{Seed: 7, Duration: 30 * time.Second, KeepHistory: true}
 	r, err := sim.Run(o)
@@ -44,7 +44,7 @@ func TestReportOfARun(t *testing.T) {
 	}
 }
 
-// A key that showed several values, or none at all, has no picture as a register.
+// A key with siblings, or without a successful read, is not visualised as a register.
 func TestRegisterKey(t *testing.T) {
 	read := func(key string, values ...string) check.Op {
 		return check.Op{Kind: check.Read, Outcome: check.OK, Bucket: "b", Key: key, Read: values}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// strongSample answers as a strong bucket does; what it was asked stands in heard.
+// strongSample answers like a strong bucket and records the requests in heard.
 func strongSample(heard *recorder) canned {
 	reply := func(status int, body string) func(http.ResponseWriter, *http.Request) {
 		return func(w http.ResponseWriter, r *http.Request) {
@@ -120,7 +120,7 @@ func TestStrongExitCodes(t *testing.T) {
 	}
 }
 
-// A variable that a script has not set takes no condition away.
+// An unset shell variable must not remove a condition.
 func TestEmptyFlagsAreRefused(t *testing.T) {
 	var heard recorder
 	srv := httptest.NewServer(strongSample(&heard))
@@ -137,8 +137,8 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 	}
 }
 
-// A refusal of a compare-and-set settles the copies that were sent before it: it is in
-// the log, under the idempotency key, where none of them was.
+// A failed precondition also resolves earlier attempts: it is logged under the idempotency key only if
+// none of them was.
 func TestRefusalSettlesLostAnswers(t *testing.T) {
 	lost := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(503)

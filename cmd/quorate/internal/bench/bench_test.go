@@ -28,8 +28,7 @@ func TestVerifyFindsNothingWhereNothingIsWrong(t *testing.T) {
 	}
 }
 
-// Every kind of trouble that a node may cause without losing anything: all of it is
-// retried and counted, and nothing fails.
+// Faults that lose no data are retried and counted, and the run succeeds.
 func TestFaultsAreRetriedWithTheSameBytes(t *testing.T) {
 	f, addrs := newFake(t, 3)
 	f.plant = func(n int, r *http.Request) plant {
@@ -198,8 +197,7 @@ func TestVerifyRefusesLastWriteWins(t *testing.T) {
 	}
 }
 
-// A server that stands still for a while: the open loop counts the requests that were
-// due meanwhile, each from its due time.
+// When the server stalls, the open loop measures each delayed request from its due time.
 func TestOpenLoopCountsFromTheDueTime(t *testing.T) {
 	const stall = 300 * time.Millisecond
 	var n atomic.Int64

@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// fake is an honest single-copy store with siblings behind several addresses, whose
-// faults are planted by the test.
+// fake is a single-copy store with siblings, served at several addresses. Tests inject its faults.
 type fake struct {
 	mu       sync.Mutex
 	objects  map[string][]sib

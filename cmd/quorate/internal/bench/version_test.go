@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// strongFake is an honest store of one copy with versions, conditions and requests that
-// act once, whose faults are planted by the test.
+// strongFake is a single-copy store with versions, conditions and idempotency keys. Tests inject its
+// faults.
 type strongFake struct {
 	mu       sync.Mutex
 	values   map[string]strongValue
@@ -21,7 +21,7 @@ type strongFake struct {
 	requests int
 	repeats  int
 	queries  map[string]int
-	silent   map[string]bool // ids whose outcome nobody is told
+	silent   map[string]bool // requests whose outcome is never reported
 	plant    func(n int, r *http.Request) plant
 }
 
@@ -107,8 +107,8 @@ func (f *strongFake) put(w http.ResponseWriter, r *http.Request, body []byte, p 
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// A strong bucket is verified by its versions: lost answers are asked for again, and a
-// write of unknown outcome that was applied is found by the next one.
+// A strong bucket is verified by version. Lost replies are retried, and the next write detects an applied
+// write of unknown outcome.
 func TestVerifyOfAStrongBucket(t *testing.T) {
 	f, addrs := newStrongFake(t)
 	f.plant = func(n int, r *http.Request) plant {

@@ -81,7 +81,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-// Each source beats the ones before it, for a value of every kind.
+// Each source overrides the earlier ones, for every value type.
 func TestPrecedence(t *testing.T) {
 	file := write(t, "name: file\nreplicas: 2\nprofile: true\nshutdown-timeout: 1s\njoin: [a:1, b:2]\nzone: file\n")
 	env := []string{"QUORATE_NAME=env", "QUORATE_REPLICAS=4", "QUORATE_PROFILE=false", "QUORATE_SHUTDOWN_TIMEOUT=2s", "QUORATE_JOIN=c:3,d:4", "OTHER=1"}

@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// The test binary plays a node, and a parent that is killed.
+// The test binary also acts as a node, and as a parent that gets killed.
 func TestMain(m *testing.M) {
 	switch os.Getenv("DEMO_TEST_ROLE") {
 	case "node":
@@ -76,8 +76,7 @@ func options(nodes int) Options {
 		Env: append(os.Environ(), "DEMO_TEST_ROLE=node"), Term: Terminal{Out: io.Discard}}
 }
 
-// freePort finds a base whose ports are free now, below the range that the system
-// hands out by itself.
+// freePort returns the base of a free block of ports below the ephemeral range.
 func freePort(nodes int) int {
 	for {
 		o := Options{Nodes: nodes, APIPort: 20000 + rand.IntN(10000)}
@@ -346,7 +345,7 @@ func TestChildThatNeverStartsIsReportedWithItsLog(t *testing.T) {
 	}
 }
 
-// The parent is killed with -9 while one child stands still: all children end.
+// When the parent is killed with -9, all children exit, including a paused one.
 func TestChildrenEndWithTheirParent(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "DEMO_TEST_ROLE=parent", "DEMO_TEST_DIR="+t.TempDir())

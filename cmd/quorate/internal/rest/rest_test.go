@@ -57,7 +57,7 @@ func FuzzDecodeProblem(f *testing.F) {
 	})
 }
 
-// answer is one node's behaviour: a status with code and outcome, or a cut.
+// answer is one node's behaviour: a status with code and outcome, or a dropped connection.
 func answer(status int, code, outcome string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -74,7 +74,7 @@ func answer(status int, code, outcome string) http.HandlerFunc {
 	}
 }
 
-// What the client goes on from, and which error tells the fate of the write.
+// Checks which errors make the client try the next node, and which error it finally returns.
 func TestNextNodeAndFate(t *testing.T) {
 	ok := answer(204, "", "")
 	refusal := answer(503, "quorum_unavailable", NotApplied)
