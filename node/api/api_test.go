@@ -138,8 +138,8 @@ func TestLook(t *testing.T) {
 		{"nothing", nil, "", false, 0, "", KeyNotFound},
 		{"run out", object(at(1, "a", 50)), "", false, 0, "", KeyNotFound},
 	} {
-		var room Room
-		v, f := Look(&core.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &room)
+		var scratch Scratch
+		v, f := Present(&core.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &scratch)
 		var shown strings.Builder
 		if v.Value != nil {
 			shown.Write(v.Value.Value)
@@ -156,7 +156,7 @@ func TestLook(t *testing.T) {
 			t.Errorf("%s: %d %q, %v", c.name, v.Status, shown.String(), f)
 		}
 	}
-	if _, f := Look(&core.Reply{Code: core.ReadTimeout}, 0, "", false, &Room{}); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := Present(&core.Reply{Code: core.ReadTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != ReadQuorumTimeout {
 		t.Error(f)
 	}
 }

@@ -25,15 +25,15 @@ func VersionETag(v strong.Version) string {
 	return string(AppendVersion(nil, v))
 }
 
-// nobody is a version that no key ever has. It represents ETags that this cluster cannot have issued.
-var nobody = strong.Version{Incarnation: math.MaxUint64, Epoch: math.MaxUint64, Index: math.MaxUint64}
+// unmatchable is a version that no key ever has. It represents ETags that this cluster cannot have issued.
+var unmatchable = strong.Version{Incarnation: math.MaxUint64, Epoch: math.MaxUint64, Index: math.MaxUint64}
 
 // parseVersion parses an ETag without its quotes. It returns unmatchable if text is not a version.
 func parseVersion(text string) strong.Version {
 	first, rest, ok := strings.Cut(text, ".")
 	second, third, ok2 := strings.Cut(rest, ".")
 	if !ok || !ok2 {
-		return nobody
+		return unmatchable
 	}
 	var v strong.Version
 	for _, part := range [...]struct {
@@ -42,12 +42,12 @@ func parseVersion(text string) strong.Version {
 	}{{first, &v.Incarnation}, {second, &v.Epoch}, {third, &v.Index}} {
 		n, err := strconv.ParseUint(part.text, 10, 64)
 		if err != nil || len(part.text) > 1 && part.text[0] == '0' {
-			return nobody // not in canonical form, so this cluster did not issue it
+			return unmatchable // not in canonical form, so this cluster did not issue it
 		}
 		*part.to = n
 	}
 	if v.IsZero() {
-		return nobody
+		return unmatchable
 	}
 	return v
 }
@@ -57,7 +57,7 @@ func ParseVersionETag(text string) (v strong.Version, ok bool) {
 	if len(text) < 2 || text[0] != '"' || text[len(text)-1] != '"' {
 		return v, false
 	}
-	if v = parseVersion(text[1 : len(text)-1]); v == nobody {
+	if v = parseVersion(text[1 : len(text)-1]); v == unmatchable {
 		return strong.Version{}, false
 	}
 	return v, true
@@ -113,7 +113,7 @@ func matchAny(c *strong.Condition, list string) *Fault {
 		}
 		v := parseVersion(opaque)
 		switch list = rest; {
-		case weak || v == nobody: // can never match
+		case weak || v == unmatchable: // can never match
 		case c.IfMatch.IsZero():
 			c.IfMatch = v
 		case len(c.Or) == strong.MaxMatches-1:
@@ -123,7 +123,7 @@ func matchAny(c *strong.Condition, list string) *Fault {
 		}
 	}
 	if c.IfMatch.IsZero() {
-		c.IfMatch = nobody
+		c.IfMatch = unmatchable
 	}
 	return nil
 }

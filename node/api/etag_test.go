@@ -52,7 +52,7 @@ func FuzzCondition(f *testing.F) {
 			t.Errorf("%q %q: %+v", match, none, c)
 		}
 		for _, v := range append(slices.Clone(c.Or), c.IfMatch) {
-			if got, ok := ParseVersionETag(VersionETag(v)); !v.IsZero() && v != nobody && (!ok || got != v) {
+			if got, ok := ParseVersionETag(VersionETag(v)); !v.IsZero() && v != unmatchable && (!ok || got != v) {
 				t.Errorf("%q: %v", match, v)
 			}
 		}
@@ -145,15 +145,15 @@ func TestLookStrong(t *testing.T) {
 		{"deleted", &strong.Value{Tombstone: true}, "", "*", 0, KeyNotFound},
 		{"absent, and asked for", nil, "*", "", 0, PreconditionFailed},
 	} {
-		got, f := LookStrong(&core.Reply{Strong: &core.StrongReply{Value: c.value}}, c.match, c.none)
+		got, f := PresentStrong(&core.Reply{Strong: &core.StrongReply{Value: c.value}}, c.match, c.none)
 		if (f == nil) != (c.code == OK) || f != nil && f.Code != c.code || f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
 			t.Errorf("%s: %+v, %v", c.name, got, f)
 		}
 	}
-	if _, f := LookStrong(&core.Reply{Code: core.ReadTimeout}, "", ""); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := PresentStrong(&core.Reply{Code: core.ReadTimeout}, "", ""); f == nil || f.Code != ReadQuorumTimeout {
 		t.Error(f)
 	}
-	if _, f := LookStrong(&core.Reply{}, "", ""); f == nil || f.Code != KeyNotFound {
+	if _, f := PresentStrong(&core.Reply{}, "", ""); f == nil || f.Code != KeyNotFound {
 		t.Error(f)
 	}
 }

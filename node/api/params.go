@@ -61,7 +61,7 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 		f = CheckKey(p.Key)
 	}
 	if f == nil {
-		f = p.fits()
+		f = p.checkApplicable()
 	}
 	if f == nil && p.Timeout != 0 {
 		req.Timeout, f = p.Timeout, CheckTimeout(p.Timeout)
@@ -74,7 +74,7 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 // w.
 func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *Fault {
 	if b.Mode == hashring.Strong {
-		a := p.ask()
+		a := p.strongParams()
 		req.TTL = p.TTL
 		return a.Fill(req)
 	}
@@ -101,9 +101,9 @@ func NoCounters() *Fault {
 	return Refuse(NotSupported, "eventual buckets do not support counters yet; use a bucket of mode strong")
 }
 
-// ask returns the parameters that a strong bucket must check.
-func (p *Params) ask() Ask {
-	a := Ask{Consistency: p.Consistency}
+// strongParams returns the parameters that a strong bucket must check.
+func (p *Params) strongParams() StrongParams {
+	a := StrongParams{Consistency: p.Consistency}
 	switch {
 	case p.R != 0:
 		a.Counts = "r"
@@ -127,9 +127,9 @@ func (p *Params) ask() Ask {
 	return a
 }
 
-// fits rejects parameters that do not apply to the operation, so that a mistake never weakens a read or a
+// checkApplicable rejects parameters that do not apply to the operation, so that a mistake never weakens a read or a
 // write.
-func (p *Params) fits() *Fault {
+func (p *Params) checkApplicable() *Fault {
 	var extra string
 	switch p.Op {
 	case core.OpGet:

@@ -100,8 +100,8 @@ func (s *Self) Names(r *hashring.Ring, sids []hashring.SID) []string {
 // RingETag returns the ETag of a ring version.
 func RingETag(v uint64) string { return `"` + strconv.FormatUint(v, 10) + `"` }
 
-// LookRing returns the ring as JSON, or status 304 if the ETag list noneMatch contains its version.
-func (s *Self) LookRing(r *hashring.Ring, noneMatch string) (status int, body []byte, f *Fault) {
+// PresentRing returns the ring as JSON, or status 304 if the ETag list noneMatch contains its version.
+func (s *Self) PresentRing(r *hashring.Ring, noneMatch string) (status int, body []byte, f *Fault) {
 	if r == nil {
 		return 0, nil, Refuse(Starting, "the node does not know the ring yet")
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Ask holds the parameters of a request to a strong bucket, other than key and value. A zero field means
+// StrongParams holds the parameters of a request to a strong bucket, other than key and value. A zero field means
 // that the parameter was not given.
-type Ask struct {
+type StrongParams struct {
 	Counts         string // which of r, w, pw and sloppy was given
 	Token          string // name of the causal token header that was given
 	Consistency    string
@@ -20,7 +20,7 @@ type Ask struct {
 
 // Fill validates a and sets the strong fields of req. Parameters that do not apply to strong buckets are
 // rejected, never ignored.
-func (a *Ask) Fill(req *core.Request) (f *Fault) {
+func (a *StrongParams) Fill(req *core.Request) (f *Fault) {
 	write := writes(req.Op)
 	switch {
 	case a.Counts != "":

@@ -18,22 +18,22 @@ type View struct {
 	Hash     uint64 // the version, see AppendETag
 }
 
-// severalValues returns the fault for a read that found siblings.
-func severalValues(rep *core.Reply, hash uint64, seen []*version.Sibling) *Fault {
+// siblingsFault returns the fault for a read that found siblings.
+func siblingsFault(rep *core.Reply, hash uint64, seen []*version.Sibling) *Fault {
 	return &Fault{Code: Siblings, Reply: rep, ETag: ETag(hash), Siblings: seen,
 		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write the merged value with this context, or read with resolve=newest"}
 }
 
-// Room is caller-owned space that avoids an allocation for an object with a single value.
-type Room = [1]*version.Sibling
+// Scratch is caller-owned space that avoids an allocation for an object with a single value.
+type Scratch = [1]*version.Sibling
 
-// Look turns the reply to a read into the client's view at wall time nowMS and verifies every value's
+// Present turns the reply to a read into the client's view at wall time nowMS and verifies every value's
 // checksum. noneMatch is an If-None-Match list. Siblings are a fault unless newest is set.
-func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Room) (View, *Fault) {
+func Present(rep *core.Reply, nowMS int64, noneMatch string, newest bool, scratch *Scratch) (View, *Fault) {
 	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
 		return View{}, FromReply(rep)
 	}
-	seen := Live(rep.Object, nowMS, room)
+	seen := Live(rep.Object, nowMS, scratch)
 	if len(seen) == 0 {
 		return View{}, &Fault{Code: KeyNotFound, Detail: "the key has no value", Reply: rep}
 	}
@@ -46,7 +46,7 @@ func Look(rep *core.Reply, nowMS int64, noneMatch string, newest bool, room *Roo
 	if len(seen) > 1 && !newest {
 		// Ignore If-None-Match: it applies only to responses that would be 200 (RFC 9110, 13.2.1), and the
 		// client may have got this same ETag with resolve=newest.
-		return v, severalValues(rep, v.Hash, seen)
+		return v, siblingsFault(rep, v.Hash, seen)
 	}
 	if noneMatch != "" && !expired(rep.Object, nowMS) && matches(noneMatch, v.Hash) {
 		v.Status = 304
@@ -64,14 +64,14 @@ func damaged(rep *core.Reply) *Fault {
 }
 
 // Live returns the siblings that are visible at wall time nowMS, newest first.
-func Live(o *version.Object, nowMS int64, room *Room) []*version.Sibling {
+func Live(o *version.Object, nowMS int64, scratch *Scratch) []*version.Sibling {
 	if o != nil && len(o.Siblings) == 1 {
 		s := &o.Siblings[0]
 		if s.Tombstone || s.ExpiryMS != 0 && s.ExpiryMS <= nowMS {
 			return nil
 		}
-		room[0] = s
-		return room[:]
+		scratch[0] = s
+		return scratch[:]
 	}
 	return o.Live(nowMS)
 }
@@ -87,8 +87,8 @@ func expired(o *version.Object, nowMS int64) bool {
 	return false
 }
 
-// KindOf returns the content type to serve a sibling with.
-func KindOf(s *version.Sibling) string {
+// ContentTypeOf returns the content type to serve a sibling with.
+func ContentTypeOf(s *version.Sibling) string {
 	if s.ContentType == "" {
 		return TypeOctets
 	}
@@ -97,8 +97,8 @@ func KindOf(s *version.Sibling) string {
 
 // matches reports whether an If-None-Match list contains a version, by weak comparison (RFC 9110).
 func matches(list string, hash uint64) bool {
-	var room [18]byte
-	return MatchesETag(list, string(AppendETag(room[:0], hash)))
+	var scratch [18]byte
+	return MatchesETag(list, string(AppendETag(scratch[:0], hash)))
 }
 
 // MatchesETag reports whether a list of ETags matches tag.

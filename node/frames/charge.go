@@ -16,13 +16,13 @@ type charge struct {
 	closed  bool
 }
 
-// mayOwe charges the unsent bytes beyond freeUnsent and reports whether the budget allowed it.
-func (c *conn) mayOwe(owed int64) bool {
-	if owed > maxOwed {
+// chargeUnsent charges the unsent bytes beyond freeUnsent and reports whether the budget allowed it.
+func (c *conn) chargeUnsent(unsent int64) bool {
+	if unsent > maxUnsent {
 		return false
 	}
 	x := &c.charged
-	if owed <= freeOwed+x.bytes.Load() {
+	if unsent <= freeUnsent+x.bytes.Load() {
 		return true
 	}
 	x.mu.Lock()
@@ -33,7 +33,7 @@ func (c *conn) mayOwe(owed int64) bool {
 	if x.account == nil {
 		x.account = c.s.Answers.Open(func() { _ = c.nc.SetWriteDeadline(longAgo) })
 	}
-	for c.owed.Load() > freeOwed+x.bytes.Load() {
+	for c.unsent.Load() > freeUnsent+x.bytes.Load() {
 		if !x.account.TryGrow(chargeStep) {
 			return false
 		}
@@ -42,8 +42,8 @@ func (c *conn) mayOwe(owed int64) bool {
 	return true
 }
 
-// took records that n bytes were written and releases the part of the charge that is no longer needed.
-func (c *conn) took(n int) {
+// wrote records that n bytes were written and releases the part of the charge that is no longer needed.
+func (c *conn) wrote(n int) {
 	x := &c.charged
 	if x.bytes.Load() == 0 {
 		return
@@ -54,14 +54,14 @@ func (c *conn) took(n int) {
 		return
 	}
 	x.account.Moved(n)
-	owed := c.owed.Load() - freeOwed
-	if owed <= 0 {
+	unsent := c.unsent.Load() - freeUnsent
+	if unsent <= 0 {
 		x.account.Close()
 		x.account = nil
 		x.bytes.Store(0)
 		return
 	}
-	if spare := (x.bytes.Load() - owed) / chargeStep * chargeStep; spare > 0 {
+	if spare := (x.bytes.Load() - unsent) / chargeStep * chargeStep; spare > 0 {
 		x.account.Shrink(int(spare))
 		x.bytes.Add(-spare)
 	}

@@ -36,13 +36,13 @@ var (
 // Conn is a client's connection to a node. It is safe for concurrent use: requests are pipelined and their
 // writes coalesced.
 type Conn struct {
-	info Info
-	nc   net.Conn
-	wg   sync.WaitGroup
-	once sync.Once
-	dead chan struct{} // closed when err is set
-	wake chan struct{} // capacity 1: there is something to write
-	room chan struct{} // capacity 1: a slot or outbox space may be free
+	info  Info
+	nc    net.Conn
+	wg    sync.WaitGroup
+	once  sync.Once
+	dead  chan struct{} // closed when err is set
+	wake  chan struct{} // capacity 1: there is something to write
+	freed chan struct{} // capacity 1: a slot or outbox space may be free
 
 	mu    sync.Mutex // never held during I/O
 	buf   []byte     // sealed frames
@@ -76,8 +76,8 @@ type slotState byte
 
 const (
 	slotFree slotState = iota
-	slotWaits
-	slotLeft // the caller gave up; the id stays reserved until the reply arrives
+	slotWaiting
+	slotAbandoned // the caller gave up; the id stays reserved until the reply arrives
 	slotDone
 )
 
@@ -85,7 +85,7 @@ func newClientConn(nc net.Conn, info Info, most int) *Conn {
 	if most > 0 {
 		info.MaxInFlight = min(info.MaxInFlight, most)
 	}
-	c := &Conn{info: info, nc: nc, dead: make(chan struct{}), wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	c := &Conn{info: info, nc: nc, dead: make(chan struct{}), wake: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 	c.slots = make([]slot, info.MaxInFlight)
 	c.free = make([]uint32, info.MaxInFlight)
 	for i := range c.free {
@@ -149,7 +149,7 @@ func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientRe
 	select {
 	case <-s.ch:
 	case <-ctx.Done():
-		if c.leave(id) {
+		if c.abandon(id) {
 			return ctx.Err()
 		}
 		<-s.ch // does not block
@@ -158,7 +158,7 @@ func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientRe
 	*rep = s.reply
 	isDone, wasSent := s.state == slotDone, s.seq <= c.taken
 	err = c.err
-	c.give(id)
+	c.release(id)
 	if isDone {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 				err = ErrGoAway
 			}
 			c.mu.Unlock()
-			wake(c.room) // pass the wake-up on to the next waiter
+			wake(c.freed) // pass the wake-up on to the next waiter
 			return 0, err
 		}
 		if len(c.free) > 0 && c.bytes < clientOutbox {
@@ -186,7 +186,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 		}
 		c.mu.Unlock()
 		select {
-		case <-c.room:
+		case <-c.freed:
 		case <-c.dead:
 		case <-ctx.Done():
 			return 0, ctx.Err()
@@ -200,7 +200,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 		s.ch = make(chan struct{}, 1)
 	}
 	c.put++
-	s.state, s.seq = slotWaits, c.put
+	s.state, s.seq = slotWaiting, c.put
 	size := wire.ClientRequestSize(q)
 	if size > maxPayload {
 		b := wire.AppendClientRequest(make([]byte, 0, size), q)
@@ -219,18 +219,18 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 		wake(c.wake)
 	}
 	if more {
-		wake(c.room) // several wake-ups may have been merged into one
+		wake(c.freed) // several wake-ups may have been merged into one
 	}
 	return id, nil
 }
 
-// leave abandons a request. It returns false if the request has already completed.
-func (c *Conn) leave(id uint32) bool {
+// abandon abandons a request. It returns false if the request has already completed.
+func (c *Conn) abandon(id uint32) bool {
 	c.mu.Lock()
 	s := &c.slots[id]
-	left := s.state == slotWaits && c.err == nil
+	left := s.state == slotWaiting && c.err == nil
 	if left {
-		s.state = slotLeft
+		s.state = slotAbandoned
 	}
 	c.mu.Unlock()
 	if left && time.Now().UnixNano()-c.lastRead.Load() > int64(silentAfter) {
@@ -246,7 +246,7 @@ func (c *Conn) fail(err error) {
 		c.mu.Lock()
 		c.err = err
 		for i := range c.slots {
-			if s := &c.slots[i]; s.state == slotWaits {
+			if s := &c.slots[i]; s.state == slotWaiting {
 				wake(s.ch)
 			}
 		}
@@ -302,7 +302,7 @@ func (c *Conn) write() {
 		c.bytes -= written
 		c.mu.Unlock()
 		if wasFull {
-			wake(c.room)
+			wake(c.freed)
 		}
 	}
 }
@@ -385,7 +385,7 @@ func (c *Conn) onGoAway() {
 	c.away = true
 	isIdle := len(c.free) == len(c.slots)
 	c.mu.Unlock()
-	wake(c.room)
+	wake(c.freed)
 	if isIdle {
 		c.fail(ErrGoAway)
 	}
@@ -407,12 +407,12 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 		return fmt.Errorf("%w: reply id %d is out of range", errFrame, id)
 	}
 	switch s := &c.slots[id]; s.state {
-	case slotWaits:
+	case slotWaiting:
 		s.reply, s.state = rep, slotDone
 		wake(s.ch)
 		c.mu.Unlock()
-	case slotLeft:
-		c.give(id)
+	case slotAbandoned:
+		c.release(id)
 	default:
 		c.mu.Unlock()
 		return fmt.Errorf("%w: unexpected reply to request %d", errFrame, id)
@@ -420,14 +420,14 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 	return nil
 }
 
-// give frees a slot. It is called with c.mu held and unlocks it.
-func (c *Conn) give(id uint32) {
+// release frees a slot. It is called with c.mu held and unlocks it.
+func (c *Conn) release(id uint32) {
 	s := &c.slots[id]
 	s.reply, s.state = wire.ClientReply{}, slotFree
 	c.free = append(c.free, id)
 	isLast := c.away && len(c.free) == len(c.slots)
 	c.mu.Unlock()
-	wake(c.room)
+	wake(c.freed)
 	if isLast {
 		c.fail(ErrGoAway)
 	}

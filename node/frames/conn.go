@@ -20,23 +20,23 @@ const (
 	// each other's bytes alive, so that a small key that is kept for long pins at most
 	// this.
 	slabBytes = 4 << 10
-	// freeOwed is how many bytes of unsent replies a connection may hold uncharged. The excess is charged
+	// freeUnsent is how many bytes of unsent replies a connection may hold uncharged. The excess is charged
 	// to Config.Answers in steps of chargeStep.
-	freeOwed   = 256 << 10
+	freeUnsent = 256 << 10
 	chargeStep = 1 << 20
-	// pauseOwed is the backlog of replies, in bytes, at which the server stops reading requests.
-	pauseOwed = 8 << 20
-	// maxOwed is the hard limit of that backlog. Reads that complete beyond it are refused.
-	maxOwed = 64 << 20
+	// pauseUnsent is the backlog of replies, in bytes, at which the server stops reading requests.
+	pauseUnsent = 8 << 20
+	// maxUnsent is the hard limit of that backlog. Reads that complete beyond it are refused.
+	maxUnsent = 64 << 20
 	// maxControl limits the bytes of queued pongs.
 	maxControl = 64 << 10
 )
 
 var (
-	errSlow = errors.New("the client is not reading its replies")
-	errIdle = errors.New("the client was idle")
-	errAway = errors.New("the client was asked to disconnect")
-	errLate = errors.New("a large request stalled")
+	errSlow    = errors.New("the client is not reading its replies")
+	errIdle    = errors.New("the client was idle")
+	errAway    = errors.New("the client was asked to disconnect")
+	errStalled = errors.New("a large request stalled")
 )
 
 // conn is one client's connection.
@@ -60,7 +60,7 @@ type conn struct {
 	gone    bool
 
 	inFlight atomic.Int64 // requests whose replies are not encoded yet
-	owed     atomic.Int64 // approximate bytes of unwritten replies
+	unsent   atomic.Int64 // approximate bytes of unwritten replies
 	charged  charge       // the charged part of unsent
 	pace     intake.Pace  // progress of incoming large requests
 	born     time.Time
@@ -120,10 +120,10 @@ func (c *conn) complete(a answer) {
 		a.p.held.Close()
 		a.p.held = nil
 	}
-	owed := c.owed.Add(a.size)
-	if owed > freeOwed && !c.mayOwe(owed) && a.fault == nil && !a.p.op.Write() {
+	unsent := c.unsent.Add(a.size)
+	if unsent > freeUnsent && !c.chargeUnsent(unsent) && a.fault == nil && !a.p.op.Write() {
 		c.s.count.shed.Add(1)
-		owed = c.owed.Add(faultSize - a.size)
+		unsent = c.unsent.Add(faultSize - a.size)
 		a = answer{p: a.p, fault: api.Refuse(api.Overloaded, "the memory limit for unsent replies has been reached"), size: faultSize}
 	}
 	c.mu.Lock()
@@ -138,8 +138,8 @@ func (c *conn) complete(a answer) {
 	if first {
 		wake(c.signal)
 	}
-	if owed > maxOwed {
-		c.cut(fmt.Errorf("%w: %d bytes are unsent", errSlow, owed))
+	if unsent > maxUnsent {
+		c.cutOff(fmt.Errorf("%w: %d bytes are unsent", errSlow, unsent))
 	}
 }
 
@@ -153,8 +153,8 @@ func (c *conn) refuse(p *pending, f *api.Fault) {
 // faultSize is the approximate memory that a queued fault uses.
 const faultSize = 256
 
-// tell queues a control frame for the writer.
-func (c *conn) tell(kind byte, id uint32, text string) {
+// sendControl queues a control frame for the writer.
+func (c *conn) sendControl(kind byte, id uint32, text string) {
 	c.mu.Lock()
 	if len(c.control) < maxControl {
 		c.control = appendFrame(c.control, kind, id, []byte(text))
@@ -170,7 +170,7 @@ func (c *conn) goAway() {
 	c.away = true
 	c.mu.Unlock()
 	if first {
-		c.tell(frameGoAway, 0, "this connection is being closed; use another one, or another node")
+		c.sendControl(frameGoAway, 0, "this connection is being closed; use another one, or another node")
 	}
 }
 
@@ -180,8 +180,8 @@ func (c *conn) isAway() bool {
 	return c.away
 }
 
-// cut closes the connection of a misbehaving client.
-func (c *conn) cut(err error) {
+// cutOff closes the connection of a misbehaving client.
+func (c *conn) cutOff(err error) {
 	c.s.count.cut.Add(1)
 	c.s.log.Info("cut", "frames client cut off", "from", c.nc.RemoteAddr().String(), "client", c.name, "reason", err)
 	c.fail(err)
@@ -220,9 +220,9 @@ type watch struct {
 const (
 	tick      = 250 * time.Millisecond
 	awayTicks = int(drainLinger / tick)
-	// dispensable is how many ticks without a request make a connection evictable. It is short so that a
+	// evictableTicks is how many ticks without a request make a connection evictable. It is short so that a
 	// client that keeps reconnecting without sending requests cannot lock others out.
-	dispensable = int64(2 * time.Second / tick)
+	evictableTicks = int64(2 * time.Second / tick)
 )
 
 // janitor enforces timeouts. A few times a second it compares each connection's counters with their
@@ -252,7 +252,7 @@ func (s *Server) janitor() {
 
 func (c *conn) inspect() {
 	w := &c.watch
-	busy := c.inFlight.Load() > 0 || c.owed.Load() > 0
+	busy := c.inFlight.Load() > 0 || c.unsent.Load() > 0
 	if r := c.reads.Load(); r != w.reads || busy {
 		w.reads, w.quiet = r, 0
 	} else {
@@ -265,14 +265,14 @@ func (c *conn) inspect() {
 		c.idle.Add(1)
 	}
 	if c.pace.Late(time.Since(c.born)) {
-		c.cut(errLate)
+		c.cutOff(errStalled)
 		return
 	}
 	n := c.writes.Load()
 	if n != w.writes || n%2 == 0 {
 		w.writes, w.stuck = n, 0
 	} else if w.stuck++; w.stuck > int(c.s.Stall/tick) {
-		c.cut(fmt.Errorf("%w: a write has been blocked for %v", errSlow, time.Duration(w.stuck)*tick))
+		c.cutOff(fmt.Errorf("%w: a write has been blocked for %v", errSlow, time.Duration(w.stuck)*tick))
 		return
 	}
 	away := c.isAway()

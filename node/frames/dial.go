@@ -55,7 +55,7 @@ func Dial(ctx context.Context, addr string, cfg DialConfig) (*Conn, error) {
 		return nil, err
 	}
 	unwatch := context.AfterFunc(ctx, func() { _ = raw.Close() }) // cancellation aborts the handshake
-	nc, info, err := cfg.greet(ctx, raw)
+	nc, info, err := cfg.handshake(ctx, raw)
 	if !unwatch() && err == nil {
 		err = ctx.Err()
 	}
@@ -70,7 +70,7 @@ func Dial(ctx context.Context, addr string, cfg DialConfig) (*Conn, error) {
 	return newClientConn(nc, info, cfg.MaxInFlight), nil
 }
 
-func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info, error) {
+func (cfg *DialConfig) handshake(ctx context.Context, raw net.Conn) (net.Conn, Info, error) {
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline)
 	nc := raw
@@ -85,8 +85,8 @@ func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info,
 	if _, err := rand.Read(h.nonce[:]); err != nil {
 		return nil, Info{}, err
 	}
-	said := h.append(nil)
-	if _, err := nc.Write(said); err != nil {
+	sent := h.append(nil)
+	if _, err := nc.Write(sent); err != nil {
 		return nil, Info{}, err
 	}
 	code, body, answer, err := readPreface(nc)
@@ -97,11 +97,11 @@ func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info,
 	if err != nil {
 		return nil, Info{}, err
 	}
-	if no := cfg.judge(&c); no != nil {
+	if no := cfg.checkChallenge(&c); no != nil {
 		return nil, Info{}, no
 	}
 	if c.needsProof {
-		if err := cfg.proveAndDemand(nc, &c, said, answer); err != nil {
+		if err := cfg.authenticate(nc, &c, sent, answer); err != nil {
 			return nil, Info{}, err
 		}
 	}
@@ -110,9 +110,9 @@ func (cfg *DialConfig) greet(ctx context.Context, raw net.Conn) (net.Conn, Info,
 		MaxInFlight: int(min(max(c.maxInFlight, 1), maxSlots)), MaxValue: int(min(c.maxValue, wire.MaxClientValue))}, nil
 }
 
-// judge validates the server's challenge. A client with a token rejects a server that requires none,
+// checkChallenge validates the server's challenge. A client with a token rejects a server that requires none,
 // because it cannot authenticate that server.
-func (cfg *DialConfig) judge(c *challenge) *RefusedError {
+func (cfg *DialConfig) checkChallenge(c *challenge) *RefusedError {
 	no := func(code Refusal, reason string) *RefusedError {
 		return &RefusedError{Code: code, Reason: reason, Node: c.node}
 	}
@@ -131,8 +131,8 @@ func (cfg *DialConfig) judge(c *challenge) *RefusedError {
 	return nil
 }
 
-func (cfg *DialConfig) proveAndDemand(nc net.Conn, c *challenge, said, answer []byte) error {
-	mine := proof{code: codeProof, mac: cfg.Token.prove("client", said, answer)}
+func (cfg *DialConfig) authenticate(nc net.Conn, c *challenge, sent, answer []byte) error {
+	mine := proof{code: codeProof, mac: cfg.Token.prove("client", sent, answer)}
 	whole := mine.append(nil)
 	if _, err := nc.Write(whole); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (cfg *DialConfig) proveAndDemand(nc net.Conn, c *challenge, said, answer []
 		return err
 	case Refusal(code) != accepted:
 		return &RefusedError{Code: Refusal(code), Reason: verdict.reason, Node: c.node}
-	case !cfg.Token.holds(verdict.mac, "server", said, answer, whole):
+	case !cfg.Token.verify(verdict.mac, "server", sent, answer, whole):
 		return &RefusedError{Code: RefusedToken, Reason: c.node + " does not know the token", Node: c.node}
 	}
 	return nil

@@ -93,16 +93,16 @@ type outgoing struct {
 
 // appendChunk appends the next chunk of m and reports whether it was the last.
 func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
-	at, kind, room := len(dst), frameNext, maxPayload
+	at, kind, space := len(dst), frameNext, maxPayload
 	dst = beginFrame(dst, m.id)
 	if !m.sent {
 		kind, m.sent = frameFirst, true
 		dst = binary.BigEndian.AppendUint32(dst, uint32(wire.PartsSize(m.rest)))
-		room -= chunkHead
+		space -= chunkHead
 	}
-	for room > 0 && len(m.rest) > 0 {
-		n := min(len(m.rest[0]), room)
-		dst, room = append(dst, m.rest[0][:n]...), room-n
+	for space > 0 && len(m.rest) > 0 {
+		n := min(len(m.rest[0]), space)
+		dst, space = append(dst, m.rest[0][:n]...), space-n
 		if m.rest[0] = m.rest[0][n:]; len(m.rest[0]) == 0 {
 			m.rest = m.rest[1:]
 		}
@@ -164,7 +164,7 @@ type dropped byte
 const (
 	whole       dropped = iota
 	tooLarge            // above limit
-	noRoom              // others needed the memory more
+	noMemory            // others needed the memory more
 	absurdTotal = 1 << 30
 )
 
@@ -235,7 +235,7 @@ func (m *incoming) take(p []byte) bool {
 
 // drop gives the memory back. The rest of the message is thrown away.
 func (m *incoming) drop() {
-	m.buf, m.why = nil, noRoom
+	m.buf, m.why = nil, noMemory
 	m.account.Close()
 	m.account = nil
 }

@@ -52,7 +52,7 @@ func TestLargeMessagesAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		total int
 		why   dropped
-	}{{10, whole}, {60, noRoom}, {101, tooLarge}} {
+	}{{10, whole}, {60, noMemory}, {101, tooLarge}} {
 		first := frame{kind: frameFirst, id: 1, payload: append([]byte{0, 0, 0, byte(c.total)}, make([]byte, 5)...)}
 		if m, err := in.add(&first); m != nil || err != nil {
 			t.Errorf("%d: it ended with its first chunk: %v, %v", c.total, m, err)

@@ -47,16 +47,16 @@ func TestServerWithoutTokenIsRefused(t *testing.T) {
 
 // A recorded proof is of no use: both nonces are in it.
 func TestProofIsBoundToTheHello(t *testing.T) {
-	said, answer := []byte("hello 1"), []byte("challenge 1")
-	mac := secret.prove("client", said, answer)
-	if !secret.holds(mac, "client", said, answer) {
+	sent, answer := []byte("hello 1"), []byte("challenge 1")
+	mac := secret.prove("client", sent, answer)
+	if !secret.verify(mac, "client", sent, answer) {
 		t.Error("the right proof is refused")
 	}
 	for name, ok := range map[string]bool{
-		"other challenge": secret.holds(mac, "client", said, []byte("challenge 2")),
-		"other hello":     secret.holds(mac, "client", []byte("hello 2"), answer),
-		"other direction": secret.holds(mac, "server", said, answer),
-		"other token":     Token("another 16 bytes").holds(mac, "client", said, answer),
+		"other challenge": secret.verify(mac, "client", sent, []byte("challenge 2")),
+		"other hello":     secret.verify(mac, "client", []byte("hello 2"), answer),
+		"other direction": secret.verify(mac, "server", sent, answer),
+		"other token":     Token("another 16 bytes").verify(mac, "client", sent, answer),
 	} {
 		if ok {
 			t.Error(name)

@@ -78,7 +78,7 @@ func (b *bubble) dial() *peer {
 	near, far := net.Pipe()
 	b.ln.conns <- far
 	b.t.Cleanup(func() { _ = near.Close() })
-	if _, _, err := (&DialConfig{}).greet(b.t.Context(), near); err != nil {
+	if _, _, err := (&DialConfig{}).handshake(b.t.Context(), near); err != nil {
 		b.t.Fatal(err)
 	}
 	return &peer{Conn: near, t: b.t}
@@ -255,7 +255,7 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
 	inBubble(t, Config{MaxValue: core.MaxValue, Answers: intake.New(1, nil)}, func(t *testing.T, b *bubble) {
 		c := b.dial()
-		c.large(1, put("big", make([]byte, freeOwed-1024)))
+		c.large(1, put("big", make([]byte, freeUnsent-1024)))
 		if _, rep := c.reply(); rep.Status != 204 {
 			t.Fatalf("%+v", rep)
 		}

@@ -36,7 +36,7 @@ func (c *conn) read() {
 	defer r.large.close()
 	buf := make([]byte, readBuffer)
 	have := 0
-	for c.mayRead() {
+	for c.awaitBacklog() {
 		n, err := c.nc.Read(buf[have:])
 		c.reads.Add(1)
 		c.s.count.reads.Add(1)
@@ -44,7 +44,7 @@ func (c *conn) read() {
 		have += n
 		used, need, bad := r.frames(buf[:have])
 		if bad != nil {
-			c.cut(bad)
+			c.cutOff(bad)
 			return
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) { // see openLarge
@@ -63,14 +63,14 @@ func (c *conn) read() {
 	}
 }
 
-// mayRead blocks until the client has read enough of its replies. It returns false if the connection ends.
-func (c *conn) mayRead() bool {
-	if c.owed.Load() <= pauseOwed {
+// awaitBacklog blocks until the client has read enough of its replies. It returns false if the connection ends.
+func (c *conn) awaitBacklog() bool {
+	if c.unsent.Load() <= pauseUnsent {
 		return true
 	}
 	c.pace.Pause(time.Since(c.born))
 	defer func() { c.pace.Resume(time.Since(c.born)) }()
-	for c.owed.Load() > pauseOwed {
+	for c.unsent.Load() > pauseUnsent {
 		select {
 		case <-c.drained:
 		case <-c.dead:
@@ -112,7 +112,7 @@ func (r *reader) frames(b []byte) (used, need int, err error) {
 				return used, 0, err
 			}
 		case framePing:
-			r.c.tell(framePong, f.id, "")
+			r.c.sendControl(framePong, f.id, "")
 		default:
 			return used, 0, fmt.Errorf("%w: type %d from a client", errFrame, f.kind)
 		}
@@ -137,7 +137,7 @@ func (r *reader) chunk(f *frame) error {
 	case m == nil:
 	case m.why == tooLarge:
 		r.refuse(f.id, api.TooLarge(-1, c.s.MaxValue))
-	case m.why == noRoom:
+	case m.why == noMemory:
 		c.s.count.shed.Add(1)
 		r.refuse(f.id, api.Refuse(api.Overloaded, "the memory limit for requests has been reached"))
 	default:
@@ -244,7 +244,7 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 
 // showRing answers with the ring.
 func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring) *api.Fault {
-	status, body, f := p.c.self.LookRing(ring, q.IfNoneMatch)
+	status, body, f := p.c.self.PresentRing(ring, q.IfNoneMatch)
 	if f != nil {
 		return f
 	}

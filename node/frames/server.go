@@ -181,7 +181,7 @@ func (s *Server) accept() {
 		if old := s.addPending(nc); old != nil {
 			_ = old.Close()
 		}
-		s.wg.Go(func() { s.welcome(nc) })
+		s.wg.Go(func() { s.serveConn(nc) })
 	}
 }
 
@@ -212,10 +212,10 @@ func (s *Server) removePending(nc net.Conn) bool {
 	return i >= 0
 }
 
-// welcome performs the handshake and serves the connection.
-func (s *Server) welcome(raw net.Conn) {
+// serveConn performs the handshake and serves the connection.
+func (s *Server) serveConn(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(helloTimeout))
-	nc, h, err := s.greet(raw)
+	nc, h, err := s.handshake(raw)
 	if !s.removePending(raw) {
 		_ = nc.Close()
 		return
@@ -269,10 +269,10 @@ func (s *Server) remove(c *conn) {
 	}
 }
 
-// hasRoom reports whether another client may connect. At the limit it asks the longest-idle client to
+// admitConn reports whether another client may connect. At the limit it asks the longest-idle client to
 // disconnect; that client redials when it needs to. Until such clients have left, the limit may be
 // exceeded by one eighth.
-func (s *Server) hasRoom() bool {
+func (s *Server) admitConn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.conns) < s.MaxConns {
@@ -280,7 +280,7 @@ func (s *Server) hasRoom() bool {
 	}
 	var idle *conn
 	for c := range s.conns {
-		if i := c.idle.Load(); i >= dispensable && !c.isAway() && (idle == nil || i > idle.idle.Load()) {
+		if i := c.idle.Load(); i >= evictableTicks && !c.isAway() && (idle == nil || i > idle.idle.Load()) {
 			idle = c
 		}
 	}
@@ -299,8 +299,8 @@ func (s *Server) closeEmpty() {
 	}
 }
 
-// greet is the server side of the handshake. The caller must close the returned connection, even on error.
-func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
+// handshake is the server side of the handshake. The caller must close the returned connection, even on error.
+func (s *Server) handshake(raw net.Conn) (net.Conn, hello, error) {
 	nc := raw
 	if s.Wrap != nil {
 		secure, err := s.Wrap(raw, false)
@@ -309,7 +309,7 @@ func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
 		}
 		nc = secure
 	}
-	code, body, said, err := readPreface(nc)
+	code, body, sent, err := readPreface(nc)
 	if err != nil {
 		return nc, hello{}, err
 	}
@@ -317,7 +317,7 @@ func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
 	if err != nil {
 		return nc, h, err
 	}
-	mine, no := s.judge(&h)
+	mine, no := s.checkHello(&h)
 	if _, err := rand.Read(mine.nonce[:]); err != nil {
 		return nc, h, err
 	}
@@ -329,13 +329,13 @@ func (s *Server) greet(raw net.Conn) (net.Conn, hello, error) {
 		return nc, h, err
 	}
 	if mine.needsProof {
-		err = s.demand(nc, said, answer)
+		err = s.authenticate(nc, sent, answer)
 	}
 	return nc, h, err
 }
 
-// judge validates a hello and returns the challenge to send. The token is checked later.
-func (s *Server) judge(h *hello) (challenge, *RefusedError) {
+// checkHello validates a hello and returns the challenge to send. The token is checked later.
+func (s *Server) checkHello(h *hello) (challenge, *RefusedError) {
 	self := s.Self()
 	c := challenge{needsProof: len(s.Token) > 0, cluster: self.Cluster, sid: self.SID, node: self.Node,
 		maxInFlight: uint32(s.MaxInFlight), maxValue: uint32(s.MaxValue), version: min(h.max, wire.ClientMax)}
@@ -348,7 +348,7 @@ func (s *Server) judge(h *hello) (challenge, *RefusedError) {
 		return no(RefusedVersion, "no common version: %s speaks %d to %d, the client %d to %d", self.Node, wire.ClientMin, wire.ClientMax, h.min, h.max)
 	case !h.cluster.IsZero() && h.cluster != self.Cluster:
 		return no(RefusedCluster, "%s is in cluster %s, the client expects %s", self.Node, self.Cluster, h.cluster)
-	case !s.hasRoom():
+	case !s.admitConn():
 		return no(RefusedBusy, "%s has reached its limit of %d client connections", self.Node, s.MaxConns)
 	case s.draining.Load():
 		return no(RefusedDrain, "%s is shutting down", self.Node)
@@ -356,9 +356,9 @@ func (s *Server) judge(h *hello) (challenge, *RefusedError) {
 	return c, nil
 }
 
-// demand verifies the client's proof before sending the server's, so that an unauthenticated client learns
+// authenticate verifies the client's proof before sending the server's, so that an unauthenticated client learns
 // nothing from which to guess the token.
-func (s *Server) demand(nc net.Conn, said, answer []byte) error {
+func (s *Server) authenticate(nc net.Conn, sent, answer []byte) error {
 	code, body, whole, err := readPreface(nc)
 	if err != nil {
 		return err
@@ -367,13 +367,13 @@ func (s *Server) demand(nc net.Conn, said, answer []byte) error {
 	if err != nil {
 		return err
 	}
-	if p.code != codeProof || !s.Token.holds(p.mac, "client", said, answer) {
+	if p.code != codeProof || !s.Token.verify(p.mac, "client", sent, answer) {
 		no := &RefusedError{Code: RefusedToken, Reason: "the token does not match that of " + s.Self().Node}
 		verdict := proof{code: byte(RefusedToken), reason: no.Reason}
 		_, _ = nc.Write(verdict.append(nil))
 		return no
 	}
-	verdict := proof{mac: s.Token.prove("server", said, answer, whole)}
+	verdict := proof{mac: s.Token.prove("server", sent, answer, whole)}
 	_, err = nc.Write(verdict.append(nil))
 	return err
 }

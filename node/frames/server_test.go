@@ -331,7 +331,7 @@ func rawDial(t *testing.T, r *rig) net.Conn {
 	cfg := DialConfig{}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if _, _, err := cfg.greet(ctx, nc); err != nil {
+	if _, _, err := cfg.handshake(ctx, nc); err != nil {
 		t.Fatal(err)
 	}
 	return nc
@@ -365,7 +365,7 @@ func TestGarbage(t *testing.T) {
 	id := c.free[len(c.free)-1]
 	c.free = c.free[:len(c.free)-1]
 	s := &c.slots[id]
-	s.ch, s.state = make(chan struct{}, 1), slotWaits
+	s.ch, s.state = make(chan struct{}, 1), slotWaiting
 	c.buf = appendFrame(c.buf, frameMessage, id, []byte{99})
 	c.bytes += frameHead + 1
 	c.mu.Unlock()

@@ -40,19 +40,19 @@ func LoadToken(path string) (Token, error) {
 
 // prove returns a MAC over the sender's role and the handshake transcript. It proves knowledge of the
 // token and is valid only for this handshake and direction.
-func (t Token) prove(role string, said ...[]byte) (mac [macSize]byte) {
+func (t Token) prove(role string, transcript ...[]byte) (mac [macSize]byte) {
 	h := hmac.New(sha256.New, t)
 	h.Write([]byte("quorate frames " + role + "\x00"))
-	for _, b := range said {
+	for _, b := range transcript {
 		h.Write(b)
 	}
 	h.Sum(mac[:0])
 	return mac
 }
 
-// holds checks a proof in constant time.
-func (t Token) holds(mac [macSize]byte, role string, said ...[]byte) bool {
-	want := t.prove(role, said...)
+// verify checks a proof in constant time.
+func (t Token) verify(mac [macSize]byte, role string, transcript ...[]byte) bool {
+	want := t.prove(role, transcript...)
 	return hmac.Equal(mac[:], want[:])
 }
 

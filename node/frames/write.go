@@ -77,10 +77,10 @@ func (w *writer) round(todo []answer, control []byte) bool {
 	}
 	w.out = w.large.appendRound(w.out)
 	ok := w.flush()
-	if owed := c.owed.Add(w.large.left() - before - taken); owed <= pauseOwed {
+	if unsent := c.unsent.Add(w.large.left() - before - taken); unsent <= pauseUnsent {
 		wake(c.drained)
 	}
-	c.took(0)
+	c.wrote(0)
 	if cap(w.out) > keepBytes {
 		w.out = nil
 	}
@@ -104,15 +104,15 @@ func (w *writer) flush() bool {
 		c.writes.Add(1)
 		c.s.count.writes.Add(1)
 		c.s.count.bytesOut.Add(uint64(n))
-		if errors.Is(err, os.ErrDeadlineExceeded) { // see mayOwe
-			c.cut(fmt.Errorf("%w, and other clients need the memory", errSlow))
+		if errors.Is(err, os.ErrDeadlineExceeded) { // see chargeUnsent
+			c.cutOff(fmt.Errorf("%w, and other clients need the memory", errSlow))
 			return false
 		}
 		if err != nil {
 			c.fail(fmt.Errorf("write: %w", err))
 			return false
 		}
-		c.took(n)
+		c.wrote(n)
 		rest = rest[len(piece):]
 	}
 	w.out = w.out[:0]
@@ -144,12 +144,12 @@ func (w *writer) add(a *answer) {
 
 // printer converts core replies to client replies. Each result is valid until the next call.
 type printer struct {
-	self   *api.Self
-	rep    wire.ClientReply
-	token  []byte
-	room   api.Room
-	values []wire.ClientSibling
-	failed []wire.ClientFailure
+	self    *api.Self
+	rep     wire.ClientReply
+	token   []byte
+	scratch api.Scratch
+	values  []wire.ClientSibling
+	failed  []wire.ClientFailure
 }
 
 func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.Code) {
@@ -187,7 +187,7 @@ func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.
 
 func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 	p := a.p
-	v, fault := api.Look(a.reply, a.reply.AtMS, p.noneMatch, p.newest, &x.room)
+	v, fault := api.Present(a.reply, a.reply.AtMS, p.noneMatch, p.newest, &x.scratch)
 	if fault != nil && fault.Code != api.Siblings {
 		return fault
 	}
@@ -202,7 +202,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 		r.Status = 300
 		x.siblings(fault.Siblings)
 	} else if s := v.Value; s != nil {
-		r.ContentType, r.Size, r.Value = api.KindOf(s), uint64(len(s.Value)), s.Value
+		r.ContentType, r.Size, r.Value = api.ContentTypeOf(s), uint64(len(s.Value)), s.Value
 	}
 	if p.op == wire.ClientHead {
 		r.Value, r.Values = nil, nil

@@ -27,7 +27,7 @@ func (x *printer) strongWrite(a *answer) {
 
 // strongRead sets the result of a strong read. A counter is returned both as text and as a number.
 func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
-	v, fault := api.LookStrong(a.reply, a.p.match, a.p.noneMatch)
+	v, fault := api.PresentStrong(a.reply, a.p.match, a.p.noneMatch)
 	if fault != nil {
 		return fault
 	}
@@ -35,7 +35,7 @@ func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
 	r.Status, r.Strong.Version = uint16(v.Status), v.Version
 	x.label(a.reply)
 	if v.Value != nil {
-		r.ContentType, r.Size = api.StrongKind(v.Value), uint64(len(v.Value.Data))
+		r.ContentType, r.Size = api.StrongContentType(v.Value), uint64(len(v.Value.Data))
 		r.Strong.Count, r.Strong.Counted = api.Counter(v.Value)
 		if a.p.op != wire.ClientHead {
 			r.Value = v.Value.Data

@@ -44,9 +44,9 @@ func (c *call) full() *fault {
 	return refuse(codeOverloaded, "the limit of concurrent requests has been reached")
 }
 
-// queued sheds a request whose shard has been falling behind. Queueing it would only add latency for
+// checkQueue sheds a request whose shard has been falling behind. Queueing it would only add latency for
 // everyone.
-func (c *call) queued(req *core.Request) *fault {
+func (c *call) checkQueue(req *core.Request) *fault {
 	if c.a.b.Admit(req) {
 		return nil
 	}
@@ -60,39 +60,39 @@ func (c *call) refuseBytes() *fault {
 	return refuse(codeOverloaded, "the memory limit for request bodies has been reached; nothing was written")
 }
 
-// owe charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier
+// chargeAnswer charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier
 // charges remain.
-func (c *call) owe(n int) *fault {
-	if c.owed.TryGrow(n) {
+func (c *call) chargeAnswer(n int) *fault {
+	if c.answerAccount.TryGrow(n) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
 	return refuse(codeOverloaded, "the memory limit for responses has been reached")
 }
 
-// holdAnswer opens the memory account for a response or its next part. The account cannot be evicted while
+// openAnswer opens the memory account for a response or its next part. The account cannot be evicted while
 // the node is building the response.
-func (c *call) holdAnswer() {
-	if c.owed != nil {
-		c.owed.Close()
+func (c *call) openAnswer() {
+	if c.answerAccount != nil {
+		c.answerAccount.Close()
 	}
-	c.owed = c.a.Answers.Open(c.stopWriting)
-	c.owed.Complete()
+	c.answerAccount = c.a.Answers.Open(c.stopWriting)
+	c.answerAccount.Complete()
 }
 
 // deliver writes a part of a response that contains n bytes of values. During the write the request holds
 // no in-flight slot and its account may be evicted.
 func (c *call) deliver(n int, write func()) {
 	c.leave()
-	c.mayWrite(2 * n) // allow for base64 and JSON overhead
-	c.owed.Await()
+	c.setWriteDeadline(2 * n) // allow for base64 and JSON overhead
+	c.answerAccount.Await()
 	write()
 	c.out += n
 }
 
 // resume releases the delivered part and readmits the request for the next one.
 func (c *call) resume() *fault {
-	c.holdAnswer()
+	c.openAnswer()
 	return c.admit()
 }
 
@@ -101,8 +101,8 @@ func (c *call) Write(p []byte) (written int, err error) {
 	for len(p) > 0 && err == nil {
 		var n int
 		n, err = c.w.Write(p[:min(len(p), answerPart)])
-		if written += n; c.owed != nil {
-			c.owed.Moved(n)
+		if written += n; c.answerAccount != nil {
+			c.answerAccount.Moved(n)
 		}
 		p = p[n:]
 	}
@@ -143,22 +143,22 @@ func (c *call) stopWriting() {
 	}
 }
 
-// mayRead sets the deadline for reading n bytes of the body. The fast path has its own timeouts.
-func (c *call) mayRead(n int) {
+// setReadDeadline sets the deadline for reading n bytes of the body. The fast path has its own timeouts.
+func (c *call) setReadDeadline(n int) {
 	if d, ok := c.w.(deadlines); ok {
 		_ = d.SetReadDeadline(time.Now().Add(min(readTimeout, h1.TimeFor(int64(n)))))
 	}
 }
 
-// hasRead clears the read deadline. If it expired while the request is being processed, net/http would
+// clearReadDeadline clears the read deadline. If it expired while the request is being processed, net/http would
 // assume that the client has gone.
-func (c *call) hasRead() {
+func (c *call) clearReadDeadline() {
 	if d, ok := c.w.(deadlines); ok {
 		_ = d.SetReadDeadline(time.Time{})
 	}
 }
 
-func (c *call) mayWrite(n int) {
+func (c *call) setWriteDeadline(n int) {
 	if d, ok := c.w.(deadlines); ok {
 		_ = d.SetWriteDeadline(time.Now().Add(h1.TimeFor(int64(n))))
 	}

@@ -73,7 +73,7 @@ type api struct {
 	b       Backend
 	self    Self
 	mux     *mux.Router
-	fast    fastRoad
+	fast    fastPath
 	metrics *metrics
 	refresh *refresher
 	origin  *http.CrossOriginProtection

@@ -96,7 +96,7 @@ func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
 		f = refuse(codeInvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
 	}
 	if f == nil {
-		f = c.ask(&b.base, bucket, ring)
+		f = c.parseForBucket(&b.base, bucket, ring)
 	}
 	return b, f
 }
@@ -149,7 +149,7 @@ func (c *call) batch() {
 	}
 	b.begin(len(body.Operations))
 	b.largest = 1 // writes return no values
-	b.inTurn(body.Operations)
+	b.orderByKey(body.Operations)
 	b.run(0, func(i int) (*core.Request, *fault) { return b.operation(i, &body.Operations[i]) })
 	c.json(http.StatusOK, batchReply{b.results})
 }

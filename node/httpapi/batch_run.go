@@ -35,7 +35,7 @@ type batchRun struct {
 
 	// Operations on the same key are chained: operation i waits for before[i] and closes after[i] when it
 	// is done.
-	before, behind map[int]chan struct{}
+	before, after map[int]chan struct{}
 }
 
 // maker builds the request for operation i.
@@ -51,9 +51,9 @@ func (b *batchRun) begin(n int) {
 	b.deadline = b.c.start.Add(budget)
 }
 
-// inTurn makes operations on the same key run in request order, so that the last write wins.
-func (b *batchRun) inTurn(ops []batchOperation) {
-	b.before, b.behind = map[int]chan struct{}{}, map[int]chan struct{}{}
+// orderByKey makes operations on the same key run in request order, so that the last write wins.
+func (b *batchRun) orderByKey(ops []batchOperation) {
+	b.before, b.after = map[int]chan struct{}{}, map[int]chan struct{}{}
 	last := make(map[string]int, len(ops))
 	for i := range ops {
 		key, f := jsonKey(ops[i].Key, ops[i].Key64)
@@ -62,7 +62,7 @@ func (b *batchRun) inTurn(ops []batchOperation) {
 		}
 		if j, twice := last[string(key)]; twice {
 			done := make(chan struct{})
-			b.behind[j], b.before[i] = done, done
+			b.after[j], b.before[i] = done, done
 		}
 		last[string(key)] = i
 	}
@@ -70,7 +70,7 @@ func (b *batchRun) inTurn(ops []batchOperation) {
 
 // run starts operations in order, several at a time, until all are done or their values fill one part of
 // the response. It returns the index of the first operation not started and the value bytes held.
-func (b *batchRun) run(from int, make1 maker) (next, held int) {
+func (b *batchRun) run(from int, build maker) (next, held int) {
 	type task struct {
 		i       int
 		refused *fault
@@ -81,13 +81,13 @@ func (b *batchRun) run(from int, make1 maker) (next, held int) {
 	defer cancel()
 	work := func() { // a new goroutine for each operation would grow its stack each time
 		for t := range todo {
-			b.one(ctx, t.i, make1, t.refused)
+			b.one(ctx, t.i, build, t.refused)
 			done <- t.i
 		}
 	}
 	next = from
 	for running, workers := 0, 0; ; running-- {
-		for next < len(b.results) && b.hasRoom(held, running) {
+		for next < len(b.results) && b.canStart(held, running) {
 			if b.refused == nil && b.values > batchAnswer {
 				b.refused = refuse(codeOverloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
 			}
@@ -111,9 +111,9 @@ func (b *batchRun) run(from int, make1 maker) (next, held int) {
 	}
 }
 
-// hasRoom reports whether another operation may start, assuming that its value and those being read are as
+// canStart reports whether another operation may start, assuming that its value and those being read are as
 // large as the largest so far.
-func (b *batchRun) hasRoom(held, running int) bool {
+func (b *batchRun) canStart(held, running int) bool {
 	size := b.largest
 	if size == 0 {
 		size = batchGuess
@@ -122,14 +122,14 @@ func (b *batchRun) hasRoom(held, running int) bool {
 }
 
 // one executes operation i, or fails it if refused is set.
-func (b *batchRun) one(ctx context.Context, i int, make1 maker, refused *fault) {
+func (b *batchRun) one(ctx context.Context, i int, build maker, refused *fault) {
 	if done := b.before[i]; done != nil {
 		<-done // the predecessor has already started
 	}
-	if done := b.behind[i]; done != nil {
+	if done := b.after[i]; done != nil {
 		defer close(done)
 	}
-	req, f := make1(i)
+	req, f := build(i)
 	if f == nil {
 		f = refused
 	}
@@ -166,7 +166,7 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) 
 		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, etag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
 	}
 	if n := res.size(); n > 0 {
-		if f := b.c.owe(n); f != nil {
+		if f := b.c.chargeAnswer(n); f != nil {
 			*res = batchResult{Key: res.Key, Key64: res.Key64}
 			b.fail(res, f)
 		}
@@ -174,10 +174,10 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) 
 }
 
 func (b *batchRun) show(res *batchResult, rep *core.Reply) {
-	var room rules.Room
-	v, f := rules.Look(rep, rep.AtMS, "", b.c.p.newest, &room)
+	var scratch rules.Scratch
+	v, f := rules.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
 	if f != nil {
-		b.c.damage(f, rep)
+		b.c.logDamage(f, rep)
 		b.fail(res, asFault(f))
 		return
 	}
@@ -185,7 +185,7 @@ func (b *batchRun) show(res *batchResult, rep *core.Reply) {
 	if v.Siblings > 1 {
 		res.Count = v.Siblings
 	}
-	if res.ContentType, res.Value = rules.KindOf(v.Value), v.Value.Value; res.Value == nil {
+	if res.ContentType, res.Value = rules.ContentTypeOf(v.Value), v.Value.Value; res.Value == nil {
 		res.Value = []byte{}
 	}
 }
@@ -208,11 +208,11 @@ func (r *batchResult) size() int {
 }
 
 // answer reads the keys and streams the response in parts.
-func (b *batchRun) answer(make1 maker) {
+func (b *batchRun) answer(build maker) {
 	c := b.c
-	c.holdAnswer()
+	c.openAnswer()
 	for from := 0; from < len(b.results); {
-		next, held := b.run(from, make1)
+		next, held := b.run(from, build)
 		began := c.a.Now()
 		if !b.deliver(from, next, held) {
 			return // the client is gone

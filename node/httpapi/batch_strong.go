@@ -9,7 +9,7 @@ import (
 
 // strong sets the conditions and the id of an operation on a strong bucket.
 func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
-	a := rules.Ask{IdempotencyKey: b.key(i, o)}
+	a := rules.StrongParams{IdempotencyKey: b.key(i, o)}
 	if o.Context != nil {
 		a.Token = "context"
 	}
@@ -47,12 +47,12 @@ func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Rep
 			res.Stale = string(rules.AppendStale(nil, s))
 		}
 	}
-	v, f := b.c.lookStrong(rep)
+	v, f := b.c.presentStrong(rep)
 	if f != nil {
 		b.fail(res, f)
 		return
 	}
-	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, rules.VersionETag(v.Version), rules.StrongKind(v.Value), v.Value.Data
+	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, rules.VersionETag(v.Version), rules.StrongContentType(v.Value), v.Value.Data
 	if res.Value == nil {
 		res.Value = []byte{}
 	}

@@ -43,12 +43,12 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 	if n < 0 {
 		most = limit + 1 // one extra byte detects an oversized body
 	}
-	c.mayRead(most)
+	c.setReadDeadline(most)
 	b := make([]byte, 0, min(most, smallBody))
 	for len(b) < most {
 		if len(b) == cap(b) {
 			var err error
-			if b, err = c.room(b, most); err != nil {
+			if b, err = c.growBody(b, most); err != nil {
 				return nil, c.refuseBytes()
 			}
 		}
@@ -65,21 +65,21 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 		case c.held != nil && !c.held.Complete():
 			return nil, c.refuseBytes() // the account was evicted, which aborted the read
 		default:
-			return nil, cutBody(n, err)
+			return nil, bodyReadFault(n, err)
 		}
 	}
 	if c.held != nil && !c.held.Complete() {
 		return nil, c.refuseBytes()
 	}
-	c.hasRead()
+	c.clearReadDeadline()
 	if len(b) > limit {
 		return nil, tooLarge(-1, limit)
 	}
 	return b, nil
 }
 
-// room grows the body buffer b and charges the request budget.
-func (c *call) room(b []byte, most int) ([]byte, error) {
+// growBody grows the body buffer b and charges the request budget.
+func (c *call) growBody(b []byte, most int) ([]byte, error) {
 	if c.held == nil {
 		c.held = c.a.Requests.Open(c.stopReading)
 	}
@@ -88,9 +88,9 @@ func (c *call) room(b []byte, most int) ([]byte, error) {
 
 func tooLarge(announced int64, limit int) *fault { return asFault(rules.TooLarge(announced, limit)) }
 
-// cutBody returns the fault for a failed body read. Chunked bodies get the generic message, because chunk
+// bodyReadFault returns the fault for a failed body read. Chunked bodies get the generic message, because chunk
 // readers differ in how they report EOF inside a trailer.
-func cutBody(n int64, err error) *fault {
+func bodyReadFault(n int64, err error) *fault {
 	if n >= 0 && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)) {
 		return refuse(codeInvalidArgument, "the body is shorter than its Content-Length; nothing was written")
 	}

@@ -48,8 +48,8 @@ func checkStrong(body *bucketBody) *fault {
 	return nil
 }
 
-// featureLook is the polling interval for the feature level. A new cluster raises it within a second.
-const featureLook = 50 * time.Millisecond
+// featurePoll is the polling interval for the feature level. A new cluster raises it within a second.
+const featurePoll = 50 * time.Millisecond
 
 // awaitFeature waits until the feature level allows strong buckets. If any node runs an older version, it
 // fails at once and names those nodes; otherwise the level is about to rise.
@@ -59,7 +59,7 @@ func (c *call) awaitFeature() *fault {
 		return f
 	}
 	defer cancel()
-	look := time.NewTicker(featureLook)
+	look := time.NewTicker(featurePoll)
 	defer look.Stop()
 	for {
 		ring := c.a.b.Ring()

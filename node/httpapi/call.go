@@ -62,10 +62,10 @@ type callState struct {
 	in   int // value bytes received
 	out  int // value bytes sent
 
-	held     *intake.Account // memory of a large body
-	owed     *intake.Account // memory of a large response
-	admitted bool            // holds an in-flight slot
-	changed  bool            // a command of this request has changed the ring
+	held          *intake.Account // memory of a large body
+	answerAccount *intake.Account // memory of a large response
+	admitted      bool            // holds an in-flight slot
+	changed       bool            // a command of this request has changed the ring
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
@@ -116,8 +116,8 @@ func (c *call) finish() {
 	if c.held != nil {
 		c.held.Close()
 	}
-	if c.owed != nil {
-		c.owed.Close()
+	if c.answerAccount != nil {
+		c.answerAccount.Close()
 	}
 	c.leave()
 	c.a.metrics.observe(c, c.a.Now().Sub(c.start))
@@ -157,8 +157,8 @@ func (c *call) catchUp(seen uint64) {
 	}
 }
 
-// ask parses the parameters that depend on the bucket's mode.
-func (c *call) ask(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *fault {
+// parseForBucket parses the parameters that depend on the bucket's mode.
+func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *fault {
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
 	}

@@ -58,7 +58,7 @@ func (c *call) counter() {
 		return
 	}
 	rep := c.a.b.Do(c.ctx, req)
-	v, f := c.lookStrong(rep)
+	v, f := c.presentStrong(rep)
 	if f == nil && v.Status == http.StatusNotModified {
 		h := c.headers()
 		h.version(rep)

@@ -112,16 +112,16 @@ func TestEveryCodeIsProduced(t *testing.T) {
 		if later[c] != "" {
 			continue
 		}
-		make1, ok := producers[errorTable[c].name]
+		build, ok := producers[errorTable[c].name]
 		if !ok {
-			make1 = byCore(c)
+			build = byCore(c)
 		}
-		if make1 == nil {
+		if build == nil {
 			t.Errorf("%s: neither produced here nor listed with the issue that brings it", errorTable[c].name)
 			continue
 		}
 		r := newRig(t)
-		a := make1(r)
+		a := build(r)
 		produced[c] = true
 		checkProblem(t, c, a)
 	}

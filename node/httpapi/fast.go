@@ -11,15 +11,15 @@ import (
 var fastHeaders = []string{hdrContentDigest, hdrContentCoding, hdrContentRange, hdrContentType, hdrIdempotencyKey, hdrIfMatch, hdrIfNoneMatch,
 	hdrConsistency, hdrContext, hdrReadAfter, hdrRing, hdrRoute, hdrTimeout, hdrOrigin, hdrFetchSite}
 
-// fastRoad serves single-key operations without net/http and the router. It runs the same handlers.
-type fastRoad struct {
+// fastPath serves single-key operations without net/http and the router. It runs the same handlers.
+type fastPath struct {
 	a   *api
 	ops map[string]*operation // by method; HEAD is a GET
 }
 
 // takes reports whether the fast path serves x. Rare cases go to net/http: key64 without a trailing slash,
 // unexpected bodies, browser writes (which need an origin check) and disallowed hosts.
-func (f *fastRoad) takes(x *h1.Exchange) bool {
+func (f *fastPath) takes(x *h1.Exchange) bool {
 	if _, _, _, ok := splitPath(x.Path()); !ok || !f.a.hosts.allow(x.Host()) {
 		return false
 	}
@@ -29,7 +29,7 @@ func (f *fastRoad) takes(x *h1.Exchange) bool {
 	return (x.Length() == 0 || x.Method() == http.MethodPut) && x.Values(hdrOrigin) == nil && x.Values(hdrFetchSite) == nil
 }
 
-func (f *fastRoad) serve(x *h1.Exchange) {
+func (f *fastPath) serve(x *h1.Exchange) {
 	c := calls.Get().(*call)
 	c.callState = callState{a: f.a, x: x, method: x.Method(), rawQuery: x.Query(), h: x, length: x.Length(), src: x,
 		ctx: x.Context(), op: f.ops[x.Method()], start: f.a.Now(), write: isWrite(x.Method())}

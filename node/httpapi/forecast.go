@@ -13,14 +13,14 @@ import (
 // size, because a store's disk usage may include replicas it has already handed over.
 type forecast struct {
 	hashring.Forecast
-	r        *hashring.Ring
-	building int   // replicas that are being built
-	place    int64 // bytes per replica
-	records  int64 // records per replica
-	rate     int64 // lowest bytes per second that any node reported it may use; 0 if unknown
-	nodes    []nodeForecast
-	manual   bool // rebalancing waits for "ring apply"
-	silent   int  // nodes that hold data but are not serving
+	r            *hashring.Ring
+	building     int   // replicas that are being built
+	replicaBytes int64 // bytes per replica
+	records      int64 // records per replica
+	rate         int64 // lowest bytes per second that any node reported it may use; 0 if unknown
+	nodes        []nodeForecast
+	manual       bool // rebalancing waits for "ring apply"
+	silent       int  // nodes that hold data but are not serving
 }
 
 // nodeForecast is one node's share of a forecast.
@@ -31,18 +31,18 @@ type nodeForecast struct {
 	PlacesThen int    `json:"places_then"`
 	Receives   int64  `json:"receives_bytes"`
 	Sends      int64  `json:"sends_bytes"`
-	// RoomAtWorst is the free disk space beyond the reserve before the node drops the replicas it hands
+	// FreeAtWorst is the free disk space beyond the reserve before the node drops the replicas it hands
 	// over. It is nil if the node did not report its free space.
-	RoomAtWorst *int64 `json:"room_worst_bytes"`
+	FreeAtWorst *int64 `json:"room_worst_bytes"`
 }
 
 // forecast computes the forecast for s, which may be a hypothetical ring state.
 func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual}
-	rooms, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
+	freeBySID, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
 	for i := range nodes {
 		n := &nodes[i]
-		rooms[n.SID] = n.Room
+		freeBySID[n.SID] = n.Room
 		if n.Room != nil {
 			disk, keys, places = disk+n.Disk-n.Dead, keys+int64(n.Keys), places+n.Partitions
 		}
@@ -50,13 +50,13 @@ func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 			f.rate = n.Rate
 		}
 	}
-	f.place, f.records = disk/int64(max(1, places)), keys/int64(max(1, places))
+	f.replicaBytes, f.records = disk/int64(max(1, places)), keys/int64(max(1, places))
 	alive := Serving(nodes)
 	f.Forecast = hashring.ForecastBalance(s, hashring.Aims{Alive: alive}, hashring.Disks{
-		Bytes: func(uint32) int64 { return f.place },
+		Bytes: func(uint32) int64 { return f.replicaBytes },
 		Free: func(sid hashring.SID) (int64, bool) {
-			if room := rooms[sid.String()]; room != nil {
-				return *room, true
+			if free := freeBySID[sid.String()]; free != nil {
+				return *free, true
 			}
 			return 0, false
 		},
@@ -77,22 +77,22 @@ func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	return f
 }
 
-// takes returns how long the busiest node needs at the current rate, or false if the rate is unknown.
-func (f *forecast) takes() (time.Duration, bool) {
+// duration returns how long the busiest node needs at the current rate, or false if the rate is unknown.
+func (f *forecast) duration() (time.Duration, bool) {
 	busiest := int64(0)
 	for i := range f.nodes {
 		busiest = max(busiest, f.nodes[i].Sends, f.nodes[i].Receives)
 	}
-	return f.lasts(busiest)
+	return f.timeToMove(busiest)
 }
 
-// lasts returns how long it takes to move the given bytes. The pacer also charges per record, which
+// timeToMove returns how long it takes to move the given bytes. The pacer also charges per record, which
 // dominates for small records.
-func (f *forecast) lasts(bytes int64) (time.Duration, bool) {
+func (f *forecast) timeToMove(bytes int64) (time.Duration, bool) {
 	if f.rate == 0 {
 		return 0, false
 	}
-	records := float64(bytes) / float64(max(1, f.place)) * float64(f.records)
+	records := float64(bytes) / float64(max(1, f.replicaBytes)) * float64(f.records)
 	return time.Duration((float64(bytes) + records*core.RowCost) / float64(f.rate) * float64(time.Second)), true
 }
 

@@ -70,16 +70,16 @@ const headerMax = 16
 // headerList collects header values in one buffer, so that a reply costs two
 // allocations for all of them: the text and the slice the map points into.
 type headerList struct {
-	n    int
-	keys [headerMax]string
-	ends [headerMax]int
-	buf  []byte
-	room [512]byte
+	n       int
+	keys    [headerMax]string
+	ends    [headerMax]int
+	buf     []byte
+	scratch [512]byte
 }
 
 // headers resets and returns the call's header list.
 func (c *call) headers() *headerList {
-	c.hdr.n, c.hdr.buf = 0, c.hdr.room[:0]
+	c.hdr.n, c.hdr.buf = 0, c.hdr.scratch[:0]
 	return &c.hdr
 }
 

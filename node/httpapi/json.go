@@ -20,8 +20,8 @@ func (c *call) decode(v any, limit int) *fault {
 	return c.decodeBody(v, limit, false)
 }
 
-// decodeMaybe is like decode but also accepts an empty body.
-func (c *call) decodeMaybe(v any, limit int) *fault {
+// decodeOptional is like decode but also accepts an empty body.
+func (c *call) decodeOptional(v any, limit int) *fault {
 	return c.decodeBody(v, limit, true)
 }
 

@@ -31,13 +31,13 @@ func (c *call) data(kind core.Op) (*core.Request, *fault) {
 	c.catchUp(c.p.ring)
 	b, ring, f := c.find(req.Bucket)
 	if f == nil {
-		f = c.ask(req, b, ring)
+		f = c.parseForBucket(req, b, ring)
 	}
 	if f != nil {
 		return nil, f
 	}
 	req.Bucket = b.Name // do not keep the request head alive
-	return req, c.queued(req)
+	return req, c.checkQueue(req)
 }
 
 // address returns the bucket and key from the path, still escaped. named is false on the default bucket's

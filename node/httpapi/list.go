@@ -129,7 +129,7 @@ func (c *call) newLister() (l *lister, stream bool, f *fault) {
 	if f = oneReplicaOnly(c.h, l.bucket.Mode); f != nil {
 		return nil, false, f
 	}
-	c.holdAnswer()
+	c.openAnswer()
 	return l, stream, l.parse(stream)
 }
 
@@ -208,7 +208,7 @@ func (l *lister) page() ([]listRow, *fault) {
 			held += row.size()
 		}
 	}
-	if f := l.c.owe(held); f != nil {
+	if f := l.c.chargeAnswer(held); f != nil {
 		return nil, f
 	}
 	if l.left >= 0 {
@@ -222,8 +222,8 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 	if l.bucket.Mode == hashring.Strong {
 		return l.strongRow(from)
 	}
-	var room [1]*version.Sibling
-	seen := live(from.Object, nowMS, &room)
+	var scratch [1]*version.Sibling
+	seen := live(from.Object, nowMS, &scratch)
 	if len(seen) == 0 {
 		return row, false, nil
 	}
@@ -263,12 +263,12 @@ func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *fault
 	if !v.Live() {
 		return row, false, nil
 	}
-	row = listRow{ETag: rules.VersionETag(v.Version), ContentType: rules.StrongKind(v)}
+	row = listRow{ETag: rules.VersionETag(v.Version), ContentType: rules.StrongContentType(v)}
 	row.Key, row.Key64 = keyJSON(from.Key)
 	if !l.req.List.Values {
 		return row, true, nil
 	}
-	if !rules.Whole(v) {
+	if !rules.Intact(v) {
 		return row, false, refuse(codeInternal, "a value on this page failed its checksum and was not returned")
 	}
 	if row.Value = v.Data; row.Value == nil {

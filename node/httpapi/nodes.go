@@ -47,7 +47,7 @@ func idAction(r *http.Request) (id, action string) {
 func (c *call) changeNode() {
 	name, action := idAction(c.r)
 	var body nodeBody
-	f := c.decodeMaybe(&body, maxControlBody)
+	f := c.decodeOptional(&body, maxControlBody)
 	if f == nil {
 		c.a.b.RefreshRing(c.ctx)
 		f = c.checkMoves()

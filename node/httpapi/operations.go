@@ -49,7 +49,7 @@ type operationsJSON struct {
 
 // operations lists all operations.
 func (c *call) operations() {
-	out, f := c.underWay()
+	out, f := c.currentOperations()
 	if f != nil {
 		c.fail(f)
 		return
@@ -57,7 +57,7 @@ func (c *call) operations() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) underWay() (out operationsJSON, f *fault) {
+func (c *call) currentOperations() (out operationsJSON, f *fault) {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
 		return out, refuse(codeStarting, "the cluster has not been created yet")
@@ -89,13 +89,13 @@ func (c *call) underWay() (out operationsJSON, f *fault) {
 
 // moves returns the operation that covers all moves.
 func (f *forecast) moves() operationJSON {
-	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong() + f.r.ResizeLeft(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.place}
+	o := operationJSON{ID: movesID, Kind: "moves", Left: len(f.Moves) + f.building + f.r.TooLong() + f.r.ResizeLeft(), Moving: f.building, BytesLeft: f.Bytes + int64(f.building)*f.replicaBytes}
 	for p := range f.r.Partitions {
 		if part := &f.r.Partitions[p]; part.Moving != nil || part.Leaving || part.Resize.Stage != "" {
 			o.Moving++
 		}
 	}
-	left, known := f.takes()
+	left, known := f.duration()
 	bucket, resizing := f.r.ResizingBucket()
 	o = f.progress(o, left, known && !resizing) // the size of a single bucket is unknown
 	switch {
@@ -113,7 +113,7 @@ func (f *forecast) moves() operationJSON {
 
 func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 	h := f.r.Holding(st.SID)
-	o := operationJSON{ID: drainID(st.Node), Kind: "drain", Node: st.Node, Left: h.Places, BytesLeft: int64(h.Places) * f.place}
+	o := operationJSON{ID: drainID(st.Node), Kind: "drain", Node: st.Node, Left: h.Places, BytesLeft: int64(h.Places) * f.replicaBytes}
 	if o.Left == 0 && !h.Drained() {
 		o.Left, o.Note = h.Members+h.Absent, "its replicas have moved; partitions with strong buckets still count it among their members"
 	}
@@ -125,7 +125,7 @@ func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 			o.Moving++
 		}
 	}
-	left, known := f.lasts(o.BytesLeft)
+	left, known := f.timeToMove(o.BytesLeft)
 	return f.progress(o, left, known)
 }
 
@@ -153,7 +153,7 @@ func (c *call) operation() {
 	if action != "" {
 		id += ":" + action
 	}
-	out, f := c.underWay()
+	out, f := c.currentOperations()
 	if f != nil {
 		c.fail(f)
 		return
@@ -175,7 +175,7 @@ func (c *call) operation() {
 // node. Cancelling moves aborts those in progress and pauses the rest.
 func (c *call) changeOperation() {
 	id, action := idAction(c.r)
-	f := c.decodeMaybe(&struct{}{}, maxControlBody)
+	f := c.decodeOptional(&struct{}{}, maxControlBody)
 	if f == nil {
 		f = c.checkMoves()
 	}
@@ -203,7 +203,7 @@ func (c *call) changeOperation() {
 	}
 	var out operationsJSON
 	if f == nil {
-		out, f = c.underWay()
+		out, f = c.currentOperations()
 	}
 	if f != nil {
 		c.fail(f)

@@ -48,7 +48,7 @@ type plannedJSON struct {
 // makePlan shows what would move.
 func (c *call) makePlan() {
 	var body planBody
-	f := c.decodeMaybe(&body, maxControlBody)
+	f := c.decodeOptional(&body, maxControlBody)
 	if f == nil {
 		f = c.checkMoves()
 	}
@@ -85,7 +85,7 @@ func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Sto
 		}
 		out.Moves = append(out.Moves, m)
 	}
-	if d, known := ahead.takes(); known {
+	if d, known := ahead.duration(); known {
 		ms := d.Milliseconds()
 		out.TakesMS = &ms
 	}
@@ -112,7 +112,7 @@ func planID(p *planJSON, drain []string, fewerZones bool) string {
 // applyPlan recomputes a plan and applies it if it is unchanged.
 func (c *call) applyPlan() {
 	id, action := idAction(c.r)
-	f := c.decodeMaybe(&struct{}{}, maxControlBody)
+	f := c.decodeOptional(&struct{}{}, maxControlBody)
 	if f == nil {
 		f = c.checkMoves()
 	}
@@ -131,7 +131,7 @@ func (c *call) applyPlan() {
 		}
 	}
 	if f == nil {
-		f = c.madeFor(made)
+		f = c.checkPlanVersion(made)
 	}
 	if f != nil {
 		c.fail(f)
@@ -162,7 +162,7 @@ func (c *call) applyPlan() {
 	}
 	var out operationsJSON
 	if f == nil {
-		out, f = c.underWay()
+		out, f = c.currentOperations()
 	}
 	if f != nil {
 		c.fail(f)
@@ -171,8 +171,8 @@ func (c *call) applyPlan() {
 	c.json(http.StatusAccepted, out)
 }
 
-// madeFor checks that If-Match is present and equals the plan's ring version.
-func (c *call) madeFor(version uint64) *fault {
+// checkPlanVersion checks that If-Match is present and equals the plan's ring version.
+func (c *call) checkPlanVersion(version uint64) *fault {
 	v, given, f := one(c.h, hdrIfMatch)
 	switch {
 	case f != nil:

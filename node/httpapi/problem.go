@@ -142,21 +142,21 @@ func (c *call) fail(f *fault) {
 // response budget until it is written.
 func (c *call) send(status int, h *headerList, body []byte) {
 	c.leave()
-	c.mayWrite(len(body))
+	c.setWriteDeadline(len(body))
 	var taken func(int)
-	if len(body) > h1.CopyMost && c.method != http.MethodHead {
-		if c.owed == nil {
-			c.holdAnswer()
+	if len(body) > h1.MaxCopy && c.method != http.MethodHead {
+		if c.answerAccount == nil {
+			c.openAnswer()
 		}
-		if f := c.owe(len(body)); f != nil {
+		if f := c.chargeAnswer(len(body)); f != nil {
 			if c.write { // the write may have been applied, which overloaded would deny
 				f = refuse(codeInternal, "the response could not be sent: "+f.detail)
 			}
 			c.fail(f)
 			return
 		}
-		c.owed.Await()
-		taken = c.owed.Moved
+		c.answerAccount.Await()
+		taken = c.answerAccount.Moved
 	}
 	if c.x != nil {
 		c.x.End(h.render(c.x.Begin(status)), body, taken)

@@ -10,8 +10,8 @@ import (
 )
 
 // live is what a reader sees of an object, newest first; room spares an allocation.
-func live(o *version.Object, nowMS int64, room *rules.Room) []*version.Sibling {
-	return rules.Live(o, nowMS, room)
+func live(o *version.Object, nowMS int64, scratch *rules.Scratch) []*version.Sibling {
+	return rules.Live(o, nowMS, scratch)
 }
 
 // showRead answers a GET or HEAD from the joined object.
@@ -20,23 +20,23 @@ func (c *call) showRead(rep *core.Reply) {
 		c.showStrong(rep)
 		return
 	}
-	var room rules.Room
-	v, f := rules.Look(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &room)
+	var scratch rules.Scratch
+	v, f := rules.Present(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &scratch)
 	if f != nil {
-		c.damage(f, rep)
+		c.logDamage(f, rep)
 		c.fail(asFault(f))
 		return
 	}
 	if s := v.Value; s != nil {
 		c.out = len(s.Value)
-		c.send(v.Status, c.readHeaders(rep, &v, rules.KindOf(s), len(s.Value)), s.Value)
+		c.send(v.Status, c.readHeaders(rep, &v, rules.ContentTypeOf(s), len(s.Value)), s.Value)
 		return
 	}
 	c.send(v.Status, c.readHeaders(rep, &v, "", -1), nil)
 }
 
-// damage logs f if it is a checksum failure.
-func (c *call) damage(f *rules.Fault, rep *core.Reply) {
+// logDamage logs f if it is a checksum failure.
+func (c *call) logDamage(f *rules.Fault, rep *core.Reply) {
 	if f.Damaged {
 		c.a.Log.Error("value failed its checksum while being served", "request", c.id, "partition", rep.Partition)
 	}

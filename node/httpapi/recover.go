@@ -76,7 +76,7 @@ type recovery struct {
 // recoverStrong plans or carries out a forced recovery.
 func (c *call) recoverStrong() {
 	var body recoverBody
-	f := c.decodeMaybe(&body, maxControlBody)
+	f := c.decodeOptional(&body, maxControlBody)
 	c.a.b.RefreshRing(c.ctx)
 	if f == nil {
 		f = c.checkPartitions(body.Partitions)
@@ -185,7 +185,7 @@ func (x *recovery) majority(c *hashring.StrongConfig) string {
 	for _, set := range c.Sets {
 		up := 0
 		for _, sid := range set {
-			if x.serves(sid) && x.there(sid) {
+			if x.serves(sid) && x.reachable(sid) {
 				up++
 			}
 		}
@@ -199,7 +199,7 @@ func (x *recovery) majority(c *hashring.StrongConfig) string {
 	return "a majority of its members is reachable, so it will recover automatically"
 }
 
-func (x *recovery) there(sid hashring.SID) bool { return x.heard[sid] != nil || x.a.b.Alive(sid) }
+func (x *recovery) reachable(sid hashring.SID) bool { return x.heard[sid] != nil || x.a.b.Alive(sid) }
 
 // serves reports whether the ring still trusts a store's data.
 func (x *recovery) serves(sid hashring.SID) bool {
@@ -223,7 +223,7 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 	row = recoveredJSON{Partition: p, Epoch: c.Epoch, Incarnation: c.Incarnation, GivesUp: []string{}}
 	var able []hashring.SID // members with a log, newest first
 	for _, sid := range c.Members() {
-		m := memberJSON{ownerJSON: x.a.owner(x.r, p, sid, x.there(sid))}
+		m := memberJSON{ownerJSON: x.a.owner(x.r, p, sid, x.reachable(sid))}
 		if n := x.heard[sid]; n != nil {
 			if l, ok := n.Logs[uint32(p)]; ok {
 				m.Log = &l

@@ -148,7 +148,7 @@ type repairBody struct {
 func (c *call) startRepair() {
 	var body repairBody
 	partition := -1
-	f := c.decodeMaybe(&body, maxControlBody)
+	f := c.decodeOptional(&body, maxControlBody)
 	switch {
 	case f == nil && body.ForceFull && body.Partition == nil:
 		c.forceFull(body.Partitions, body.Apply)

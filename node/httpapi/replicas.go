@@ -25,10 +25,10 @@ func (c *call) setReplicas() {
 		f = c.checkMoves()
 	}
 	if f == nil {
-		f = mayHold(c.a.b.Ring(), body.Replicas)
+		f = checkReplicas(c.a.b.Ring(), body.Replicas)
 	}
 	if f == nil {
-		f = c.roomFor(body.Replicas)
+		f = c.checkSpace(body.Replicas)
 	}
 	if f == nil {
 		_, err := c.propose(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: body.Replicas}})
@@ -42,8 +42,8 @@ func (c *call) setReplicas() {
 	c.json(http.StatusOK, replicasJSON{r.Replicas, r.Fewer})
 }
 
-// roomFor checks that the disks have space for more replicas.
-func (c *call) roomFor(replicas int) *fault {
+// checkSpace checks that the disks have space for more replicas.
+func (c *call) checkSpace(replicas int) *fault {
 	next := *c.a.b.Ring().State
 	if replicas <= next.Replicas {
 		return nil
@@ -55,8 +55,8 @@ func (c *call) roomFor(replicas int) *fault {
 	return nil
 }
 
-// mayHold checks that the replica count is in range and that there are enough stores.
-func mayHold(r *hashring.Ring, replicas int) *fault {
+// checkReplicas checks that the replica count is in range and that there are enough stores.
+func checkReplicas(r *hashring.Ring, replicas int) *fault {
 	stores := 0
 	for i := range r.Stores {
 		if st := r.Stores[i].State; st == hashring.StoreUp || st == hashring.StoreDown {

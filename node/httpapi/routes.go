@@ -72,7 +72,7 @@ func (a *api) routes() *mux.Router {
 		put:    &operation{name: opPut, params: writeParams, run: (*call).put, hasBody: true},
 		delete: &operation{name: opDelete, params: writeParams &^ paramSet(paramTTL), run: (*call).del},
 	})
-	a.fast = fastRoad{a, map[string]*operation{http.MethodGet: kv.get, http.MethodHead: kv.get, http.MethodPut: kv.put, http.MethodDelete: kv.delete}}
+	a.fast = fastPath{a, map[string]*operation{http.MethodGet: kv.get, http.MethodHead: kv.get, http.MethodPut: kv.put, http.MethodDelete: kv.delete}}
 	m.Handle("/v1/kv/{bucket:[^/]*}/{key:.*}", kv)
 	m.Handle("/keys/{key:.*}", kv)
 	m.Handle("/keys", kv)

@@ -11,23 +11,23 @@ import (
 )
 
 type safeJSON struct {
-	Safe        bool        `json:"safe"`
-	RingVersion uint64      `json:"ring_version"`
-	Nodes       []string    `json:"nodes"`
-	Suffer      int         `json:"suffer"`     // partitions that could not be read or written
-	Partitions  []sufferRow `json:"partitions"` // the first maxAffectedRows of them
-	Why         []string    `json:"why"`        // other reasons not to stop
+	Safe        bool          `json:"safe"`
+	RingVersion uint64        `json:"ring_version"`
+	Nodes       []string      `json:"nodes"`
+	Suffer      int           `json:"suffer"`     // partitions that could not be read or written
+	Partitions  []affectedRow `json:"partitions"` // the first maxAffectedRows of them
+	Why         []string      `json:"why"`        // other reasons not to stop
 	// Until lists the nodes that must be fully serving before it is safe. It is empty if it is safe
 	// already, or if the cluster is simply too small.
 	Until []string `json:"until"`
 }
 
-type sufferRow struct {
+type affectedRow struct {
 	Partition uint32 `json:"partition"`
 	Why       string `json:"why"`
 }
 
-const sufferShown = 100
+const maxAffectedRows = 100
 
 // safeToStop reports whether the cluster stays fully available while the given nodes are stopped.
 func (c *call) safeToStop() {
@@ -38,7 +38,7 @@ func (c *call) safeToStop() {
 		return
 	}
 	var stop []hashring.SID
-	out := safeJSON{RingVersion: r.Version, Nodes: []string{}, Partitions: []sufferRow{}, Why: []string{}, Until: []string{}}
+	out := safeJSON{RingVersion: r.Version, Nodes: []string{}, Partitions: []affectedRow{}, Why: []string{}, Until: []string{}}
 	for _, name := range strings.Split(text, ",") {
 		if name = strings.TrimSpace(name); name == "" {
 			c.fail(refuse(codeInvalidArgument, "nodes must be a comma-separated list of node names"))
@@ -79,8 +79,8 @@ func (out *safeJSON) check(found hashring.StopCheck) {
 	}
 	out.Suffer = len(why)
 	for _, p := range slices.Sorted(maps.Keys(why)) {
-		if len(out.Partitions) < sufferShown {
-			out.Partitions = append(out.Partitions, sufferRow{p, why[p]})
+		if len(out.Partitions) < maxAffectedRows {
+			out.Partitions = append(out.Partitions, affectedRow{p, why[p]})
 		}
 	}
 }

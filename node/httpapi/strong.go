@@ -14,7 +14,7 @@ var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 // parseStrong fills req and out with the parameters specific to strong buckets. The query overrides
 // headers.
 func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault) {
-	var a rules.Ask
+	var a rules.StrongParams
 	if q.given != 0 {
 		for _, p := range countParams {
 			if q.given.has(p) {
@@ -92,18 +92,18 @@ func tagList(h headers, name string) (string, *fault) {
 	return list, nil
 }
 
-// lookStrong returns the client's view of a strong read.
-func (c *call) lookStrong(rep *core.Reply) (rules.StrongLook, *fault) {
-	v, f := rules.LookStrong(rep, c.p.match, c.p.noneMatch)
+// presentStrong returns the client's view of a strong read.
+func (c *call) presentStrong(rep *core.Reply) (rules.StrongResult, *fault) {
+	v, f := rules.PresentStrong(rep, c.p.match, c.p.noneMatch)
 	if f != nil {
-		c.damage(f, rep)
+		c.logDamage(f, rep)
 	}
 	return v, asFault(f)
 }
 
 // showStrong answers a GET or HEAD of a key in a strong bucket.
 func (c *call) showStrong(rep *core.Reply) {
-	v, f := c.lookStrong(rep)
+	v, f := c.presentStrong(rep)
 	if f != nil {
 		c.fail(f)
 		return
@@ -119,7 +119,7 @@ func (c *call) showStrong(rep *core.Reply) {
 	}
 	c.out = len(v.Value.Data)
 	h.number(hdrContentLength, uint64(len(v.Value.Data)))
-	kind := rules.StrongKind(v.Value)
+	kind := rules.StrongContentType(v.Value)
 	h.text(hdrContentType, kind)
 	if activeContent(kind) {
 		h.text(hdrCSP, sandbox)

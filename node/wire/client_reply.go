@@ -297,9 +297,9 @@ func (d *decoder) clientTexts(r *ClientReply, failed, owners int) {
 		lengths[i] = int(d.uvarintTo(limit))
 		all += lengths[i]
 	}
-	var room [16]int // usually enough
-	names := room[:min(len(room), 2*failed+owners)]
-	if n := 2*failed + owners; n > len(room) {
+	var space [16]int // usually enough
+	names := space[:min(len(space), 2*failed+owners)]
+	if n := 2*failed + owners; n > len(space) {
 		names = make([]int, n)
 	}
 	for i := range names {

@@ -16,8 +16,8 @@ const (
 	maxNodes = antientropy.Leaves + 1
 	// maxExchangeRows is reached by a compare reply when the two sides have no row in common.
 	maxExchangeRows = 2 * antientropy.CompareRows
-	// maxPlaces limits a list of indexes into a request's rows or nodes.
-	maxPlaces = 2 * antientropy.LookKeys
+	// maxIndexes limits a list of indexes into a request's rows or nodes.
+	maxIndexes = 2 * antientropy.LookKeys
 )
 
 // Fields that an exchange message may carry after its header.
@@ -91,10 +91,10 @@ func (sp *splitter) appendExchange(dst []byte, n uint8, m *antientropy.Message) 
 		dst = sp.appendExchangeRows(dst, m.Rows, m.Kind == antientropy.MsgLook)
 	}
 	if has&exWant != 0 {
-		dst = appendPlaces(dst, m.Want)
+		dst = appendIndexes(dst, m.Want)
 	}
 	if has&exMoving != 0 {
-		dst = appendPlaces(dst, m.Moving)
+		dst = appendIndexes(dst, m.Moving)
 	}
 	if has&exLimit != 0 {
 		dst = binary.AppendUvarint(dst, uint64(m.Limit))
@@ -133,10 +133,10 @@ func (d *decoder) exchange() (n uint8, m *antientropy.Message) {
 		m.Rows = d.exchangeRows(m.Kind == antientropy.MsgLook)
 	}
 	if has&exWant != 0 {
-		m.Want = d.places()
+		m.Want = d.indexes()
 	}
 	if has&exMoving != 0 {
-		m.Moving = d.places()
+		m.Moving = d.indexes()
 	}
 	if has&exLimit != 0 {
 		m.Limit = uint16(d.uvarintTo(math.MaxUint16))
@@ -209,24 +209,24 @@ func (d *decoder) pos() antientropy.Pos {
 	return antientropy.Pos{Leaf: uint16(d.uvarintTo(antientropy.Leaves)), Bucket: hashring.BucketID(d.uvarint()), Key: d.bytes(core.MaxKey)}
 }
 
-func appendPlaces(dst []byte, places []uint16) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(places)))
-	for _, p := range places {
+func appendIndexes(dst []byte, indexes []uint16) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(indexes)))
+	for _, p := range indexes {
 		dst = binary.AppendUvarint(dst, uint64(p))
 	}
 	return dst
 }
 
-func (d *decoder) places() []uint16 {
-	n := d.count(maxPlaces, 1)
+func (d *decoder) indexes() []uint16 {
+	n := d.count(maxIndexes, 1)
 	if n == 0 {
 		return nil
 	}
-	places := make([]uint16, n)
-	for i := range places {
-		places[i] = uint16(d.uvarintTo(math.MaxUint16))
+	indexes := make([]uint16, n)
+	for i := range indexes {
+		indexes[i] = uint16(d.uvarintTo(math.MaxUint16))
 	}
-	return places
+	return indexes
 }
 
 // appendExchangeRows appends rows with their objects. If clocks is set it appends only each object's
@@ -261,7 +261,7 @@ func (d *decoder) exchangeRows(clocks bool) []antientropy.Row {
 		r := &rows[i]
 		f := d.flags(exVersion | exObject)
 		r.Bucket = hashring.BucketID(d.uvarint())
-		r.Key = d.some(core.MaxKey)
+		r.Key = d.nonEmpty(core.MaxKey)
 		if f&exVersion != 0 {
 			r.Version = d.nonZero(d.u64())
 		}

@@ -274,5 +274,5 @@ func (d *decoder) body(m *core.Message, strong bool) {
 func (d *decoder) key(m *core.Message) {
 	m.Bucket = hashring.BucketID(d.uvarint())
 	m.Hash = d.u64()
-	m.Key = d.some(core.MaxKey)
+	m.Key = d.nonEmpty(core.MaxKey)
 }

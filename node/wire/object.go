@@ -96,21 +96,21 @@ func (d *decoder) object() *version.Object {
 
 func (d *decoder) objectBody() *version.Object {
 	actors := d.count(MaxActors, minDot)
-	room := new(small)
-	o := &room.object
-	if actors > len(room.context) {
+	space := new(small)
+	o := &space.object
+	if actors > len(space.context) {
 		o.Context = make(version.Vector, actors)
 	} else if actors > 0 {
-		o.Context = room.context[:actors:actors]
+		o.Context = space.context[:actors:actors]
 	}
 	for i := range o.Context {
 		o.Context[i] = d.dot()
 	}
 	siblings := d.count(MaxSiblings, minSibling)
-	if siblings > len(room.sibling) {
+	if siblings > len(space.sibling) {
 		o.Siblings = make([]version.Sibling, siblings)
 	} else if siblings > 0 {
-		o.Siblings = room.sibling[:siblings:siblings]
+		o.Siblings = space.sibling[:siblings:siblings]
 	}
 	for i := range o.Siblings {
 		d.sibling(&o.Siblings[i])
@@ -158,7 +158,7 @@ func (d *decoder) sibling(s *version.Sibling) {
 		}
 	}
 	if f&sibContentType != 0 {
-		s.ContentType = contentType(d.some(core.MaxContentType))
+		s.ContentType = contentType(d.nonEmpty(core.MaxContentType))
 	}
 	s.Sum = d.u32()
 	s.Value = d.bytes(core.MaxValue)

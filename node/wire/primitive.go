@@ -177,8 +177,8 @@ func (d *decoder) bytes(limit int) []byte {
 	return v
 }
 
-// some is like bytes but rejects an empty string.
-func (d *decoder) some(limit int) []byte {
+// nonEmpty is like bytes but rejects an empty string.
+func (d *decoder) nonEmpty(limit int) []byte {
 	v := d.bytes(limit)
 	if len(v) == 0 {
 		d.fail()

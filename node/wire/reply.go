@@ -297,7 +297,7 @@ func (d *decoder) list(known byte) *core.ListPage {
 	l.Rows = make([]core.ListRow, n)
 	for i := 0; i < n && !d.bad; i++ {
 		r := &l.Rows[i]
-		r.Key = d.some(core.MaxKey)
+		r.Key = d.nonEmpty(core.MaxKey)
 		f := d.flags(known)
 		if f&lisObject != 0 {
 			r.Object = d.object()

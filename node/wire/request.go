@@ -144,7 +144,7 @@ func (d *decoder) request(strong bool) *core.Request {
 		d.fail()
 		return nil
 	}
-	r.R, r.W, r.PW = d.quota(), d.quota(), d.quota()
+	r.R, r.W, r.PW = d.replicaCount(), d.replicaCount(), d.replicaCount()
 	r.Sloppy = core.Tri(d.upTo(byte(core.Yes)))
 	r.Hops = d.u8()
 	r.OwnerOnly = f&reqOwnerOnly != 0
@@ -176,8 +176,8 @@ func (d *decoder) request(strong bool) *core.Request {
 	return r
 }
 
-// quota reads a replica count: All, 0 for the default, or a number.
-func (d *decoder) quota() core.Count {
+// replicaCount reads a replica count: All, 0 for the default, or a number.
+func (d *decoder) replicaCount() core.Count {
 	c := core.Count(d.u8())
 	if c < core.All {
 		d.fail()

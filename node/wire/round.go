@@ -18,7 +18,7 @@ func appendRound(dst []byte, w *core.RoundWords, answer bool) []byte {
 	if c := w.Confirmation; c != nil {
 		dst = binary.AppendUvarint(append(dst, roundConfirmation|bitIf(w.Survey, roundSurvey)), c.Ask)
 		if answer {
-			dst = appendStanding(dst, c.Boot, c.Epoch, c.Generation)
+			dst = appendRoundState(dst, c.Boot, c.Epoch, c.Generation)
 			dst = appendVector(dst, c.Seen)
 		}
 		return dst
@@ -26,14 +26,14 @@ func appendRound(dst []byte, w *core.RoundWords, answer bool) []byte {
 	r := w.Report
 	dst = binary.AppendUvarint(append(dst, 0), r.Ask)
 	if answer {
-		dst = appendStanding(dst, r.Boot, r.Epoch, r.Generation)
+		dst = appendRoundState(dst, r.Boot, r.Epoch, r.Generation)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Hints), r.Marks)
 		dst = binary.AppendVarint(appendVector(dst, r.Cut), r.WallMS)
 	}
 	return dst
 }
 
-func appendStanding(dst []byte, boot, epoch, generation uint64) []byte {
+func appendRoundState(dst []byte, boot, epoch, generation uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, boot), epoch), generation)
 }
 

@@ -60,7 +60,7 @@ func (d *decoder) rows(objects, strong bool) []core.Row {
 func (d *decoder) row(r *core.Row, known byte) {
 	f := d.flags(known)
 	r.Bucket = hashring.BucketID(d.uvarint())
-	r.Key = d.some(core.MaxKey)
+	r.Key = d.nonEmpty(core.MaxKey)
 	r.Gen = d.uvarint()
 	if f&rowTarget != 0 {
 		if r.Target = d.sid(); r.Target.IsZero() {
@@ -68,7 +68,7 @@ func (d *decoder) row(r *core.Row, known byte) {
 		}
 	}
 	if f&rowCursor != 0 {
-		r.Cursor = d.some(MaxCursor)
+		r.Cursor = d.nonEmpty(MaxCursor)
 	}
 	if f&rowObject != 0 {
 		r.Object = d.object()

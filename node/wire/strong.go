@@ -221,7 +221,7 @@ func (d *decoder) strongMessage(m *strong.Message) {
 		m.ID = d.u64()
 	}
 	if has(smKey) {
-		m.Bucket, m.Key = hashring.BucketID(d.uvarint()), d.some(core.MaxKey)
+		m.Bucket, m.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
 	}
 	if has(smPart) {
 		m.Part = strong.Part(d.upTo(byte(strong.PartLog)))
@@ -239,8 +239,8 @@ func (d *decoder) strongMessage(m *strong.Message) {
 		m.SumAt, m.Sum = d.nonZero(d.uvarint()), d.u64()
 	}
 	if has(smAsked) && f&smHasAsked != 0 {
-		if m.Asked = d.lasting(); has(smLease) {
-			m.Lease = d.lasting()
+		if m.Asked = d.positiveDuration(); has(smLease) {
+			m.Lease = d.positiveDuration()
 		}
 	}
 	if has(smValue) && f&smHasValue != 0 {
@@ -258,8 +258,8 @@ func (d *decoder) strongMessage(m *strong.Message) {
 	}
 }
 
-// lasting reads a duration above zero.
-func (d *decoder) lasting() time.Duration {
+// positiveDuration reads a duration above zero.
+func (d *decoder) positiveDuration() time.Duration {
 	return time.Duration(d.nonZero(d.uvarintTo(math.MaxInt64)))
 }
 
@@ -294,7 +294,7 @@ func (d *decoder) strongRows() []strong.Row {
 			r.Done = d.completion(true)
 			continue
 		}
-		r.Bucket, r.Key = hashring.BucketID(d.uvarint()), d.some(core.MaxKey)
+		r.Bucket, r.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
 		r.Value = d.strongValue()
 	}
 	return rows
@@ -302,9 +302,9 @@ func (d *decoder) strongRows() []strong.Row {
 
 const (
 	minStrongEntry = 3 // flags, epoch, time
-	// entriesTogether is how many entries share an allocation. A log releases neighbours at about the same
+	// entriesPerAlloc is how many entries share an allocation. A log releases neighbours at about the same
 	// time.
-	entriesTogether = 16
+	entriesPerAlloc = 16
 )
 
 // appendStrongEntries appends consecutive entries, omitting their indexes.
@@ -327,13 +327,13 @@ func (d *decoder) strongEntries(after uint64) []*strong.Entry {
 		return nil
 	}
 	entries, epoch := make([]*strong.Entry, n), uint64(0)
-	var room []effect
+	var space []effect
 	for i := range entries {
-		if len(room) == 0 {
-			room = make([]effect, min(n-i, entriesTogether))
+		if len(space) == 0 {
+			space = make([]effect, min(n-i, entriesPerAlloc))
 		}
-		e := d.entry(after+1+uint64(i), &room[0])
-		room = room[1:]
+		e := d.entry(after+1+uint64(i), &space[0])
+		space = space[1:]
 		if d.bad || e.Epoch < epoch {
 			d.fail()
 			return nil

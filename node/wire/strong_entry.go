@@ -54,17 +54,17 @@ type effect struct {
 }
 
 // entry decodes the entry at index into space. It returns nil if the entry is malformed.
-func (d *decoder) entry(index uint64, room *effect) *strong.Entry {
+func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 	f := d.flags(entryKind | entryDone | entryOld)
-	e := &room.entry
+	e := &space.entry
 	kind := strong.Kind(f & entryKind)
 	if kind == strong.Effect {
-		e.Value = &room.value
+		e.Value = &space.value
 	}
 	e.Kind, e.Index = kind, index
 	e.Epoch, e.TimeMS = d.uvarint(), d.varint()
 	if kind == strong.Effect {
-		e.Bucket, e.Key = hashring.BucketID(d.uvarint()), d.some(core.MaxKey)
+		e.Bucket, e.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
 		if f&entryOld != 0 {
 			e.Old = d.nonZero(d.u64())
 		}
@@ -126,7 +126,7 @@ func (d *decoder) valueBody(v *strong.Value) {
 	}
 	v.Counter = f&valCounter != 0
 	if f&valContentType != 0 {
-		v.ContentType = contentType(d.some(core.MaxContentType))
+		v.ContentType = contentType(d.nonEmpty(core.MaxContentType))
 	}
 	v.Sum = d.u32()
 	v.Data = d.bytes(core.MaxValue)
@@ -271,7 +271,7 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	h := strong.Hard{Diverged: f&hardDiverged != 0, Promised: d.uvarint(), Base: strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
 		Commit: d.uvarint(), Applied: d.uvarint(), Generation: d.uvarint(), LogTimeMS: d.varint(), Sum: d.u64()}
 	if f&hardLease != 0 {
-		h.Lease = d.lasting()
+		h.Lease = d.positiveDuration()
 	}
 	return h, d.closeRow(what, len(b))
 }

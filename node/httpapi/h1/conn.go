@@ -20,23 +20,23 @@ const (
 	bufferSize = 4 << 10
 	// headSlack is how far net/http reads beyond its header limit.
 	headSlack = 4 << 10
-	// discardMost is how much of an unwanted body is read to keep the connection open, as in net/http.
-	discardMost = 256 << 10
+	// maxDiscard is how much of an unwanted body is read to keep the connection open, as in net/http.
+	maxDiscard = 256 << 10
 	// lingerTime delays closing a connection that has unread input, as in net/http. An immediate close
 	// would send a reset that could destroy the response.
 	lingerTime = 500 * time.Millisecond
-	// outMost is the size at which pipelined responses are flushed even if more requests are waiting.
-	outMost = 32 << 10
-	// CopyMost is the largest body that is copied into the output buffer. Larger ones are sent with a
+	// maxPending is the size at which pipelined responses are flushed even if more requests are waiting.
+	maxPending = 32 << 10
+	// MaxCopy is the largest body that is copied into the output buffer. Larger ones are sent with a
 	// vectored write.
-	CopyMost = 8 << 10
-	// partMost is the maximum body bytes per write. Each completed write shows that the client is reading.
-	partMost = 128 << 10
+	MaxCopy = 8 << 10
+	// maxPart is the maximum body bytes per write. Each completed write shows that the client is reading.
+	maxPart = 128 << 10
 	// peeked is how many bytes net/http needs to recognise a further request on a connection. It silently
 	// drops fewer.
 	peeked = 4
-	// holdMost is how long a response may be held back for the next pipelined request.
-	holdMost = 500 * time.Microsecond
+	// maxHold is how long a response may be held back for the next pipelined request.
+	maxHold = 500 * time.Microsecond
 	// lastWrite is the time allowed for the error response after a body timed out.
 	lastWrite = time.Second
 )
@@ -82,7 +82,7 @@ func (c *conn) run() {
 	c.small = buffers.Get().(*[bufferSize]byte)
 	c.buf = c.small[:]
 	defer c.finish()
-	for c.one() {
+	for c.serveOne() {
 		c.fresh = false
 	}
 }
@@ -94,14 +94,14 @@ func (c *conn) finish() {
 	c.enter(phaseWrite, 0) // ends a watch, which uses the buffer
 	c.cancel()
 	_ = c.nc.Close()
-	c.giveBack()
+	c.releaseBuffer()
 	if c.small != nil {
 		buffers.Put(c.small)
 	}
 }
 
-// one serves one request and reports whether to keep the connection.
-func (c *conn) one() bool {
+// serveOne serves one request and reports whether to keep the connection.
+func (c *conn) serveOne() bool {
 	size, v := c.awaitHead()
 	if size == 0 {
 		return v != plain && c.refuse(v)
@@ -114,13 +114,13 @@ func (c *conn) one() bool {
 	if v = x.head.parse(in, c.s.names); v == malformed {
 		in, v = x.head.parseLoose(in, c.s.names)
 	}
-	if v > odd {
+	if v > unusual {
 		return c.refuse(v)
 	}
 	x.begin(in)
 	c.r += size
 	c.post = strings.HasPrefix(x.text, "POST ")
-	if v == odd || !c.s.cfg.Takes(x) {
+	if v == unusual || !c.s.cfg.Takes(x) {
 		return c.lend()
 	}
 	return c.serve(x)
@@ -175,7 +175,7 @@ func (c *conn) skipLines() {
 func (c *conn) waiting(started *bool, seen bool) bool {
 	switch {
 	case c.r == c.w:
-		c.rest()
+		c.resetBuffer()
 		return (c.fresh || c.enter(phaseIdle, c.s.cfg.IdleTimeout)) && !c.s.closing.Load()
 	case *started:
 		return true
@@ -186,11 +186,11 @@ func (c *conn) waiting(started *bool, seen bool) bool {
 	return c.enter(phaseRead, c.s.cfg.HeaderTimeout)
 }
 
-// rest resets the empty buffer and releases it if it was enlarged.
-func (c *conn) rest() {
+// resetBuffer resets the empty buffer and releases it if it was enlarged.
+func (c *conn) resetBuffer() {
 	if c.r, c.w = 0, 0; len(c.buf) > bufferSize {
 		c.buf = c.small[:]
-		c.giveBack()
+		c.releaseBuffer()
 	}
 }
 
@@ -213,7 +213,7 @@ func (c *conn) grow() ([]byte, error) {
 	return make([]byte, size), nil
 }
 
-func (c *conn) giveBack() {
+func (c *conn) releaseBuffer() {
 	if c.large != nil {
 		c.large.Close()
 		c.large = nil
@@ -249,7 +249,7 @@ func (c *conn) fill() error {
 
 // serve answers a request on the fast path.
 func (c *conn) serve(x *Exchange) bool {
-	if len(c.out) > 0 && (x.head.method > methodHead || time.Since(c.held) > holdMost) && !c.flush() {
+	if len(c.out) > 0 && (x.head.method > methodHead || time.Since(c.held) > maxHold) && !c.flush() {
 		return false // a response may be delayed by a quick read, but never by a write
 	}
 	if !c.enter(phaseServe, watchAfter) {
@@ -270,7 +270,7 @@ func (c *conn) serve(x *Exchange) bool {
 	if x.unread() && !(c.flush() && x.discard()) {
 		return false
 	}
-	return len(c.out) < outMost || c.flush()
+	return len(c.out) < maxPending || c.flush()
 }
 
 // flush writes the pending responses.
@@ -291,14 +291,14 @@ func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 		_, err = c.nc.Write(c.out)
 	}
 	for head := c.out; len(body) > 0 && err == nil; head = nil {
-		part := body[:min(len(body), partMost)]
+		part := body[:min(len(body), maxPart)]
 		both := net.Buffers{head, part}
 		if _, err = both.WriteTo(c.nc); err == nil && taken != nil {
 			taken(len(part))
 		}
 		body = body[len(part):]
 	}
-	if c.out = c.out[:0]; cap(c.out) > outMost {
+	if c.out = c.out[:0]; cap(c.out) > maxPending {
 		c.out = nil
 	}
 	return err == nil

@@ -83,7 +83,7 @@ func (x *Exchange) Context() context.Context { return x.c.ctx }
 func (x *Exchange) Begin(status int) []byte {
 	x.replied = true
 	c := x.c
-	x.keep = !x.head.close && x.broken == nil && !c.givenUp.Load() && !c.s.closing.Load() && (!x.unread() || x.continued && x.chunk == chunkNone && x.left <= discardMost)
+	x.keep = !x.head.close && x.broken == nil && !c.givenUp.Load() && !c.s.closing.Load() && (!x.unread() || x.continued && x.chunk == chunkNone && x.left <= maxDiscard)
 	protocol := "HTTP/1.1 "
 	if x.head.old {
 		protocol = "HTTP/1.0 "
@@ -117,7 +117,7 @@ func (x *Exchange) End(b, body []byte, taken func(n int)) {
 	switch {
 	case x.head.method == methodHead:
 		c.out = b
-	case len(body) <= CopyMost:
+	case len(body) <= MaxCopy:
 		c.out = append(b, body...)
 	default:
 		if c.out = b; !c.write(body, taken) {
@@ -151,7 +151,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		x.continued = true
 		x.c.out = append(x.c.out, "HTTP/1.1 100 Continue\r\n\r\n"...)
 		if !x.c.flush() {
-			return 0, x.breaks(io.ErrClosedPipe)
+			return 0, x.fail(io.ErrClosedPipe)
 		}
 	}
 	n, err := x.readSome(p)
@@ -159,13 +159,13 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		err = errSlow
 	}
 	if err != nil {
-		return n, x.breaks(err)
+		return n, x.fail(err)
 	}
 	return n, nil
 }
 
-// breaks records err so that all later reads fail.
-func (x *Exchange) breaks(err error) error {
+// fail records err so that all later reads fail.
+func (x *Exchange) fail(err error) error {
 	x.broken = err
 	return err
 }

@@ -65,7 +65,7 @@ type Server struct {
 	lender lender
 	ctx    context.Context // parent of all request contexts
 	cancel context.CancelFunc
-	places chan struct{} // semaphore for MaxConns
+	slots  chan struct{} // semaphore for MaxConns
 	now    atomic.Pointer[moment]
 
 	mu       sync.Mutex
@@ -85,7 +85,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, names: newNames(cfg.Names), conns: map[*conn]struct{}{}, places: make(chan struct{}, cfg.MaxConns),
+	s := &Server{cfg: cfg, names: newNames(cfg.Names), conns: map[*conn]struct{}{}, slots: make(chan struct{}, cfg.MaxConns),
 		empty: make(chan struct{}), stop: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.lender = lender{conns: make(chan *lent), stop: s.stop}
@@ -94,8 +94,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// acceptAgain is the delay after a temporary accept error, such as running out of file descriptors.
-const acceptAgain = 50 * time.Millisecond
+// acceptRetry is the delay after a temporary accept error, such as running out of file descriptors.
+const acceptRetry = 50 * time.Millisecond
 
 // Serve accepts connections until Shutdown or Close, which make it return
 // http.ErrServerClosed; it may be called once.
@@ -111,7 +111,7 @@ func (s *Server) Serve(l net.Listener) error {
 	for {
 		c, err := l.Accept()
 		if err == nil {
-			if !s.place() {
+			if !s.acquireSlot() {
 				_ = c.Close()
 				return http.ErrServerClosed
 			}
@@ -121,19 +121,19 @@ func (s *Server) Serve(l net.Listener) error {
 		if s.closing.Load() {
 			return http.ErrServerClosed
 		}
-		if !passes(err) {
+		if !isTemporary(err) {
 			_ = s.Close()
 			return err
 		}
 		select {
-		case <-time.After(acceptAgain):
+		case <-time.After(acceptRetry):
 		case <-s.stop:
 		}
 	}
 }
 
-// passes reports whether a later accept may succeed.
-func passes(err error) bool {
+// isTemporary reports whether a later accept may succeed.
+func isTemporary(err error) bool {
 	var t interface{ Temporary() bool }
 	return errors.As(err, &t) && t.Temporary()
 }
@@ -159,7 +159,7 @@ func (s *Server) accept(nc net.Conn) {
 	s.mu.Unlock()
 	if gone {
 		_ = nc.Close()
-		<-s.places
+		<-s.slots
 		return
 	}
 	go func() {
@@ -168,7 +168,7 @@ func (s *Server) accept(nc net.Conn) {
 		delete(s.conns, c)
 		last := len(s.conns) == 0 && s.closing.Load()
 		s.mu.Unlock()
-		<-s.places
+		<-s.slots
 		if last {
 			close(s.empty)
 		}

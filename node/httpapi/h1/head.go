@@ -11,8 +11,8 @@ type verdict uint8
 const (
 	// plain is a well-formed, ordinary head that may use the fast path.
 	plain verdict = iota
-	// odd is a head with unambiguous framing that is otherwise left to net/http.
-	odd
+	// unusual is a head with unambiguous framing that is otherwise left to net/http.
+	unusual
 
 	// The rest are refused: it is unclear where the request ends and the next one begins.
 	noLength
@@ -128,23 +128,23 @@ func (h *head) parse(b []byte, names *names) verdict {
 		case id < frames:
 			v = max(v, h.frame(id, b, span{f.value, f.valueEnd}))
 		case h.seen&(1<<(id-frames)) != 0:
-			v = max(v, odd) // duplicate header
+			v = max(v, unusual) // duplicate header
 		default:
 			h.seen |= 1 << (id - frames)
 			h.known[id-frames] = span{f.value, f.valueEnd}
 		}
 	}
-	return max(v, h.whole())
+	return max(v, h.checkCombined())
 }
 
-// whole checks the rules that involve several fields.
-func (h *head) whole() verdict {
+// checkCombined checks the rules that involve several fields.
+func (h *head) checkCombined() verdict {
 	switch {
 	case h.hasCoding && h.hasLength:
 		return lengthAndCoding
 	case !h.old:
 		if !h.hasHost {
-			return odd
+			return unusual
 		}
 		return plain
 	case h.hasCoding:
@@ -154,7 +154,7 @@ func (h *head) whole() verdict {
 	}
 	h.close = h.close || !h.keepAlive
 	if h.expects {
-		return odd
+		return unusual
 	}
 	return plain
 }
@@ -178,7 +178,7 @@ func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
 		// Unfolding may have made either field a part of the line before it.
 		lower := bytes.ToLower(b)
 		named := bytes.Contains(lower, []byte(frameNames[frameLength])) || bytes.Contains(lower, []byte(frameNames[frameCoding]))
-		if h.hasLength || h.hasCoding || named && v <= odd {
+		if h.hasLength || h.hasCoding || named && v <= unusual {
 			v = max(v, unevenLines)
 		}
 	}
@@ -189,7 +189,7 @@ func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
 func (h *head) line(b []byte) verdict {
 	sp := bytes.IndexByte(b, ' ')
 	if sp <= 0 {
-		return odd
+		return unusual
 	}
 	switch string(b[:sp]) {
 	case "GET":
@@ -204,24 +204,24 @@ func (h *head) line(b []byte) verdict {
 	const version = " HTTP/1.1"
 	last := len(b) - len(version)
 	if last <= sp+1 {
-		return odd
+		return unusual
 	}
 	h.old = string(b[last:]) == " HTTP/1.0"
 	if !h.old && string(b[last:]) != version || h.method == methodOther || b[sp+1] != '/' {
-		return odd
+		return unusual
 	}
 	h.path = span{sp + 1, last}
 	inQuery := false
 	for i := sp + 1; i < last; i++ {
 		switch c := b[i]; {
 		case !isTarget[c]:
-			return odd
+			return unusual
 		case inQuery:
 		case c == '?':
 			inQuery = true
 			h.path.to, h.query = i, span{i + 1, last}
 		case c == '%' && (i+2 >= last || !isHex(b[i+1]) || !isHex(b[i+2])):
-			return odd
+			return unusual
 		}
 	}
 	return plain
@@ -294,7 +294,7 @@ func (h *head) frame(id int, b []byte, at span) verdict {
 			return plain
 		}
 	}
-	return odd // Trailer, and the unusual forms of the others
+	return unusual // Trailer, and the unusual forms of the others
 }
 
 // connection parses a Connection header, ignoring unknown options such as upgrade. Like net/http, it

@@ -35,18 +35,18 @@ func TestParseHead(t *testing.T) {
 		{"GET /?%g0 HTTP/1.1\r\n" + host + "\r\n", plain},
 		{"PUT / HTTP/1.1\r\n" + host + "Transfer-Encoding: Chunked\r\n\r\n", plain},
 
-		{"BREW /pot?x HTTP/1.1\r\n" + host + "\r\n", odd},
-		{"GET / HTTP/1.1\r\n\r\n", odd},                                                       // no host
-		{"GET / HTTP/1.2\r\n" + host + "\r\n", odd},                                           // version
-		{"GET / HTTP/1.1\r\n" + host + host + "\r\n", odd},                                    // two hosts
-		{"GET / HTTP/1.1\r\n" + host + "X-One: 1\r\nx-one: 1\r\n\r\n", odd},                   // twice
-		{"GET / HTTP/1.1\r\n" + host + "Content-Length: 1\r\nContent-Length: 1\r\n\r\n", odd}, // twice, and the same
-		{"GET / HTTP/1.1\r\n" + host + "Expect: soon\r\n\r\n", odd},
-		{"GET /%g0 HTTP/1.1\r\n" + host + "\r\n", odd},
-		{"GET /%0 HTTP/1.1\r\n" + host + "\r\n", odd},
-		{"GET http://n/ HTTP/1.1\r\n" + host + "\r\n", odd},
-		{"GET * HTTP/1.1\r\n" + host + "\r\n", odd},
-		{"GARBAGE\r\n\r\n", odd},
+		{"BREW /pot?x HTTP/1.1\r\n" + host + "\r\n", unusual},
+		{"GET / HTTP/1.1\r\n\r\n", unusual},                                                       // no host
+		{"GET / HTTP/1.2\r\n" + host + "\r\n", unusual},                                           // version
+		{"GET / HTTP/1.1\r\n" + host + host + "\r\n", unusual},                                    // two hosts
+		{"GET / HTTP/1.1\r\n" + host + "X-One: 1\r\nx-one: 1\r\n\r\n", unusual},                   // twice
+		{"GET / HTTP/1.1\r\n" + host + "Content-Length: 1\r\nContent-Length: 1\r\n\r\n", unusual}, // twice, and the same
+		{"GET / HTTP/1.1\r\n" + host + "Expect: soon\r\n\r\n", unusual},
+		{"GET /%g0 HTTP/1.1\r\n" + host + "\r\n", unusual},
+		{"GET /%0 HTTP/1.1\r\n" + host + "\r\n", unusual},
+		{"GET http://n/ HTTP/1.1\r\n" + host + "\r\n", unusual},
+		{"GET * HTTP/1.1\r\n" + host + "\r\n", unusual},
+		{"GARBAGE\r\n\r\n", unusual},
 
 		{"GET / HTTP/1.1\r\n" + host + "X : a\r\n\r\n", malformed},   // space before the colon
 		{"GET / HTTP/1.1\r\n" + host + "X: a\rb\r\n\r\n", malformed}, // bare CR
@@ -91,7 +91,7 @@ func TestLengthAndCodingInAllForms(t *testing.T) {
 		for _, extra := range []string{"", "Host: m\n", "Connection: keep-alive\n", "Expect: 100-continue\n", "Expect: soon\n", "X: a\n b\n", "Content-Length: 3\n", "Transfer-Encoding: gzip\n"} {
 			for _, end := range []string{"\r\n", "\n"} {
 				in := strings.ReplaceAll(line+"\nHost: n\n"+extra+"Content-Length: 3\nTransfer-Encoding: chunked\n\n", "\n", end)
-				if _, _, v := parseText(in); v <= odd || refusals[v].status != http.StatusBadRequest {
+				if _, _, v := parseText(in); v <= unusual || refusals[v].status != http.StatusBadRequest {
 					t.Errorf("%q: verdict %d", in, v)
 				}
 			}
@@ -124,7 +124,7 @@ func FuzzHead(f *testing.F) {
 			return
 		}
 		h, text, v := parseText(string(in))
-		if v > odd {
+		if v > unusual {
 			return
 		}
 		req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(in)))
@@ -144,7 +144,7 @@ func FuzzHead(f *testing.F) {
 		if req.ContentLength != length || req.Close && !h.close {
 			t.Errorf("%q: length %d, close %v; %+v", in, req.ContentLength, req.Close, h)
 		}
-		if v == odd {
+		if v == unusual {
 			return
 		}
 		path, query := string(text[h.path.from:h.path.to]), string(text[h.query.from:h.query.to])

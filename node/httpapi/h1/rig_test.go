@@ -293,7 +293,7 @@ func TestUnreadBodies(t *testing.T) {
 		size  int
 		close bool
 		extra string
-	}{{1000, false, ""}, {discardMost, false, ""}, {discardMost + 1, true, ""}, {10, true, "Expect: 100-continue\r\n"}} {
+	}{{1000, false, ""}, {maxDiscard, false, ""}, {maxDiscard + 1, true, ""}, {10, true, "Expect: 100-continue\r\n"}} {
 		bubble(t, func(t *testing.T) {
 			r := newRig(t, func(cfg *Config) {
 				cfg.Serve = func(x *Exchange) { x.End(append(x.Begin(413), "Content-Length: 2\r\n"...), []byte("no"), nil) }

@@ -3,39 +3,39 @@ package h1
 import "time"
 
 const (
-	// crowdedLook is the interval between attempts to evict a connection.
-	crowdedLook = 50 * time.Millisecond
-	// crowdedSample is how many idle connections are compared.
-	crowdedSample = 16
-	// crowdedScan limits the connections scanned to find them.
-	crowdedScan = 1024
+	// evictInterval is the interval between attempts to evict a connection.
+	evictInterval = 50 * time.Millisecond
+	// evictSample is how many idle connections are compared.
+	evictSample = 16
+	// evictScan limits the connections scanned to find them.
+	evictScan = 1024
 )
 
-// place waits for a free connection slot. At the limit it evicts a connection that is keeping the server
+// acquireSlot waits for a free connection slot. At the limit it evicts a connection that is keeping the server
 // waiting, so that idle or slow clients cannot lock others out.
-func (s *Server) place() bool {
+func (s *Server) acquireSlot() bool {
 	for {
 		select {
-		case s.places <- struct{}{}:
+		case s.slots <- struct{}{}:
 			return true
 		default:
 		}
-		s.endOne()
+		s.evictOne()
 		select {
-		case s.places <- struct{}{}: // succeeds promptly after an eviction
+		case s.slots <- struct{}{}: // succeeds promptly after an eviction
 			return true
 		case <-s.stop:
 			return false
-		case <-time.After(crowdedLook):
+		case <-time.After(evictInterval):
 		}
 	}
 }
 
-// endOne closes a connection that is keeping the server waiting. From a sample it picks the one that has
+// evictOne closes a connection that is keeping the server waiting. From a sample it picks the one that has
 // waited longest for a request or, failing that, the one that has been reading or writing longest.
 // Connections that arrived or changed phase within the last second are spared. If most are new, however,
 // they are a flood and are closed before any connection that has sent a request.
-func (s *Server) endOne() {
+func (s *Server) evictOne() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tick := s.now.Load().tick
@@ -54,7 +54,7 @@ func (s *Server) endOne() {
 		case p == phaseRead, p == phaseWrite, p == phaseLentRead, p == phaseLentWrite:
 			slow.older(c, from)
 		}
-		if scanned++; scanned == crowdedScan || silent.of+idle.of == crowdedSample {
+		if scanned++; scanned == evictScan || silent.of+idle.of == evictSample {
 			break
 		}
 	}

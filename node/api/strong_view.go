@@ -7,16 +7,16 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// StrongLook is the result of a strong read as the client sees it.
-type StrongLook struct {
+// StrongResult is the result of a strong read as the client sees it.
+type StrongResult struct {
 	Status  int           // 200, or 304 without the value
 	Value   *strong.Value // never a tombstone
 	Version strong.Version
 }
 
-// LookStrong turns the reply to a strong read into the client's view and verifies the value's checksum.
+// PresentStrong turns the reply to a strong read into the client's view and verifies the value's checksum.
 // match and noneMatch are the raw If-Match and If-None-Match headers, "" if absent.
-func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Fault) {
+func PresentStrong(rep *core.Reply, match, noneMatch string) (v StrongResult, f *Fault) {
 	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
 		return v, FromReply(rep)
 	}
@@ -24,14 +24,14 @@ func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Faul
 		v.Value, v.Version = s.Value, s.Value.Version
 	}
 	if match != "" {
-		if f = unlessMatch(rep, match, &v); f != nil {
+		if f = checkMatch(rep, match, &v); f != nil {
 			return v, f
 		}
 	}
 	switch {
 	case v.Value == nil:
 		return v, &Fault{Code: KeyNotFound, Detail: "the key has no value", Reply: rep}
-	case !Whole(v.Value):
+	case !Intact(v.Value):
 		return v, &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: rep, Damaged: true}
 	case noneMatch != "" && matchesVersion(noneMatch, v.Version):
 		v.Status, v.Value = 304, nil
@@ -41,12 +41,12 @@ func LookStrong(rep *core.Reply, match, noneMatch string) (v StrongLook, f *Faul
 	return v, nil
 }
 
-// Whole reports whether a value matches its checksum. Counters always pass: the primary computes them, so
+// Intact reports whether a value matches its checksum. Counters always pass: the primary computes them, so
 // only the log entry's checksum covers them.
-func Whole(v *strong.Value) bool { return v.Counter || Checksum(v.Data) == v.Sum }
+func Intact(v *strong.Value) bool { return v.Counter || Checksum(v.Data) == v.Sum }
 
-// unlessMatch rejects a read whose If-Match condition fails.
-func unlessMatch(rep *core.Reply, match string, v *StrongLook) *Fault {
+// checkMatch rejects a read whose If-Match condition fails.
+func checkMatch(rep *core.Reply, match string, v *StrongResult) *Fault {
 	c, f := condition(match, "")
 	if f != nil || c.Holds(v.Value) {
 		return f
@@ -56,12 +56,12 @@ func unlessMatch(rep *core.Reply, match string, v *StrongLook) *Fault {
 
 // matchesVersion is MatchesETag for a strong bucket's version.
 func matchesVersion(list string, v strong.Version) bool {
-	var room [64]byte
-	return MatchesETag(list, string(AppendVersion(room[:0], v)))
+	var scratch [64]byte
+	return MatchesETag(list, string(AppendVersion(scratch[:0], v)))
 }
 
-// StrongKind returns the content type to serve a strong value with.
-func StrongKind(v *strong.Value) string {
+// StrongContentType returns the content type to serve a strong value with.
+func StrongContentType(v *strong.Value) string {
 	switch {
 	case v.Counter:
 		return "text/plain"
