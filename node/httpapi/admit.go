@@ -3,13 +3,14 @@ package httpapi
 import (
 	"time"
 
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
 // enter admits a request, or defers admission until its body has been read. If the node is at its limit,
 // the request is refused before any of the body is read.
-func (c *call) enter() *fault {
+func (c *call) enter() *api.Fault {
 	switch {
 	case c.op.exempt:
 		return nil
@@ -22,7 +23,7 @@ func (c *call) enter() *fault {
 }
 
 // admit takes an in-flight slot.
-func (c *call) admit() *fault {
+func (c *call) admit() *api.Fault {
 	c.admitted = true
 	if c.a.inFlight.Add(1) > int64(c.a.MaxInFlight) {
 		return c.full()
@@ -39,35 +40,35 @@ func (c *call) leave() {
 	}
 }
 
-func (c *call) full() *fault {
+func (c *call) full() *api.Fault {
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the limit of concurrent requests has been reached")
+	return api.Refuse(api.Overloaded, "the limit of concurrent requests has been reached")
 }
 
 // checkQueue sheds a request whose shard has been falling behind. Queueing it would only add latency for
 // everyone.
-func (c *call) checkQueue(req *core.Request) *fault {
+func (c *call) checkQueue(req *core.Request) *api.Fault {
 	if c.a.b.Admit(req) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "requests are queueing too long for this shard")
+	return api.Refuse(api.Overloaded, "requests are queueing too long for this shard")
 }
 
 // refuseBytes returns the fault for a request whose body does not fit the memory budget.
-func (c *call) refuseBytes() *fault {
+func (c *call) refuseBytes() *api.Fault {
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the memory limit for request bodies has been reached; nothing was written")
+	return api.Refuse(api.Overloaded, "the memory limit for request bodies has been reached; nothing was written")
 }
 
 // chargeAnswer charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier
 // charges remain.
-func (c *call) chargeAnswer(n int) *fault {
+func (c *call) chargeAnswer(n int) *api.Fault {
 	if c.answerAccount.TryGrow(n) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return refuse(codeOverloaded, "the memory limit for responses has been reached")
+	return api.Refuse(api.Overloaded, "the memory limit for responses has been reached")
 }
 
 // openAnswer opens the memory account for a response or its next part. The account cannot be evicted while
@@ -91,7 +92,7 @@ func (c *call) deliver(n int, write func()) {
 }
 
 // resume releases the delivered part and readmits the request for the next one.
-func (c *call) resume() *fault {
+func (c *call) resume() *api.Fault {
 	c.openAnswer()
 	return c.admit()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -64,7 +65,7 @@ const putHead = "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n"
 // bodies stop nobody.
 func TestSlowBodiesHoldNothing(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Requests = 1, intake.New(DefaultMaxValue, nil) })
-	a := r.h.(*api)
+	a := r.h.(*apiHandler)
 	addr := r.serve(t)
 	for i := range 20 {
 		c, _ := dial(t, addr)
@@ -86,7 +87,7 @@ func TestSlowBodiesHoldNothing(t *testing.T) {
 // nothing was written, and another client's value comes through.
 func TestHalfSentBodyGivesWay(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Requests = intake.New(3*DefaultMaxValue, hurried()) })
-	budget := r.h.(*api).Requests
+	budget := r.h.(*apiHandler).Requests
 	addr := r.serve(t)
 	half := strings.Repeat("h", DefaultMaxValue/2)
 	var halves []*bufio.Reader
@@ -137,7 +138,7 @@ func deaf(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
 func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	const size = 16 << 20 // more than any socket buffers
 	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Answers = 1, intake.New(4*size, hurried()) })
-	a := r.h.(*api)
+	a := r.h.(*apiHandler)
 	big, small := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size)))), okReply(object(sibling(1, 1, 1, "", "small")))
 	r.b.mu.Lock()
 	r.b.reply = func(req *core.Request) *core.Reply {
@@ -184,7 +185,7 @@ func TestLargeValuesInParts(t *testing.T) {
 	if a := readAnswer(t, in, "PUT"); a.StatusCode != 204 {
 		t.Fatalf("%d %s", a.StatusCode, a.body)
 	}
-	if got := r.b.last(t); string(got.Value) != value || got.Sum != checksum([]byte(value)) {
+	if got := r.b.last(t); string(got.Value) != value || got.Sum != api.Checksum([]byte(value)) {
 		t.Errorf("%d bytes, sum %x", len(got.Value), got.Sum)
 	}
 }

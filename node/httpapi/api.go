@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -67,11 +68,11 @@ func (o *Options) fill() {
 	}
 }
 
-// api implements http.Handler. It owns no goroutines.
-type api struct {
+// apiHandler implements http.Handler. It owns no goroutines.
+type apiHandler struct {
 	Options
 	b       Backend
-	self    Self
+	self    api.Self
 	mux     *mux.Router
 	fast    fastPath
 	metrics *metrics
@@ -85,14 +86,16 @@ type api struct {
 // New returns the handler for a node's API. It starts no goroutines.
 func New(b Backend, o Options) http.Handler {
 	o.fill()
-	a := &api{Options: o, b: b, self: b.Self(), origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
+	self := b.Self()
+	a := &apiHandler{Options: o, b: b, self: api.Self{SID: self.SID, Node: self.Node, Cluster: self.Cluster},
+		origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
 	a.metrics = newMetrics(a.inFlight.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)
 	a.mux = a.routes()
 	return a
 }
 
-func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *apiHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if a.checkHost(w, r) {
 		a.mux.ServeHTTP(w, r)
 	}

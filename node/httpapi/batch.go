@@ -9,7 +9,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -72,19 +72,19 @@ type batchReply struct {
 	Results []batchResult `json:"results"`
 }
 
-func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
+func (c *call) newBatch(kind core.Op) (*batchRun, *api.Fault) {
 	b := &batchRun{c: c, base: core.Request{Op: kind}}
 	name, _ := bucketAction(mux.Vars(c.r)["bucket"])
-	var f *fault
+	var f *api.Fault
 	if b.base.Bucket, f = parseBucket(name); f != nil {
 		return nil, f
 	}
 	h := c.h
 	if len(h.Values(hdrContext)) > 0 || len(h.Values(hdrReadAfter)) > 0 {
-		return nil, refuse(codeInvalidArgument, "a causal token applies to one key, not to a batch")
+		return nil, api.Refuse(api.InvalidArgument, "a causal token applies to one key, not to a batch")
 	}
 	if len(h.Values(hdrIfNoneMatch)) > 0 {
-		return nil, refuse(codeInvalidArgument, "If-None-Match applies to one key, not to a batch")
+		return nil, api.Refuse(api.InvalidArgument, "If-None-Match applies to one key, not to a batch")
 	}
 	if f = parseCommon(h, &b.base, &c.p); f != nil {
 		return nil, f
@@ -93,7 +93,7 @@ func (c *call) newBatch(kind core.Op) (*batchRun, *fault) {
 	c.catchUp(c.p.ring)
 	bucket, ring, f := c.find(b.base.Bucket)
 	if f == nil && bucket.Mode == hashring.Strong && len(h.Values(hdrIfMatch)) > 0 {
-		f = refuse(codeInvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
+		f = api.Refuse(api.InvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
 	}
 	if f == nil {
 		f = c.parseForBucket(&b.base, bucket, ring)
@@ -117,7 +117,7 @@ func (c *call) multiGet() {
 		return
 	}
 	b.begin(n)
-	b.answer(func(i int) (*core.Request, *fault) {
+	b.answer(func(i int) (*core.Request, *api.Fault) {
 		var key *string
 		key64 := ""
 		if i < len(body.Keys) {
@@ -150,28 +150,28 @@ func (c *call) batch() {
 	b.begin(len(body.Operations))
 	b.largest = 1 // writes return no values
 	b.orderByKey(body.Operations)
-	b.run(0, func(i int) (*core.Request, *fault) { return b.operation(i, &body.Operations[i]) })
+	b.run(0, func(i int) (*core.Request, *api.Fault) { return b.operation(i, &body.Operations[i]) })
 	c.json(http.StatusOK, batchReply{b.results})
 }
 
-func checkBatch(n int, what string) *fault {
+func checkBatch(n int, what string) *api.Fault {
 	if n == 0 || n > MaxBatch {
-		return refuse(codeInvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
+		return api.Refuse(api.InvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
 	}
 	return nil
 }
 
 // request returns the request for one key, with the batch's shared parameters.
-func (b *batchRun) request(key *string, key64 string) (*core.Request, *fault) {
+func (b *batchRun) request(key *string, key64 string) (*core.Request, *api.Fault) {
 	req := b.base
-	var f *fault
+	var f *api.Fault
 	if req.Key, f = jsonKey(key, key64); f != nil {
 		return nil, f
 	}
 	return &req, nil
 }
 
-func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *fault) {
+func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *api.Fault) {
 	b.results[i].Key, b.results[i].Key64 = o.Key, o.Key64
 	req, f := b.request(o.Key, o.Key64)
 	if f != nil {
@@ -184,7 +184,7 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *fault) {
 		return req, b.strong(i, req, o)
 	}
 	if o.IfMatch != nil || o.IfNoneMatch != nil {
-		return nil, asFault(rules.NeedsStrong())
+		return nil, api.NeedsStrong()
 	}
 	if o.Context != nil {
 		if req.Context, f = contextJSON(*o.Context); f != nil {
@@ -195,10 +195,10 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *fault) {
 	key := b.key(i, o)
 	switch req.ID = randomID(); {
 	case key == "":
-	case !validIdempotencyKey(key):
-		return nil, refuse(codeInvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
+	case !api.ValidIdempotencyKey(key):
+		return nil, api.Refuse(api.InvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
 	default:
-		req.ID = hashID(key + "/" + o.Op + "/" + strconv.FormatUint(uint64(req.Sum), 16))
+		req.ID = api.HashID(key + "/" + o.Op + "/" + strconv.FormatUint(uint64(req.Sum), 16))
 	}
 	return req, nil
 }
@@ -215,41 +215,41 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 }
 
 // fill validates an operation and sets its value, content type and TTL in req.
-func (b *batchRun) fill(req *core.Request, o *batchOperation) *fault {
+func (b *batchRun) fill(req *core.Request, o *batchOperation) *api.Fault {
 	switch o.Op {
 	case "delete":
 		if o.Value != nil || o.ContentType != "" || o.expires() {
-			return refuse(codeInvalidArgument, "a delete must not have a value, content_type or ttl_ms")
+			return api.Refuse(api.InvalidArgument, "a delete must not have a value, content_type or ttl_ms")
 		}
 		req.Op = core.OpDelete
 		return nil
 	case "put":
 	default:
-		return refuse(codeInvalidArgument, "op must be put or delete")
+		return api.Refuse(api.InvalidArgument, "op must be put or delete")
 	}
 	if o.Value == nil {
-		return refuse(codeInvalidArgument, "a put needs a value, as base64")
+		return api.Refuse(api.InvalidArgument, "a put needs a value, as base64")
 	}
 	value, err := base64.StdEncoding.DecodeString(*o.Value)
 	switch {
 	case err != nil:
-		return refuse(codeInvalidArgument, "value is not base64")
+		return api.Refuse(api.InvalidArgument, "value is not base64")
 	case len(value) > b.c.a.MaxValue:
-		return tooLarge(int64(len(value)), b.c.a.MaxValue)
+		return api.TooLarge(int64(len(value)), b.c.a.MaxValue)
 	case len(o.ContentType) > core.MaxContentType || !printable(o.ContentType):
-		return refuse(codeInvalidArgument, "content_type must be at most 256 printable characters")
+		return api.Refuse(api.InvalidArgument, "content_type must be at most 256 printable characters")
 	case o.TTLMS == nil:
 	case *o.TTLMS == 0:
 		req.TTL = core.Forever
-	case *o.TTLMS < 0 || *o.TTLMS > MaxTTL.Milliseconds():
-		return refuse(codeInvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
+	case *o.TTLMS < 0 || *o.TTLMS > api.MaxTTL.Milliseconds():
+		return api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	default:
 		req.TTL = time.Duration(*o.TTLMS) * time.Millisecond
 	}
 	if req.ContentType = o.ContentType; req.ContentType == "" {
-		req.ContentType = typeOctets
+		req.ContentType = api.TypeOctets
 	}
-	req.Value, req.Sum = value, checksum(value)
+	req.Value, req.Sum = value, api.Checksum(value)
 	return nil
 }
 
@@ -266,10 +266,10 @@ func printable(text string) bool {
 	return true
 }
 
-func contextJSON(token string) (version.Context, *fault) {
+func contextJSON(token string) (version.Context, *api.Fault) {
 	ctx, err := version.ParseContext(token)
 	if err != nil {
-		return ctx, refuse(codeContextInvalid, err.Error())
+		return ctx, api.Refuse(api.ContextInvalid, err.Error())
 	}
 	return ctx, nil
 }

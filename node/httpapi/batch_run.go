@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -28,10 +28,10 @@ type batchRun struct {
 	c        *call
 	base     core.Request // everything except key and value
 	results  []batchResult
-	deadline time.Time // excludes time spent waiting for the client
-	largest  int       // bytes of the largest value so far, 0: none has been read
-	values   int       // bytes of values in the answer
-	refused  *fault    // if set, the remaining operations fail with it
+	deadline time.Time  // excludes time spent waiting for the client
+	largest  int        // bytes of the largest value so far, 0: none has been read
+	values   int        // bytes of values in the answer
+	refused  *api.Fault // if set, the remaining operations fail with it
 
 	// Operations on the same key are chained: operation i waits for before[i] and closes after[i] when it
 	// is done.
@@ -39,7 +39,7 @@ type batchRun struct {
 }
 
 // maker builds the request for operation i.
-type maker func(i int) (*core.Request, *fault)
+type maker func(i int) (*core.Request, *api.Fault)
 
 // begin allocates the results of n operations and sets their deadline.
 func (b *batchRun) begin(n int) {
@@ -73,7 +73,7 @@ func (b *batchRun) orderByKey(ops []batchOperation) {
 func (b *batchRun) run(from int, build maker) (next, held int) {
 	type task struct {
 		i       int
-		refused *fault
+		refused *api.Fault
 	}
 	todo, done := make(chan task, batchWidth), make(chan int, batchWidth)
 	defer close(todo)
@@ -89,7 +89,7 @@ func (b *batchRun) run(from int, build maker) (next, held int) {
 	for running, workers := 0, 0; ; running-- {
 		for next < len(b.results) && b.canStart(held, running) {
 			if b.refused == nil && b.values > batchAnswer {
-				b.refused = refuse(codeOverloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
+				b.refused = api.Refuse(api.Overloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
 			}
 			todo <- task{next, b.refused}
 			next++
@@ -122,7 +122,7 @@ func (b *batchRun) canStart(held, running int) bool {
 }
 
 // one executes operation i, or fails it if refused is set.
-func (b *batchRun) one(ctx context.Context, i int, build maker, refused *fault) {
+func (b *batchRun) one(ctx context.Context, i int, build maker, refused *api.Fault) {
 	if done := b.before[i]; done != nil {
 		<-done // the predecessor has already started
 	}
@@ -144,9 +144,9 @@ func (b *batchRun) one(ctx context.Context, i int, build maker, refused *fault) 
 }
 
 // limit gives a request the batch's remaining time, or refuses it if none is left.
-func (b *batchRun) limit(req *core.Request) *fault {
+func (b *batchRun) limit(req *core.Request) *api.Fault {
 	if req.Timeout = b.deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
-		return refuse(codeOverloaded, "the batch's deadline passed before this operation started")
+		return api.Refuse(api.Overloaded, "the batch's deadline passed before this operation started")
 	}
 	return nil
 }
@@ -156,14 +156,14 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) 
 	rep := b.c.a.b.Do(ctx, req)
 	switch {
 	case rep.Code != core.OK:
-		b.fail(res, fromReply(rep))
+		b.fail(res, api.FromReply(rep))
 	case b.c.strong():
 		res.Receipt = rep.Receipt.String()
 		b.showStrong(res, req, rep)
 	case req.Op == core.OpGet:
 		b.show(res, rep)
 	default:
-		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, etag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
+		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, api.ETag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
 	}
 	if n := res.size(); n > 0 {
 		if f := b.c.chargeAnswer(n); f != nil {
@@ -174,28 +174,28 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) 
 }
 
 func (b *batchRun) show(res *batchResult, rep *core.Reply) {
-	var scratch rules.Scratch
-	v, f := rules.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
+	var scratch api.Scratch
+	v, f := api.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
 	if f != nil {
 		b.c.logDamage(f, rep)
-		b.fail(res, asFault(f))
+		b.fail(res, f)
 		return
 	}
-	res.Status, res.ETag, res.Context, res.Receipt = http.StatusOK, etag(v.Hash), rep.Context.Token(), rep.Receipt.String()
+	res.Status, res.ETag, res.Context, res.Receipt = http.StatusOK, api.ETag(v.Hash), rep.Context.Token(), rep.Receipt.String()
 	if v.Siblings > 1 {
 		res.Count = v.Siblings
 	}
-	if res.ContentType, res.Value = rules.ContentTypeOf(v.Value), v.Value.Value; res.Value == nil {
+	if res.ContentType, res.Value = api.ContentTypeOf(v.Value), v.Value.Value; res.Value == nil {
 		res.Value = []byte{}
 	}
 }
 
-func (b *batchRun) fail(res *batchResult, f *fault) {
+func (b *batchRun) fail(res *batchResult, f *api.Fault) {
 	p := b.c.problem(f)
-	res.Status, res.Problem, res.ETag, res.Context = p.Status, p, f.etag, p.Context
+	res.Status, res.Problem, res.ETag, res.Context = p.Status, p, f.ETag, p.Context
 	res.Siblings, p.Siblings = p.Siblings, nil
-	if len(f.siblings) > 0 {
-		res.Count, res.Receipt = len(f.siblings), f.reply.Receipt.String()
+	if len(f.Siblings) > 0 {
+		res.Count, res.Receipt = len(f.Siblings), f.Reply.Receipt.String()
 	}
 }
 

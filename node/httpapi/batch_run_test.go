@@ -32,7 +32,7 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 	const size, keys = 1 << 20, 24
 	r := newRig(t, func(o *Options) { o.MaxInFlight = 1 })
 	r.bigValues(size)
-	a := r.h.(*api)
+	a := r.h.(*apiHandler)
 	c, in := dial(t, r.serve(t))
 	body := keysBody(keys)
 	fmt.Fprintf(c, multiGetHead, len(body), body)
@@ -62,7 +62,7 @@ func TestMultiGetWithoutRoom(t *testing.T) {
 	const size = 1 << 20
 	r := newRig(t, func(o *Options) { o.Answers = intake.New(5*size, nil) })
 	r.bigValues(size)
-	a := r.h.(*api)
+	a := r.h.(*apiHandler)
 	busy := a.Answers.Open(func() { t.Error("it is being worked on, and had to give way") })
 	defer busy.Close()
 	busy.Complete()

@@ -3,13 +3,13 @@ package httpapi
 import (
 	"net/http"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
 // strong sets the conditions and the id of an operation on a strong bucket.
-func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
-	a := rules.StrongParams{IdempotencyKey: b.key(i, o)}
+func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Fault {
+	a := api.StrongParams{IdempotencyKey: b.key(i, o)}
 	if o.Context != nil {
 		a.Token = "context"
 	}
@@ -21,30 +21,30 @@ func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *fault {
 			continue
 		}
 		if *tag.to = *tag.from; *tag.to == "" {
-			return refuse(codeInvalidArgument, "if_match and if_none_match must be * or quoted ETags")
+			return api.Refuse(api.InvalidArgument, "if_match and if_none_match must be * or quoted ETags")
 		}
 	}
-	if o.IdempotencyKey != "" && !validIdempotencyKey(o.IdempotencyKey) {
-		return refuse(codeInvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
+	if o.IdempotencyKey != "" && !api.ValidIdempotencyKey(o.IdempotencyKey) {
+		return api.Refuse(api.InvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
 	}
 	req.ID = randomID()
-	return asFault(a.Fill(req))
+	return a.Fill(req)
 }
 
 // showStrong records the result of a request to a strong bucket.
 func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Reply) {
 	if req.Op != core.OpGet {
-		if res.Status = http.StatusNoContent; rules.Created(req) {
+		if res.Status = http.StatusNoContent; api.Created(req) {
 			res.Status = http.StatusCreated
 		}
 		if rep.Strong != nil {
-			res.ETag = rules.VersionETag(rep.Strong.Version)
+			res.ETag = api.VersionETag(rep.Strong.Version)
 		}
 		return
 	}
 	if s := rep.Strong; s != nil {
-		if res.Consistency = rules.LevelName(s.Level); s.Level == core.LevelStale {
-			res.Stale = string(rules.AppendStale(nil, s))
+		if res.Consistency = api.LevelName(s.Level); s.Level == core.LevelStale {
+			res.Stale = string(api.AppendStale(nil, s))
 		}
 	}
 	v, f := b.c.presentStrong(rep)
@@ -52,7 +52,7 @@ func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Rep
 		b.fail(res, f)
 		return
 	}
-	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, rules.VersionETag(v.Version), rules.StrongContentType(v.Value), v.Value.Data
+	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, api.VersionETag(v.Version), api.StrongContentType(v.Value), v.Value.Data
 	if res.Value == nil {
 		res.Value = []byte{}
 	}

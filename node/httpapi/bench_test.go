@@ -34,7 +34,7 @@ func (rewound) Close() error { return nil }
 
 // hotCall runs one route without mux, as mux would call it.
 func hotCall(t testing.TB, method string) (run func(), d *discard) {
-	h := New(newBenchBackend(t), Options{}).(*api)
+	h := New(newBenchBackend(t), Options{}).(*apiHandler)
 	req := httptest.NewRequest(method, "/v1/kv/default/some-key-of-usual-length", nil)
 	req.Header.Set("Content-Type", "application/octet-stream")
 	req.Header.Set("Accept-Encoding", "gzip")

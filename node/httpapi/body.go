@@ -9,11 +9,8 @@ import (
 	"io"
 	"strings"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 )
-
-// checksum is the CRC-32C that travels with a value from here to its readers.
-func checksum(b []byte) uint32 { return rules.Checksum(b) }
 
 // smallBody is how much of a body is buffered uncharged. The rest is charged to the request budget as it
 // arrives, so announcing a large length reserves no memory.
@@ -22,14 +19,14 @@ const smallBody = 4 << 10
 // body reads the whole request body, up to limit bytes. A truncated or oversized body is a fault; an
 // oversized Content-Length is refused without reading. The request is admitted only afterwards, so a slow
 // upload holds no in-flight slot.
-func (c *call) body(limit int) ([]byte, *fault) {
+func (c *call) body(limit int) ([]byte, *api.Fault) {
 	n := c.length
 	if n > int64(limit) {
-		return nil, tooLarge(n, limit)
+		return nil, api.TooLarge(n, limit)
 	}
 	b := []byte{}
 	if n != 0 {
-		var f *fault
+		var f *api.Fault
 		if b, f = c.readBody(n, limit); f != nil {
 			return nil, f
 		}
@@ -38,7 +35,7 @@ func (c *call) body(limit int) ([]byte, *fault) {
 }
 
 // readBody reads n bytes, or until EOF if n is negative.
-func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
+func (c *call) readBody(n int64, limit int) ([]byte, *api.Fault) {
 	most := int(n)
 	if n < 0 {
 		most = limit + 1 // one extra byte detects an oversized body
@@ -73,7 +70,7 @@ func (c *call) readBody(n int64, limit int) ([]byte, *fault) {
 	}
 	c.clearReadDeadline()
 	if len(b) > limit {
-		return nil, tooLarge(-1, limit)
+		return nil, api.TooLarge(-1, limit)
 	}
 	return b, nil
 }
@@ -86,20 +83,18 @@ func (c *call) growBody(b []byte, most int) ([]byte, error) {
 	return c.held.Extend(b, most)
 }
 
-func tooLarge(announced int64, limit int) *fault { return asFault(rules.TooLarge(announced, limit)) }
-
 // bodyReadFault returns the fault for a failed body read. Chunked bodies get the generic message, because chunk
 // readers differ in how they report EOF inside a trailer.
-func bodyReadFault(n int64, err error) *fault {
+func bodyReadFault(n int64, err error) *api.Fault {
 	if n >= 0 && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)) {
-		return refuse(codeInvalidArgument, "the body is shorter than its Content-Length; nothing was written")
+		return api.Refuse(api.InvalidArgument, "the body is shorter than its Content-Length; nothing was written")
 	}
-	return refuse(codeInvalidArgument, "the body could not be read completely; nothing was written")
+	return api.Refuse(api.InvalidArgument, "the body could not be read completely; nothing was written")
 }
 
 // checkDigest verifies the Content-Digest header (RFC 9530), if present. It must contain a sha-256 or
 // sha-512 digest, and all such digests must match.
-func checkDigest(h headers, body []byte) *fault {
+func checkDigest(h headers, body []byte) *api.Fault {
 	lines := h.Values(hdrContentDigest)
 	if len(lines) == 0 {
 		return nil
@@ -121,14 +116,14 @@ func checkDigest(h headers, body []byte) *fault {
 		known = true
 		want, ok := digestBytes(value)
 		if !ok {
-			return refuse(codeInvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
+			return api.Refuse(api.InvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
 		}
 		if !bytes.Equal(want, sum) {
-			return refuse(codeDigestMismatch, "the body's "+name+" does not match Content-Digest; nothing was written")
+			return api.Refuse(api.DigestMismatch, "the body's "+name+" does not match Content-Digest; nothing was written")
 		}
 	}
 	if !known {
-		return refuse(codeInvalidArgument, "Content-Digest has neither sha-256 nor sha-512")
+		return api.Refuse(api.InvalidArgument, "Content-Digest has neither sha-256 nor sha-512")
 	}
 	return nil
 }
@@ -144,12 +139,12 @@ func digestBytes(value string) ([]byte, bool) {
 }
 
 // checkRepresentation refuses a body that would read back as something else.
-func checkRepresentation(h headers) *fault {
+func checkRepresentation(h headers) *api.Fault {
 	if v := h.Values(hdrContentCoding); len(v) > 0 && !(len(v) == 1 && v[0] == "identity") {
-		return refuse(codeUnsupportedMedia, "Content-Encoding is not stored with a value; send the body without it")
+		return api.Refuse(api.UnsupportedMedia, "Content-Encoding is not stored with a value; send the body without it")
 	}
 	if len(h.Values(hdrContentRange)) > 0 {
-		return refuse(codeInvalidArgument, "a PUT replaces the whole value; Content-Range is not supported")
+		return api.Refuse(api.InvalidArgument, "a PUT replaces the whole value; Content-Range is not supported")
 	}
 	return nil
 }

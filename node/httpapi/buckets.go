@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // maxControlBody bounds the JSON of a control request.
@@ -66,7 +67,7 @@ type bucketBody struct {
 func (c *call) listBuckets() {
 	ring := c.a.b.Ring()
 	if ring == nil {
-		c.fail(refuse(codeStarting, "the node does not know the ring yet"))
+		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
 		return
 	}
 	out := struct {
@@ -92,9 +93,9 @@ func (c *call) getBucket() {
 	c.json(http.StatusOK, showBucketIn(c.a.b.Ring().State, b))
 }
 
-func (c *call) bucketName() (string, *fault) {
+func (c *call) bucketName() (string, *api.Fault) {
 	if c.write && (len(c.h.Values(hdrIfMatch)) > 0 || len(c.h.Values(hdrIfNoneMatch)) > 0) {
-		return "", refuse(codeNotSupported, "conditional changes of buckets are not supported yet")
+		return "", api.Refuse(api.NotSupported, "conditional changes of buckets are not supported yet")
 	}
 	return parseBucket(mux.Vars(c.r)["bucket"])
 }
@@ -124,13 +125,13 @@ func (c *call) createBucket() {
 }
 
 // newBucket fills the defaults and checks what can be checked without the leader.
-func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *fault) {
+func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	ring := c.a.b.Ring()
 	if ring == nil {
-		return b, refuse(codeStarting, "the node does not know the ring yet")
+		return b, api.Refuse(api.Starting, "the node does not know the ring yet")
 	}
 	if body.Name == nil {
-		return b, refuse(codeInvalidArgument, "name is missing")
+		return b, api.Refuse(api.InvalidArgument, "name is missing")
 	}
 	if body.Mode != nil && *body.Mode == hashring.Strong {
 		return c.newStrong(ring, body)
@@ -142,29 +143,29 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *fault) {
 	setIf(&b.R, body.R)
 	setIf(&b.W, body.W)
 	setIf(&b.Sloppy, body.Sloppy)
-	if f = checkBucket(b.Name); f != nil {
+	if f = api.CheckBucket(b.Name); f != nil {
 		return b, f
 	}
 	switch {
 	case b.Mode != hashring.Eventual:
-		return b, refuse(codeInvalidArgument, "mode must be eventual or strong")
+		return b, api.Refuse(api.InvalidArgument, "mode must be eventual or strong")
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
-		return b, refuse(codeInvalidArgument, "conflict must be siblings or lww")
+		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
 	}
 	b.TTL, f = checkMutable(body, b, ring.Replicas)
 	return b, f
 }
 
 // checkMutable validates the mutable members of body, combined with b's current values.
-func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *fault) {
+func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *api.Fault) {
 	setIf(&b.N, body.N)
 	setIf(&b.R, body.R)
 	setIf(&b.W, body.W)
 	switch {
 	case b.N < 1:
-		return 0, refuse(codeInvalidArgument, "n must be at least 1")
+		return 0, api.Refuse(api.InvalidArgument, "n must be at least 1")
 	case b.N > replicas:
-		return 0, refuse(codeQuorumImpossible, "n is "+strconv.Itoa(b.N)+", but the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
+		return 0, api.Refuse(api.QuorumImpossible, "n is "+strconv.Itoa(b.N)+", but the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
 	}
 	for _, m := range []struct {
 		name string
@@ -172,19 +173,19 @@ func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.D
 	}{{"r", b.R}, {"w", b.W}} {
 		switch {
 		case m.v < 0:
-			return 0, refuse(codeInvalidArgument, m.name+" must be a number of replicas, or 0 for a majority")
+			return 0, api.Refuse(api.InvalidArgument, m.name+" must be a number of replicas, or 0 for a majority")
 		case m.v > b.N:
-			return 0, refuse(codeQuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", but the bucket has n="+strconv.Itoa(b.N))
+			return 0, api.Refuse(api.QuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", but the bucket has n="+strconv.Itoa(b.N))
 		}
 	}
 	if body.Limits != nil {
-		return 0, refuse(codeNotSupported, "limits is reserved and not supported yet")
+		return 0, api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
 	}
 	if body.TTLMS == nil {
 		return 0, nil
 	}
-	if *body.TTLMS < 0 || *body.TTLMS > MaxTTL.Milliseconds() {
-		return 0, refuse(codeInvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
+	if *body.TTLMS < 0 || *body.TTLMS > api.MaxTTL.Milliseconds() {
+		return 0, api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	}
 	return time.Duration(*body.TTLMS) * time.Millisecond, nil
 }
@@ -234,24 +235,24 @@ func (c *call) patchBucket() {
 }
 
 // checkResize checks that the bucket's n can be changed.
-func (c *call) checkResize(b *hashring.Bucket) *fault {
+func (c *call) checkResize(b *hashring.Bucket) *api.Fault {
 	if b.Mode == hashring.Strong {
-		return refuse(codeNotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
+		return api.Refuse(api.NotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
 	}
 	return c.checkMoves()
 }
 
 // onlyMutable rejects changes to members that are fixed at creation.
-func onlyMutable(body *bucketBody) *fault {
+func onlyMutable(body *bucketBody) *api.Fault {
 	switch {
 	case body.Mode != nil:
-		return refuse(codeNotSupported, "mode is fixed at creation")
+		return api.Refuse(api.NotSupported, "mode is fixed at creation")
 	case body.Conflict != nil:
-		return refuse(codeNotSupported, "conflict is fixed at creation")
+		return api.Refuse(api.NotSupported, "conflict is fixed at creation")
 	case body.Name != nil:
-		return refuse(codeNotSupported, "a bucket cannot be renamed")
+		return api.Refuse(api.NotSupported, "a bucket cannot be renamed")
 	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.Limits == nil:
-		return refuse(codeInvalidArgument, "nothing to change: specify n, r, w, sloppy or ttl_ms")
+		return api.Refuse(api.InvalidArgument, "nothing to change: specify n, r, w, sloppy or ttl_ms")
 	}
 	return nil
 }
@@ -262,7 +263,7 @@ func (c *call) deleteBucket() {
 		_, _, f = c.find(name)
 	}
 	if f == nil && c.length != 0 {
-		f = refuse(codeInvalidArgument, "a DELETE must not have a body")
+		f = api.Refuse(api.InvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -300,30 +301,30 @@ func (c *call) propose(cmd hashring.Command) (*hashring.State, error) {
 }
 
 // proposeFault converts the error of a ring command to a fault.
-func proposeFault(err error) *fault {
-	var f *fault
+func proposeFault(err error) *api.Fault {
+	var f *api.Fault
 	var refusal *hashring.Refusal
 	switch {
 	case errors.As(err, &f):
 		return f
 	case errors.Is(err, hashring.ErrUnknownBucket):
-		return refuse(codeBucketNotFound, "there is no such bucket")
+		return api.Refuse(api.BucketNotFound, "there is no such bucket")
 	case errors.Is(err, hashring.ErrExists):
-		return refuse(codeConflict, "the bucket already exists with different properties")
+		return api.Refuse(api.Conflict, "the bucket already exists with different properties")
 	case errors.Is(err, hashring.ErrNotSupported):
-		return refuse(codeNotSupported, "the ring does not support this yet")
+		return api.Refuse(api.NotSupported, "the ring does not support this yet")
 	case errors.Is(err, hashring.ErrNoCluster):
-		return refuse(codeStarting, "the cluster has not been created yet")
+		return api.Refuse(api.Starting, "the cluster has not been created yet")
 	case errors.Is(err, hashring.ErrTooMany) && errors.As(err, &refusal):
-		return refuse(codeLimitReached, refusal.Detail)
+		return api.Refuse(api.LimitReached, refusal.Detail)
 	case errors.As(err, &refusal):
-		return refuse(codeInvalidArgument, refusal.Error())
+		return api.Refuse(api.InvalidArgument, refusal.Error())
 	case errors.Is(err, ErrNotProposed):
-		return refuse(codeQuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
+		return api.Refuse(api.QuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
 	case errors.Is(err, ErrMaybeProposed):
-		return refuse(codeWriteQuorumTimeout, err.Error())
+		return api.Refuse(api.WriteQuorumTimeout, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return refuse(codeWriteQuorumTimeout, "the Raft group had not committed the change by the deadline")
+		return api.Refuse(api.WriteQuorumTimeout, "the Raft group had not committed the change by the deadline")
 	}
-	return refuse(codeInternal, "the change failed: "+err.Error())
+	return api.Refuse(api.Internal, "the change failed: "+err.Error())
 }

@@ -7,25 +7,26 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // newStrong builds a strong bucket. Its replication is not configurable: it uses the partition's whole
 // replica list and majority writes. Values that restate this (r and w 0, sloppy false, ttl_ms 0, conflict
 // siblings, n the list's length) are accepted, so that the output of GET can be posted again.
-func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *fault) {
+func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	b = hashring.Bucket{Name: *body.Name, Mode: hashring.Strong, Conflict: hashring.Siblings, N: ring.Replicas}
-	if f = checkBucket(b.Name); f != nil {
+	if f = api.CheckBucket(b.Name); f != nil {
 		return b, f
 	}
 	switch {
 	case body.N != nil && *body.N < 1:
-		return b, refuse(codeInvalidArgument, "n must be at least 1")
+		return b, api.Refuse(api.InvalidArgument, "n must be at least 1")
 	case body.N != nil && *body.N != ring.Replicas:
-		return b, refuse(codeNotSupported, "strong buckets use the whole replica list: n is "+strconv.Itoa(ring.Replicas)+" in this cluster, "+strconv.Itoa(*body.N)+" is not supported")
+		return b, api.Refuse(api.NotSupported, "strong buckets use the whole replica list: n is "+strconv.Itoa(ring.Replicas)+" in this cluster, "+strconv.Itoa(*body.N)+" is not supported")
 	case body.Conflict != nil && *body.Conflict != hashring.Siblings && *body.Conflict != hashring.LWW:
-		return b, refuse(codeInvalidArgument, "conflict must be siblings or lww")
+		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
 	case body.Conflict != nil && *body.Conflict == hashring.LWW:
-		return b, refuse(codeInvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
+		return b, api.Refuse(api.InvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
 	}
 	if f = checkStrong(body); f == nil {
 		f = c.awaitFeature()
@@ -34,16 +35,16 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 }
 
 // checkStrong rejects settings that do not apply to strong buckets.
-func checkStrong(body *bucketBody) *fault {
+func checkStrong(body *bucketBody) *api.Fault {
 	switch {
 	case body.R != nil && *body.R != 0, body.W != nil && *body.W != 0:
-		return refuse(codeInvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
+		return api.Refuse(api.InvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
 	case body.Sloppy != nil && *body.Sloppy:
-		return refuse(codeInvalidArgument, "a strong bucket cannot be sloppy")
+		return api.Refuse(api.InvalidArgument, "a strong bucket cannot be sloppy")
 	case body.TTLMS != nil && *body.TTLMS != 0:
-		return refuse(codeNotSupported, "values in strong buckets do not expire: ttl_ms is not supported")
+		return api.Refuse(api.NotSupported, "values in strong buckets do not expire: ttl_ms is not supported")
 	case body.Limits != nil:
-		return refuse(codeNotSupported, "limits is reserved and not supported yet")
+		return api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
 	}
 	return nil
 }
@@ -53,7 +54,7 @@ const featurePoll = 50 * time.Millisecond
 
 // awaitFeature waits until the feature level allows strong buckets. If any node runs an older version, it
 // fails at once and names those nodes; otherwise the level is about to rise.
-func (c *call) awaitFeature() *fault {
+func (c *call) awaitFeature() *api.Fault {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
 		return f
@@ -71,12 +72,12 @@ func (c *call) awaitFeature() *fault {
 			return nil
 		}
 		if old := olderThan(ring, hashring.FeatureStrong); len(old) > 0 {
-			return refuse(codeNotSupported, "mode strong needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
+			return api.Refuse(api.NotSupported, "mode strong needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
 		}
 		select {
 		case <-look.C:
 		case <-ctx.Done():
-			return refuse(codeStarting, "the cluster has not agreed on its feature level yet")
+			return api.Refuse(api.Starting, "the cluster has not agreed on its feature level yet")
 		}
 	}
 }
@@ -95,7 +96,7 @@ func olderThan(ring *hashring.Ring, level uint16) (names []string) {
 }
 
 // controlContext returns a context with the deadline of a control request.
-func (c *call) controlContext() (context.Context, context.CancelFunc, *fault) {
+func (c *call) controlContext() (context.Context, context.CancelFunc, *api.Fault) {
 	limit := controlTimeout
 	if v, given, f := one(c.h, hdrTimeout); f != nil {
 		return nil, nil, f

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -36,7 +36,7 @@ type call struct {
 
 // callState is the part of a call that is reset for each request.
 type callState struct {
-	a *api
+	a *apiHandler
 	// A request arrives through net/http or the fast path. Only these three fields differ.
 	w http.ResponseWriter // nil on the fast path
 	r *http.Request       // nil on the fast path
@@ -57,7 +57,7 @@ type callState struct {
 	start time.Time
 
 	// For the metrics.
-	code code
+	code api.Code
 	mode hashring.Mode
 	in   int // value bytes received
 	out  int // value bytes sent
@@ -71,7 +71,7 @@ type callState struct {
 var calls = sync.Pool{New: func() any { return new(call) }}
 
 // newCall starts a request that arrived through net/http.
-func (a *api) newCall(w http.ResponseWriter, r *http.Request, o *operation) *call {
+func (a *apiHandler) newCall(w http.ResponseWriter, r *http.Request, o *operation) *call {
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: w, r: r, method: r.Method, rawQuery: r.URL.RawQuery, h: netHeaders(r.Header), length: r.ContentLength, src: r.Body,
 		ctx: r.Context(), op: o, start: a.Now(), write: isWrite(r.Method)}
@@ -105,9 +105,9 @@ func (c *call) serve() {
 
 // checkOrigin rejects cross-origin writes from a browser. Any web page could otherwise reach a node on
 // loopback.
-func (c *call) checkOrigin() *fault {
+func (c *call) checkOrigin() *api.Fault {
 	if c.r != nil && c.a.origin.Check(c.r) != nil { // the fast path never takes writes from browsers
-		return refuse(codePermissionDenied, "cross-origin writes from a browser are not allowed")
+		return api.Refuse(api.PermissionDenied, "cross-origin writes from a browser are not allowed")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (c *call) finish() {
 
 // find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just
 // have been created through another node.
-func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *fault) {
+func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *api.Fault) {
 	ring := c.a.b.Ring()
 	if ring != nil {
 		if b, ok := ring.Bucket(name); ok {
@@ -137,11 +137,11 @@ func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *fault) {
 	}
 	c.a.refresh.wait(c.ctx)
 	if ring = c.a.b.Ring(); ring == nil {
-		return nil, nil, refuse(codeStarting, "the node does not know the ring yet")
+		return nil, nil, api.Refuse(api.Starting, "the node does not know the ring yet")
 	}
 	b, ok := ring.Bucket(name)
 	if !ok {
-		return nil, nil, refuse(codeBucketNotFound, "there is no bucket "+name)
+		return nil, nil, api.Refuse(api.BucketNotFound, "there is no bucket "+name)
 	}
 	c.mode = b.Mode
 	return b, ring, nil
@@ -158,26 +158,19 @@ func (c *call) catchUp(seen uint64) {
 }
 
 // parseForBucket parses the parameters that depend on the bucket's mode.
-func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *fault {
+func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *api.Fault {
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
 	}
 	if req.Op == core.OpIncrement {
-		return asFault(rules.NoCounters())
+		return api.NoCounters()
 	}
 	f := parseEventual(c.h, &c.q, req, &c.p)
 	if f == nil {
-		rules.Resolve(req, c.p.consistency, b, ring)
+		api.Resolve(req, c.p.consistency, b, ring)
 	}
 	return f
 }
 
 // strong reports whether the request's bucket is strong.
 func (c *call) strong() bool { return c.mode == hashring.Strong }
-
-// nodeName is the name of the node that runs a store; its id while the ring does
-// not know it.
-func (a *api) nodeName(ring *hashring.Ring, sid hashring.SID) string {
-	self := a.asSelf()
-	return self.NodeName(ring, sid)
-}

@@ -222,7 +222,7 @@ func (c *call) cluster() {
 	}
 	serves := Serving(s.Nodes)
 	s.Partitions = Health(ring, serves)
-	s.Strong = StrongHealthOf(ring, serves, func(sid hashring.SID) string { return c.a.nodeName(ring, sid) })
+	s.Strong = StrongHealthOf(ring, serves, func(sid hashring.SID) string { return c.a.self.NodeName(ring, sid) })
 	s.PossibleLoss = PossibleLossOf(ring)
 	c.json(http.StatusOK, s)
 }

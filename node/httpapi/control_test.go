@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -286,7 +287,7 @@ func TestCluster(t *testing.T) {
 func TestRing(t *testing.T) {
 	r := newRig(t)
 	a := r.want(200, "", "GET", "/v1/cluster/ring", "")
-	got := decodeInto[ringJSON](t, a)
+	got := decodeInto[api.RingView](t, a)
 	tag := fmt.Sprintf("%q", fmt.Sprint(r.b.ring.Version))
 	if got.RingVersion != r.b.ring.Version || a.Header.Get("ETag") != tag || len(got.Partitions) != 8 || len(got.Nodes) != 4 {
 		t.Errorf("%+v %v", got, a.Header)
@@ -335,7 +336,7 @@ func TestInspect(t *testing.T) {
 	if got.Key != "a/b" || got.Partition != 5 || got.Epoch != 2 || len(got.Replicas) != 4 {
 		t.Fatalf("%+v", got)
 	}
-	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != etag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS != 2500 || x.Dots[0] != "0000000000000001-1" {
+	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != api.ETag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS != 2500 || x.Dots[0] != "0000000000000001-1" {
 		t.Errorf("%+v", x)
 	}
 	if x := got.Replicas[2]; x.State != "unreachable" || x.InSync || x.ETag != "" {

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -29,7 +29,7 @@ func (c *call) increment() {
 		f = c.decode(&body, maxCounterBody)
 	}
 	if f == nil && body.Delta == nil {
-		f = refuse(codeInvalidArgument, "delta is missing; it must be an integer and may be negative")
+		f = api.Refuse(api.InvalidArgument, "delta is missing; it must be an integer and may be negative")
 	}
 	if f != nil {
 		c.fail(f)
@@ -37,8 +37,8 @@ func (c *call) increment() {
 	}
 	req.Delta = *body.Delta
 	rep := c.a.b.Do(c.ctx, req)
-	if f = fromReply(rep); f == nil && rep.Strong == nil {
-		f = refuse(codeInternal, "the increment returned no result")
+	if f = api.FromReply(rep); f == nil && rep.Strong == nil {
+		f = api.Refuse(api.Internal, "the increment returned no result")
 	}
 	if f != nil {
 		c.fail(f)
@@ -51,7 +51,7 @@ func (c *call) increment() {
 func (c *call) counter() {
 	req, f := c.data(core.OpGet)
 	if f == nil && !c.strong() {
-		f = asFault(rules.NoCounters())
+		f = api.NoCounters()
 	}
 	if f != nil {
 		c.fail(f)
@@ -69,8 +69,8 @@ func (c *call) counter() {
 	var n int64
 	if f == nil {
 		var ok bool
-		if n, ok = rules.Counter(v.Value); !ok {
-			f = asFault(rules.NotCounter(rep))
+		if n, ok = api.Counter(v.Value); !ok {
+			f = api.NotCounter(rep)
 		}
 	}
 	if f != nil {
@@ -83,7 +83,7 @@ func (c *call) counter() {
 func (c *call) showCounter(rep *core.Reply, n int64) {
 	body, err := json.Marshal(counterJSON{n})
 	if err != nil { // cannot happen for a number
-		c.fail(refuse(codeInternal, "the reply could not be encoded"))
+		c.fail(api.Refuse(api.Internal, "the reply could not be encoded"))
 		return
 	}
 	body = append(body, '\n')

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -15,13 +16,13 @@ const cursorVersion = 1
 func cursorText(id hashring.BucketID, last []byte) string {
 	b := binary.AppendUvarint([]byte{cursorVersion}, uint64(id))
 	b = append(b, last...)
-	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, checksum(b)))
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, api.Checksum(b)))
 }
 
 // parseCursor returns the last key seen.
-func parseCursor(text string, id hashring.BucketID) ([]byte, *fault) {
+func parseCursor(text string, id hashring.BucketID) ([]byte, *api.Fault) {
 	const most = 1 + binary.MaxVarintLen64 + core.MaxKey + 4
-	bad := refuse(codeInvalidArgument, "the cursor is invalid or belongs to another bucket")
+	bad := api.Refuse(api.InvalidArgument, "the cursor is invalid or belongs to another bucket")
 	if base64.RawURLEncoding.DecodedLen(len(text)) > most {
 		return nil, bad
 	}
@@ -31,11 +32,11 @@ func parseCursor(text string, id hashring.BucketID) ([]byte, *fault) {
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	of, n := binary.Uvarint(body[1:])
-	if checksum(body) != sum || n <= 0 || hashring.BucketID(of) != id {
+	if api.Checksum(body) != sum || n <= 0 || hashring.BucketID(of) != id {
 		return nil, bad
 	}
 	last := body[1+n:]
-	if checkKey(last) != nil {
+	if api.CheckKey(last) != nil {
 		return nil, bad
 	}
 	return last, nil

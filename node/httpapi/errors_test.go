@@ -9,16 +9,17 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum"
 )
 
 // later lists the codes that nothing can produce yet, with the issue that brings
 // each. A code must be here or be produced below, never both.
-var later = map[code]string{
-	codeUnauthenticated:     "security and tenancy: authentication",
-	codeIdempotencyInFlight: "nothing: a repeat waits for the first one instead",
-	codeRateLimited:         "limits: quotas per bucket",
+var later = map[api.Code]string{
+	api.Unauthenticated:     "security and tenancy: authentication",
+	api.IdempotencyInFlight: "nothing: a repeat waits for the first one instead",
+	api.RateLimited:         "limits: quotas per bucket",
 }
 
 // want is the row of the contract (API.md), written down again so that a slip in
@@ -72,16 +73,16 @@ var wantRows = map[string]struct {
 
 func TestErrorTableIsTheContract(t *testing.T) {
 	seen := map[string]bool{}
-	for c := codeOK + 1; c < codeCount; c++ {
-		row := errorTable[c]
-		want, ok := wantRows[row.name]
-		if !ok || seen[row.name] || row.title == "" {
+	for c := api.OK + 1; c < api.CodeCount; c++ {
+		row := api.Table[c]
+		want, ok := wantRows[row.Name]
+		if !ok || seen[row.Name] || row.Title == "" {
 			t.Errorf("row %d: %+v is not in the contract, or stands twice", c, row)
 			continue
 		}
-		seen[row.name] = true
-		if row.status != want.status || row.outcome != want.outcome || row.retryable != want.retryable {
-			t.Errorf("%s: %d %v retryable=%v, want %+v", row.name, row.status, row.outcome, row.retryable, want)
+		seen[row.Name] = true
+		if row.Status != want.status || row.Outcome != want.outcome || row.Retryable != want.retryable {
+			t.Errorf("%s: %d %v retryable=%v, want %+v", row.Name, row.Status, row.Outcome, row.Retryable, want)
 		}
 	}
 	if len(seen) != len(wantRows) {
@@ -99,7 +100,7 @@ func TestErrorTableIsTheContract(t *testing.T) {
 		t.Errorf("the API document has %d codes, lacks %v", len(enum), seen)
 	}
 	for c := core.Code(0); c < core.CodeCount; c++ {
-		if name := errorTable[codeOf(c)].name; name != c.String() {
+		if name := api.Table[api.CodeOf(c)].Name; name != c.String() {
 			t.Errorf("core code %v maps to %s", c, name)
 		}
 	}
@@ -107,17 +108,17 @@ func TestErrorTableIsTheContract(t *testing.T) {
 
 // Every code that can happen is produced over HTTP.
 func TestEveryCodeIsProduced(t *testing.T) {
-	produced := map[code]bool{}
-	for c := codeOK + 1; c < codeCount; c++ {
+	produced := map[api.Code]bool{}
+	for c := api.OK + 1; c < api.CodeCount; c++ {
 		if later[c] != "" {
 			continue
 		}
-		build, ok := producers[errorTable[c].name]
+		build, ok := producers[api.Table[c].Name]
 		if !ok {
 			build = byCore(c)
 		}
 		if build == nil {
-			t.Errorf("%s: neither produced here nor listed with the issue that brings it", errorTable[c].name)
+			t.Errorf("%s: neither produced here nor listed with the issue that brings it", api.Table[c].Name)
 			continue
 		}
 		r := newRig(t)
@@ -127,36 +128,36 @@ func TestEveryCodeIsProduced(t *testing.T) {
 	}
 	for c := range later {
 		if produced[c] {
-			t.Errorf("%s is produced: take it off the list of later codes", errorTable[c].name)
+			t.Errorf("%s is produced: take it off the list of later codes", api.Table[c].Name)
 		}
 	}
-	if len(produced)+len(later) != int(codeCount)-1 {
-		t.Errorf("%d produced, %d later, %d in all", len(produced), len(later), codeCount-1)
+	if len(produced)+len(later) != int(api.CodeCount)-1 {
+		t.Errorf("%d produced, %d later, %d in all", len(produced), len(later), api.CodeCount-1)
 	}
 }
 
-func checkProblem(t *testing.T, c code, a *answer) {
+func checkProblem(t *testing.T, c api.Code, a *answer) {
 	t.Helper()
-	row := errorTable[c]
+	row := api.Table[c]
 	p := a.problem(t)
-	if a.StatusCode != row.status || p.Status != row.status || p.Code != row.name || p.Retryable != row.retryable || p.Title != row.title {
-		t.Errorf("%s: status %d, problem %+v", row.name, a.StatusCode, p)
+	if a.StatusCode != row.Status || p.Status != row.Status || p.Code != row.Name || p.Retryable != row.Retryable || p.Title != row.Title {
+		t.Errorf("%s: status %d, problem %+v", row.Name, a.StatusCode, p)
 	}
-	if p.Type != "urn:quorate:error:"+row.name || p.Detail == "" || p.Instance != "urn:quorate:request:"+a.Header.Get("Quorate-Request-Id") {
-		t.Errorf("%s: %+v", row.name, p)
+	if p.Type != "urn:quorate:error:"+row.Name || p.Detail == "" || p.Instance != "urn:quorate:request:"+a.Header.Get("Quorate-Request-Id") {
+		t.Errorf("%s: %+v", row.Name, p)
 	}
 	if a.Header.Get("Content-Type") != typeProblem || a.Header.Get("Quorate-Served-By") == "" {
-		t.Errorf("%s: headers %v", row.name, a.Header)
+		t.Errorf("%s: headers %v", row.Name, a.Header)
 	}
-	if row.status == 503 || row.status == 429 {
+	if row.Status == 503 || row.Status == 429 {
 		// The header only where a whole second or more is meant: clients sleep for it.
 		after, _ := strconv.ParseInt(a.Header.Get("Retry-After"), 10, 64)
 		if p.RetryAfterMS < 1 || p.RetryAfterMS >= 1000 && after != (p.RetryAfterMS+999)/1000 || p.RetryAfterMS < 1000 && a.Header.Get("Retry-After") != "" {
-			t.Errorf("%s: Retry-After %q, %d ms", row.name, a.Header.Get("Retry-After"), p.RetryAfterMS)
+			t.Errorf("%s: Retry-After %q, %d ms", row.Name, a.Header.Get("Retry-After"), p.RetryAfterMS)
 		}
 	}
-	if a.Request == nil && p.Outcome == "" && row.outcome == core.Unknown {
-		t.Errorf("%s: a write without an outcome", row.name)
+	if a.Request == nil && p.Outcome == "" && row.Outcome == core.Unknown {
+		t.Errorf("%s: a write without an outcome", row.Name)
 	}
 }
 
@@ -185,14 +186,14 @@ var producers = map[string]func(*rig) *answer{
 }
 
 // byCore scripts the core's reply; nil if no core code maps to c.
-func byCore(c code) func(*rig) *answer {
+func byCore(c api.Code) func(*rig) *answer {
 	for k := core.KeyNotFound; k < core.CodeCount; k++ {
-		if codeOf(k) != c {
+		if api.CodeOf(k) != c {
 			continue
 		}
 		return func(r *rig) *answer {
 			method := http.MethodPut
-			if errorTable[c].outcome == core.OutcomeNone {
+			if api.Table[c].Outcome == core.OutcomeNone {
 				method = http.MethodGet
 			}
 			r.b.answer(failure(k, method == http.MethodPut))
@@ -211,7 +212,7 @@ func failure(k core.Code, write bool) *core.Reply {
 		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
 		Failed:  []quorum.Failure{{Store: testSID(3), Reason: quorum.ReasonTimeout}, {Store: testSID(77), Reason: quorum.ReasonUnreachable}}}
 	if write {
-		rep.Outcome = errorTable[codeOf(k)].outcome
+		rep.Outcome = api.Table[api.CodeOf(k)].Outcome
 	}
 	if k == core.NotOwner {
 		rep.Owners = []hashring.SID{testSID(3), testSID(1)}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
@@ -13,7 +14,7 @@ var fastHeaders = []string{hdrContentDigest, hdrContentCoding, hdrContentRange, 
 
 // fastPath serves single-key operations without net/http and the router. It runs the same handlers.
 type fastPath struct {
-	a   *api
+	a   *apiHandler
 	ops map[string]*operation // by method; HEAD is a GET
 }
 
@@ -51,8 +52,8 @@ func splitPath(path string) (bucket, key string, named, ok bool) {
 // Common types are shared.
 func keptType(kind string) string {
 	switch kind {
-	case typeOctets:
-		return typeOctets
+	case api.TypeOctets:
+		return api.TypeOctets
 	case typeJSON:
 		return typeJSON
 	case "text/plain":

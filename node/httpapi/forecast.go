@@ -37,7 +37,7 @@ type nodeForecast struct {
 }
 
 // forecast computes the forecast for s, which may be a hypothetical ring state.
-func (a *api) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
+func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual}
 	freeBySID, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
 	for i := range nodes {

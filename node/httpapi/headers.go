@@ -5,9 +5,8 @@ import (
 	"net/http"
 	"strconv"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Header names in canonical form. Indexing http.Header with them avoids the canonicalisation in Get and
@@ -51,7 +50,6 @@ const (
 	typeJSON    = "application/json"
 	typeProblem = "application/problem+json"
 	typeNDJSON  = "application/x-ndjson"
-	typeOctets  = "application/octet-stream"
 )
 
 const (
@@ -102,7 +100,7 @@ func (h *headerList) number(key string, v uint64) {
 // version adds the ETag of a strong reply, if it has one.
 func (h *headerList) version(rep *core.Reply) {
 	if rep.Strong != nil && !rep.Strong.Version.IsZero() {
-		h.buf = rules.AppendVersion(h.buf, rep.Strong.Version)
+		h.buf = api.AppendVersion(h.buf, rep.Strong.Version)
 		h.done(hdrETag)
 	}
 }
@@ -146,30 +144,12 @@ type netHeaders http.Header
 func (h netHeaders) Values(name string) []string { return h[name] }
 
 // one returns the single value of a header. A repeated header is ambiguous and is rejected.
-func one(h headers, key string) (value string, given bool, f *fault) {
+func one(h headers, key string) (value string, given bool, f *api.Fault) {
 	switch v := h.Values(key); len(v) {
 	case 0:
 		return "", false, nil
 	case 1:
 		return v[0], true, nil
 	}
-	return "", true, refuse(codeInvalidArgument, "the header "+key+" appears more than once")
-}
-
-// appendETag appends a version's strong ETag.
-func appendETag(b []byte, hash uint64) []byte { return rules.AppendETag(b, hash) }
-
-func etag(hash uint64) string { return string(appendETag(nil, hash)) }
-
-// siblingETag names one sibling by its dot.
-func siblingETag(d version.Dot) string { return rules.SiblingETag(d) }
-
-const hexDigits = "0123456789abcdef"
-
-// appendHex appends two hex digits for each byte.
-func appendHex(b, src []byte) []byte {
-	for _, c := range src {
-		b = append(b, hexDigits[c>>4], hexDigits[c&15])
-	}
-	return b
+	return "", true, api.Refuse(api.InvalidArgument, "the header "+key+" appears more than once")
 }

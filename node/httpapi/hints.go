@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // NodeHints describes the hints that one node holds (E3).
@@ -121,7 +122,7 @@ func (c *call) hints() {
 }
 
 // partition returns the partition query parameter, or -1 if it is absent.
-func (c *call) partition() (int, *fault) {
+func (c *call) partition() (int, *api.Fault) {
 	text, given := c.q.get(paramPartition)
 	if !given {
 		return -1, nil
@@ -133,13 +134,13 @@ func (c *call) partition() (int, *fault) {
 	return p, c.checkPartition(p)
 }
 
-func (c *call) checkPartition(p int) *fault {
+func (c *call) checkPartition(p int) *api.Fault {
 	ring := c.a.b.Ring()
 	if ring == nil || !ring.HasRing() {
-		return refuse(codeStarting, "the cluster has not been created yet")
+		return api.Refuse(api.Starting, "the cluster has not been created yet")
 	}
 	if p < 0 || p >= len(ring.Partitions) {
-		return refuse(codeInvalidArgument, "partition must be a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
+		return api.Refuse(api.InvalidArgument, "partition must be a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
 	}
 	return nil
 }

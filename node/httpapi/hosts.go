@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // hosts is the set of allowed Host names; nil allows any.
@@ -49,12 +51,12 @@ func (h hosts) allow(host string) bool {
 
 // checkHost rejects a request with a disallowed Host. Probes are exempt: load balancers use arbitrary
 // names, and probes reveal nothing sensitive.
-func (a *api) checkHost(w http.ResponseWriter, r *http.Request) bool {
+func (a *apiHandler) checkHost(w http.ResponseWriter, r *http.Request) bool {
 	if a.hosts.allow(r.Host) || r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
 		return true
 	}
 	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(refuse(codePermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
+	c.fail(api.Refuse(api.PermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
 	c.finish()
 	return false
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -39,12 +39,12 @@ func (c *call) inspect() {
 		return
 	}
 	if c.p.noneMatch != "" || c.p.match != "" || c.p.consistency != "" || req.HasAfter {
-		c.fail(refuse(codeInvalidArgument, "inspect queries every replica and does not accept conditions or a consistency level"))
+		c.fail(api.Refuse(api.InvalidArgument, "inspect queries every replica and does not accept conditions or a consistency level"))
 		return
 	}
 	req.OwnerOnly = false // any node can query the replicas
 	rep := c.a.b.Do(c.ctx, req)
-	if f := fromReply(rep); f != nil {
+	if f := api.FromReply(rep); f != nil {
 		c.fail(f)
 		return
 	}
@@ -61,19 +61,19 @@ func (c *call) inspect() {
 }
 
 func (c *call) replica(ring *hashring.Ring, row *core.InspectRow, nowMS int64) inspectReplica {
-	r := inspectReplica{Node: c.a.nodeName(ring, row.Store), SID: row.Store.String(), Role: "owner", State: row.State.String(),
+	r := inspectReplica{Node: c.a.self.NodeName(ring, row.Store), SID: row.Store.String(), Role: "owner", State: row.State.String(),
 		Dots: []string{}, Size: row.Size, InSync: row.InSync}
 	if row.Fallback {
 		r.Role = "fallback"
 	}
 	switch {
 	case !row.Version.IsZero():
-		r.ETag = rules.VersionETag(row.Version)
+		r.ETag = api.VersionETag(row.Version)
 	case row.Hash != 0:
-		r.ETag = etag(row.Hash)
+		r.ETag = api.ETag(row.Hash)
 	}
 	for _, d := range row.Dots {
-		r.Dots = append(r.Dots, strings.Trim(siblingETag(d), `"`))
+		r.Dots = append(r.Dots, strings.Trim(api.SiblingETag(d), `"`))
 	}
 	if row.HLC != 0 {
 		r.HLC = hlcText(row.HLC)

@@ -6,22 +6,22 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
 // data parses a single-key request. The core request is not pooled, because the core may keep it after
 // replying.
-func (c *call) data(kind core.Op) (*core.Request, *fault) {
+func (c *call) data(kind core.Op) (*core.Request, *api.Fault) {
 	req := &core.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
 	bucket, key, named := c.address()
 	if named {
-		var f *fault
+		var f *api.Fault
 		if req.Bucket, f = parseBucket(bucket); f != nil {
 			return nil, f
 		}
 	}
-	var f *fault
+	var f *api.Fault
 	if req.Key, f = parseKey(key, &c.q); f != nil {
 		return nil, f
 	}
@@ -81,7 +81,7 @@ func (c *call) put() {
 		c.fail(f)
 		return
 	}
-	req.Sum = checksum(req.Value)
+	req.Sum = api.Checksum(req.Value)
 	c.bindID(req)
 	c.in = len(req.Value)
 	c.showWrite(req, c.a.b.Do(c.ctx, req))
@@ -90,7 +90,7 @@ func (c *call) put() {
 func (c *call) del() {
 	req, f := c.data(core.OpDelete)
 	if f == nil && c.length != 0 {
-		f = refuse(codeInvalidArgument, "a DELETE must not have a body")
+		f = api.Refuse(api.InvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -103,26 +103,26 @@ func (c *call) del() {
 // bindID applies api.BindID if the request has an Idempotency-Key.
 func (c *call) bindID(req *core.Request) {
 	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		rules.BindID(req, key[0])
+		api.BindID(req, key[0])
 		c.id = req.ID
 	}
 }
 
-func contentType(h headers) (string, *fault) {
+func contentType(h headers) (string, *api.Fault) {
 	v, given, f := one(h, hdrContentType)
 	switch {
 	case f != nil:
 		return "", f
 	case !given || v == "":
-		return typeOctets, nil
+		return api.TypeOctets, nil
 	}
-	kind, bad := rules.ContentType(v)
-	return keptType(kind), asFault(bad)
+	kind, f := api.ContentType(v)
+	return keptType(kind), f
 }
 
 // showWrite answers a PUT or DELETE.
 func (c *call) showWrite(req *core.Request, rep *core.Reply) {
-	if f := fromReply(rep); f != nil {
+	if f := api.FromReply(rep); f != nil {
 		c.fail(f)
 		return
 	}
@@ -130,9 +130,9 @@ func (c *call) showWrite(req *core.Request, rep *core.Reply) {
 	h := c.headers()
 	switch {
 	case !c.strong():
-		h.buf = appendETag(h.buf, rep.Object.Hash())
+		h.buf = api.AppendETag(h.buf, rep.Object.Hash())
 		h.done(hdrETag)
-	case rules.Created(req):
+	case api.Created(req):
 		status = http.StatusCreated
 		h.number(hdrContentLength, 0)
 		fallthrough

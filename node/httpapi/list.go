@@ -10,7 +10,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -104,11 +104,11 @@ func (c *call) list() {
 // applied.
 func (l *lister) label() {
 	if l.bucket.Mode == hashring.Strong {
-		l.c.w.Header()[hdrConsistency] = []string{rules.LevelName(core.LevelStale)}
+		l.c.w.Header()[hdrConsistency] = []string{api.LevelName(core.LevelStale)}
 	}
 }
 
-func (c *call) newLister() (l *lister, stream bool, f *fault) {
+func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
 	l = &lister{c: c, left: defaultListLimit, complete: true}
 	stream = accepts(c.h, typeNDJSON)
 	if stream {
@@ -134,33 +134,33 @@ func (c *call) newLister() (l *lister, stream bool, f *fault) {
 }
 
 // oneReplicaOnly rejects consistency guarantees that a listing cannot give.
-func oneReplicaOnly(h headers, mode hashring.Mode) *fault {
+func oneReplicaOnly(h headers, mode hashring.Mode) *api.Fault {
 	word := "one"
 	if mode == hashring.Strong {
 		word = "stale"
 	}
 	if v := h.Values(hdrConsistency); len(v) > 0 && !(len(v) == 1 && v[0] == word) {
-		return refuse(codeInvalidArgument, "a list reads one replica of each partition; consistency must be "+word)
+		return api.Refuse(api.InvalidArgument, "a list reads one replica of each partition; consistency must be "+word)
 	}
 	if len(h.Values(hdrReadAfter)) > 0 {
-		return refuse(codeInvalidArgument, hdrReadAfter+" applies to one key, not to a list")
+		return api.Refuse(api.InvalidArgument, hdrReadAfter+" applies to one key, not to a list")
 	}
 	return nil
 }
 
-func (l *lister) parse(stream bool) (f *fault) {
+func (l *lister) parse(stream bool) (f *api.Fault) {
 	q := &l.c.q
 	if v, given := q.get(paramLimit); given {
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 || !stream && n > core.MaxListLimit {
-			return refuse(codeInvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(core.MaxListLimit))
+			return api.Refuse(api.InvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(core.MaxListLimit))
 		}
 		l.left = n
 	}
 	prefix, _ := q.get(paramPrefix)
 	start, hasStart := q.get(paramStart)
 	if len(prefix) > core.MaxKey || len(start) > core.MaxKey {
-		return refuse(codeKeyTooLong, "prefix and start must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
+		return api.Refuse(api.KeyTooLong, "prefix and start must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
 	}
 	l.req.List.Prefix = []byte(prefix)
 	if hasStart {
@@ -176,7 +176,7 @@ func (l *lister) parse(stream bool) (f *fault) {
 }
 
 // page fetches the next rows from the core and advances the cursor.
-func (l *lister) page() ([]listRow, *fault) {
+func (l *lister) page() ([]listRow, *api.Fault) {
 	want := core.MaxListLimit
 	if l.req.List.Values {
 		want = valuesPage
@@ -188,11 +188,11 @@ func (l *lister) page() ([]listRow, *fault) {
 	req.ID = randomID()
 	req.List.Limit = want
 	rep := l.c.a.b.Do(l.c.ctx, &req)
-	if f := fromReply(rep); f != nil {
+	if f := api.FromReply(rep); f != nil {
 		return nil, f
 	}
 	if rep.List == nil {
-		return nil, refuse(codeInternal, "the listing returned no page")
+		return nil, api.Refuse(api.Internal, "the listing returned no page")
 	}
 	l.complete = l.complete && rep.List.Complete
 	l.next = rep.List.Next
@@ -218,16 +218,16 @@ func (l *lister) page() ([]listRow, *fault) {
 }
 
 // row converts one key. show is false if it has no live value.
-func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f *fault) {
+func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f *api.Fault) {
 	if l.bucket.Mode == hashring.Strong {
 		return l.strongRow(from)
 	}
 	var scratch [1]*version.Sibling
-	seen := live(from.Object, nowMS, &scratch)
+	seen := api.Live(from.Object, nowMS, &scratch)
 	if len(seen) == 0 {
 		return row, false, nil
 	}
-	row = listRow{ETag: etag(from.Object.Hash()), HLC: hlcText(seen[0].HLC), ContentType: seen[0].ContentType}
+	row = listRow{ETag: api.ETag(from.Object.Hash()), HLC: hlcText(seen[0].HLC), ContentType: seen[0].ContentType}
 	row.Key, row.Key64 = keyJSON(from.Key)
 	if len(seen) > 1 {
 		row.Siblings = len(seen)
@@ -236,8 +236,8 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 		return row, true, nil
 	}
 	for _, s := range seen {
-		if checksum(s.Value) != s.Sum {
-			return row, false, refuse(codeInternal, "a value on this page failed its checksum and was not returned")
+		if api.Checksum(s.Value) != s.Sum {
+			return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
 		}
 	}
 	row.Context = l.context(from)
@@ -258,18 +258,18 @@ func (l *lister) context(row *core.ListRow) string {
 }
 
 // strongRow is row for a strong bucket.
-func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *fault) {
+func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *api.Fault) {
 	v := from.Strong
 	if !v.Live() {
 		return row, false, nil
 	}
-	row = listRow{ETag: rules.VersionETag(v.Version), ContentType: rules.StrongContentType(v)}
+	row = listRow{ETag: api.VersionETag(v.Version), ContentType: api.StrongContentType(v)}
 	row.Key, row.Key64 = keyJSON(from.Key)
 	if !l.req.List.Values {
 		return row, true, nil
 	}
-	if !rules.Intact(v) {
-		return row, false, refuse(codeInternal, "a value on this page failed its checksum and was not returned")
+	if !api.Intact(v) {
+		return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
 	}
 	if row.Value = v.Data; row.Value == nil {
 		row.Value = []byte{}
@@ -320,7 +320,7 @@ func (l *lister) stream() {
 	}
 	end := listEnd{End: true, Complete: l.complete && f == nil}
 	if f != nil {
-		c.code, end.Problem = f.code, c.problem(f)
+		c.code, end.Problem = f.Code, c.problem(f)
 	} else if l.next != nil {
 		end.Cursor = cursorText(l.bucket.ID, l.next)
 	}

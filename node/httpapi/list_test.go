@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -313,7 +314,7 @@ func TestBatch(t *testing.T) {
 		t.Fatalf("%d requests reached the backend", len(seen))
 	}
 	put, del := seen["a"], seen["b"]
-	if put.Op != core.OpPut || string(put.Value) != "hi" || put.Sum != checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
+	if put.Op != core.OpPut || string(put.Value) != "hi" || put.Sum != api.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
 		t.Errorf("%+v", put)
 	}
 	if del.Op != core.OpDelete || del.ID == put.ID || del.HasContext {

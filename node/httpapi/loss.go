@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // This file reports possible data loss (D2, T5) and implements forced recovery of eventual buckets. See
@@ -79,7 +80,7 @@ func (c *call) forceFull(named []int, apply bool) {
 		return
 	}
 	if lost, err := c.a.b.Refound(c.ctx, false); err == nil && lost != nil && lost.Refused == "" {
-		c.fail(refuse(codeConflict, "the Raft group has lost its majority: run `quorate ring recover` first"))
+		c.fail(api.Refuse(api.Conflict, "the Raft group has lost its majority: run `quorate ring recover` first"))
 		return
 	}
 	answers := c.a.b.Alive
@@ -91,7 +92,7 @@ func (c *call) forceFull(named []int, apply bool) {
 			continue
 		}
 		places = append(places, f.ForcePlace)
-		row := forcedJSON{Partition: int(f.Partition), Epoch: f.Epoch, N: f.N, GivesUp: []ownerJSON{}, Full: c.a.names(r, f.Become)}
+		row := forcedJSON{Partition: int(f.Partition), Epoch: f.Epoch, N: f.N, GivesUp: []ownerJSON{}, Full: c.a.self.Names(r, f.Become)}
 		for _, sid := range f.GiveUp {
 			row.GivesUp = append(row.GivesUp, c.a.owner(r, int(f.Partition), sid, answers(sid)))
 		}
@@ -103,7 +104,7 @@ func (c *call) forceFull(named []int, apply bool) {
 		}
 	}
 	if apply && len(out.Refused) > 0 {
-		c.fail(refuse(codeConflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
+		c.fail(api.Refuse(api.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
 	if apply && len(places) > 0 {
@@ -128,16 +129,16 @@ func (c *call) force(places []hashring.ForcePlace) error {
 }
 
 // lossFault converts the error of a forced recovery to a fault.
-func lossFault(err error) *fault {
+func lossFault(err error) *api.Fault {
 	f := proposeFault(err)
-	if f.code == codeInvalidArgument { // the ring has changed since the plan was made
-		f.code = codeConflict
+	if f.Code == api.InvalidArgument { // the ring has changed since the plan was made
+		f.Code = api.Conflict
 	}
 	return f
 }
 
 // checkPartitions rejects partition numbers that are out of range.
-func (c *call) checkPartitions(named []int) *fault {
+func (c *call) checkPartitions(named []int) *api.Fault {
 	f := c.checkPartition(0)
 	for _, p := range named {
 		f = cmp.Or(f, c.checkPartition(p))
@@ -146,8 +147,8 @@ func (c *call) checkPartitions(named []int) *fault {
 }
 
 // owner describes a store of p.
-func (a *api) owner(r *hashring.Ring, p int, sid hashring.SID, answers bool) ownerJSON {
-	o := ownerJSON{Node: a.nodeName(r, sid), Answers: answers}
+func (a *apiHandler) owner(r *hashring.Ring, p int, sid hashring.SID, answers bool) ownerJSON {
+	o := ownerJSON{Node: a.self.NodeName(r, sid), Answers: answers}
 	if st, ok := r.Store(sid); ok {
 		o.State, o.Answers = string(st.State), answers && st.State != hashring.StoreSuspect
 		if st.State == hashring.StoreUp && slices.Contains(r.Partitions[p].Building, sid) {

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // op is the operation label of the metrics. The set is closed to bound their cardinality.
@@ -61,7 +62,7 @@ type metrics struct {
 	bytesIn  prometheus.Histogram
 	bytesOut prometheus.Histogram
 
-	counters  [opCount][codeCount][len(modeNames)]atomic.Pointer[prometheus.Counter]
+	counters  [opCount][api.CodeCount][len(modeNames)]atomic.Pointer[prometheus.Counter]
 	latencies [opCount]prometheus.Observer
 }
 
@@ -104,7 +105,7 @@ func (m *metrics) observe(c *call, took time.Duration) {
 	}
 	m.counter(o, c.code, modeIndex(c.mode)).Inc()
 	m.latencies[o].Observe(took.Seconds())
-	if c.code != codeOK {
+	if c.code != api.OK {
 		return
 	}
 	switch o {
@@ -115,12 +116,12 @@ func (m *metrics) observe(c *call, took time.Duration) {
 	}
 }
 
-func (m *metrics) counter(o op, code code, mode int) prometheus.Counter {
+func (m *metrics) counter(o op, code api.Code, mode int) prometheus.Counter {
 	p := &m.counters[o][code][mode]
 	if found := p.Load(); found != nil {
 		return *found
 	}
-	made := m.requests.WithLabelValues(opNames[o], errorTable[code].name, modeNames[mode])
+	made := m.requests.WithLabelValues(opNames[o], api.Table[code].Name, modeNames[mode])
 	p.Store(&made)
 	return made
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // An operation is long-running work: one per draining node, and "moves" for all moves together. Operations
@@ -57,10 +58,10 @@ func (c *call) operations() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) currentOperations() (out operationsJSON, f *fault) {
+func (c *call) currentOperations() (out operationsJSON, f *api.Fault) {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return out, refuse(codeStarting, "the cluster has not been created yet")
+		return out, api.Refuse(api.Starting, "the cluster has not been created yet")
 	}
 	nodes := c.clusterNodes()
 	ahead := c.a.forecast(r.State, nodes)
@@ -77,10 +78,10 @@ func (c *call) currentOperations() (out operationsJSON, f *fault) {
 			if m.Joint {
 				stage = "joint"
 			}
-			out.Moves = append(out.Moves, moveJSON{uint32(p), c.a.nodeName(r, m.From), c.a.nodeName(r, m.To), stage})
+			out.Moves = append(out.Moves, moveJSON{uint32(p), c.a.self.NodeName(r, m.From), c.a.self.NodeName(r, m.To), stage})
 		}
 		for _, sid := range part.Building {
-			out.Moves = append(out.Moves, moveJSON{Partition: uint32(p), To: c.a.nodeName(r, sid), Stage: "build"})
+			out.Moves = append(out.Moves, moveJSON{Partition: uint32(p), To: c.a.self.NodeName(r, sid), Stage: "build"})
 		}
 	}
 	slices.SortFunc(out.Operations[1:], func(a, b operationJSON) int { return cmp.Compare(a.ID, b.ID) })
@@ -168,7 +169,7 @@ func (c *call) operation() {
 	if node, drains := strings.CutPrefix(id, drainID("")); drains {
 		why = "node " + quoteShort(node) + " is not draining; a drain ends when it is cancelled or the node is removed"
 	}
-	c.fail(refuse(codeNotFound, why+"; /v1/operations lists the current operations"))
+	c.fail(api.Refuse(api.NotFound, why+"; /v1/operations lists the current operations"))
 }
 
 // changeOperation pauses or resumes all moves, or cancels an operation. Cancelling a drain undrains the
@@ -188,9 +189,9 @@ func (c *call) changeOperation() {
 				f = c.undrain(st)
 			}
 		case drains && (action == "pause" || action == "resume"):
-			f = refuse(codeConflict, "a single drain cannot be paused or resumed, only all moves: POST /v1/operations/moves:"+action)
+			f = api.Refuse(api.Conflict, "a single drain cannot be paused or resumed, only all moves: POST /v1/operations/moves:"+action)
 		case id != movesID:
-			f = refuse(codeNotFound, "no such operation; valid ids are moves and drain-NODE")
+			f = api.Refuse(api.NotFound, "no such operation; valid ids are moves and drain-NODE")
 		case action == "pause", action == "resume":
 			f = c.pause(action == "pause")
 		case action == "cancel":
@@ -198,7 +199,7 @@ func (c *call) changeOperation() {
 				f = c.abortMoves()
 			}
 		default:
-			f = refuse(codeNotFound, "no such action; operations support :pause, :resume and :cancel")
+			f = api.Refuse(api.NotFound, "no such action; operations support :pause, :resume and :cancel")
 		}
 	}
 	var out operationsJSON
@@ -212,13 +213,13 @@ func (c *call) changeOperation() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) pause(paused bool) *fault {
+func (c *call) pause(paused bool) *api.Fault {
 	_, err := c.propose(hashring.Command{Kind: hashring.KindRebalance, Rebalance: &hashring.Rebalance{Paused: &paused}})
 	return movesFault(err)
 }
 
 // abortMoves aborts the moves in progress. The replicas stay where they are.
-func (c *call) abortMoves() *fault {
+func (c *call) abortMoves() *api.Fault {
 	r := c.a.b.Ring()
 	var changes []hashring.PlaceChange
 	for p := range r.Partitions {

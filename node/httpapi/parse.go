@@ -8,13 +8,10 @@ import (
 	"strings"
 	"time"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// MaxTTL keeps an expiry, unix milliseconds as int64, far from its end.
-const MaxTTL = rules.MaxTTL
 
 // parsed holds the parameters of a data request that are not part of core.Request.
 type parsed struct {
@@ -26,59 +23,47 @@ type parsed struct {
 }
 
 // parseKey takes the key from the path or from key64, never from both.
-func parseKey(path string, q *query) ([]byte, *fault) {
+func parseKey(path string, q *query) ([]byte, *api.Fault) {
 	var key []byte
 	if k64, given := q.get(paramKey64); given {
 		if path != "" {
-			return nil, refuse(codeInvalidArgument, "the key is given both in the path and in key64")
+			return nil, api.Refuse(api.InvalidArgument, "the key is given both in the path and in key64")
 		}
 		// Do not decode text that is too long to be a key.
 		if len(k64) > (core.MaxKey+2)*4/3+2 {
-			return nil, tooLong(len(k64) * 3 / 4)
+			return nil, api.TooLong(len(k64) * 3 / 4)
 		}
 		var ok bool
 		if key, ok = base64Bytes(k64); !ok {
-			return nil, refuse(codeInvalidArgument, "key64 is not base64url")
+			return nil, api.Refuse(api.InvalidArgument, "key64 is not base64url")
 		}
 	} else if strings.IndexByte(path, '%') < 0 {
 		key = []byte(path)
 	} else {
 		text, err := url.PathUnescape(path)
 		if err != nil {
-			return nil, refuse(codeInvalidArgument, "the key is not percent-encoded correctly")
+			return nil, api.Refuse(api.InvalidArgument, "the key is not percent-encoded correctly")
 		}
 		key = []byte(text)
 	}
-	return key, checkKey(key)
-}
-
-func checkKey(key []byte) *fault {
-	return asFault(rules.CheckKey(key))
-}
-
-func tooLong(bytes int) *fault {
-	return asFault(rules.TooLong(bytes))
+	return key, api.CheckKey(key)
 }
 
 // parseBucket unescapes and checks a bucket's name.
-func parseBucket(path string) (string, *fault) {
+func parseBucket(path string) (string, *api.Fault) {
 	if strings.IndexByte(path, '%') >= 0 {
 		text, err := url.PathUnescape(path)
 		if err != nil {
-			return "", refuse(codeInvalidArgument, "the bucket is not percent-encoded correctly")
+			return "", api.Refuse(api.InvalidArgument, "the bucket is not percent-encoded correctly")
 		}
 		path = text
 	}
-	return path, checkBucket(path)
-}
-
-func checkBucket(name string) *fault {
-	return asFault(rules.CheckBucket(name))
+	return path, api.CheckBucket(path)
 }
 
 // parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
 // headers. The core applies the bucket's defaults.
-func parseEventual(h headers, q *query, req *core.Request, out *parsed) *fault {
+func parseEventual(h headers, q *query, req *core.Request, out *parsed) *api.Fault {
 	write := req.Op == core.OpPut || req.Op == core.OpDelete
 	if f := parseConditions(h, write, out); f != nil {
 		return f
@@ -96,7 +81,7 @@ func parseEventual(h headers, q *query, req *core.Request, out *parsed) *fault {
 }
 
 // parseCommon reads the headers that every data route has.
-func parseCommon(h headers, req *core.Request, out *parsed) *fault {
+func parseCommon(h headers, req *core.Request, out *parsed) *api.Fault {
 	if v, given, f := one(h, hdrTimeout); f != nil {
 		return f
 	} else if given {
@@ -109,7 +94,7 @@ func parseCommon(h headers, req *core.Request, out *parsed) *fault {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			return refuse(codeInvalidArgument, hdrRing+" must be a ring version number")
+			return api.Refuse(api.InvalidArgument, hdrRing+" must be a ring version number")
 		}
 		out.ring = n
 	}
@@ -117,26 +102,26 @@ func parseCommon(h headers, req *core.Request, out *parsed) *fault {
 		return f
 	} else if given {
 		if v != "owner" {
-			return refuse(codeInvalidArgument, hdrRoute+` must be "owner"`)
+			return api.Refuse(api.InvalidArgument, hdrRoute+` must be "owner"`)
 		}
 		req.OwnerOnly = true
 	}
 	return nil
 }
 
-func parseTimeout(v string) (time.Duration, *fault) {
+func parseTimeout(v string) (time.Duration, *api.Fault) {
 	d, err := time.ParseDuration(v)
 	if err != nil {
 		d = 0 // report it as out of range
 	}
-	return d, asFault(rules.CheckTimeout(d))
+	return d, api.CheckTimeout(d)
 }
 
 // parseConditions rejects compare-and-set: an eventual bucket has no single version to compare with.
-func parseConditions(h headers, write bool, out *parsed) *fault {
+func parseConditions(h headers, write bool, out *parsed) *api.Fault {
 	none := h.Values(hdrIfNoneMatch)
 	if len(h.Values(hdrIfMatch)) > 0 || write && len(none) > 0 {
-		return asFault(rules.NeedsStrong())
+		return api.NeedsStrong()
 	}
 	switch len(none) {
 	case 0:
@@ -149,7 +134,7 @@ func parseConditions(h headers, write bool, out *parsed) *fault {
 }
 
 // parseTokens parses the causal token. The core checks that it belongs to this key, using its own ring.
-func parseTokens(h headers, write bool, req *core.Request) *fault {
+func parseTokens(h headers, write bool, req *core.Request) *api.Fault {
 	name := hdrReadAfter
 	if write {
 		name = hdrContext
@@ -158,9 +143,9 @@ func parseTokens(h headers, write bool, req *core.Request) *fault {
 	if f != nil || !given {
 		return f
 	}
-	c, bad := rules.Token(name, v)
-	if bad != nil {
-		return asFault(bad)
+	c, f := api.Token(name, v)
+	if f != nil {
+		return f
 	}
 	if write {
 		req.Context, req.HasContext = c, true
@@ -172,13 +157,13 @@ func parseTokens(h headers, write bool, req *core.Request) *fault {
 
 // parseConsistency parses the consistency level. r or w overrides the header, but is rejected as ambiguous
 // if the query also has consistency.
-func parseConsistency(h headers, q *query, write bool, req *core.Request, out *parsed) *fault {
+func parseConsistency(h headers, q *query, write bool, req *core.Request, out *parsed) *api.Fault {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
 		return f
 	}
 	if given {
-		if f := checkConsistency(v); f != nil {
+		if f := api.CheckConsistency(v); f != nil {
 			return f
 		}
 		out.consistency = v
@@ -190,9 +175,9 @@ func parseConsistency(h headers, q *query, write bool, req *core.Request, out *p
 	number, hasNumber := q.get(count)
 	if v, given := q.get(paramConsistency); given {
 		if hasNumber {
-			return refuse(codeInvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
+			return api.Refuse(api.InvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
 		}
-		if f := checkConsistency(v); f != nil {
+		if f := api.CheckConsistency(v); f != nil {
 			return f
 		}
 		out.consistency = v
@@ -204,20 +189,16 @@ func parseConsistency(h headers, q *query, write bool, req *core.Request, out *p
 	return f
 }
 
-func checkConsistency(v string) *fault {
-	return asFault(rules.CheckConsistency(v))
-}
-
 // parseCount parses a replica count. The core rejects counts above n.
-func parseCount(name, v string, least int) (core.Count, *fault) {
+func parseCount(name, v string, least int) (core.Count, *api.Fault) {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil || int(n) < least {
-		return 0, refuse(codeInvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
+		return 0, api.Refuse(api.InvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
 	}
-	return rules.Count(uint32(n)), nil
+	return api.Count(uint32(n)), nil
 }
 
-func parseOptions(q *query, req *core.Request, out *parsed) (f *fault) {
+func parseOptions(q *query, req *core.Request, out *parsed) (f *api.Fault) {
 	if v, given := q.get(paramPW); given {
 		if req.PW, f = parseCount("pw", v, 0); f != nil {
 			return f
@@ -230,19 +211,19 @@ func parseOptions(q *query, req *core.Request, out *parsed) (f *fault) {
 		case "false":
 			req.Sloppy = core.No
 		default:
-			return refuse(codeInvalidArgument, "sloppy must be true or false")
+			return api.Refuse(api.InvalidArgument, "sloppy must be true or false")
 		}
 	}
 	if v, given := q.get(paramResolve); given {
 		if v != "newest" {
-			return refuse(codeInvalidArgument, `resolve must be "newest"`)
+			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
 		}
 		out.newest = true
 	}
 	return parseTTL(q, req)
 }
 
-func parseTTL(q *query, req *core.Request) *fault {
+func parseTTL(q *query, req *core.Request) *api.Fault {
 	v, given := q.get(paramTTL)
 	if !given {
 		return nil
@@ -255,21 +236,21 @@ func parseTTL(q *query, req *core.Request) *fault {
 		d = core.Forever
 	}
 	req.TTL = d
-	return asFault(rules.CheckTTL(d))
+	return api.CheckTTL(d)
 }
 
 // requestID derives the id from the Idempotency-Key, or returns a random one.
-func requestID(h headers, write bool) (id version.RequestID, f *fault) {
+func requestID(h headers, write bool) (id version.RequestID, f *api.Fault) {
 	if write {
 		v, given, f := one(h, hdrIdempotencyKey)
 		if f != nil {
 			return randomID(), f
 		}
 		if given {
-			if !validIdempotencyKey(v) {
-				return randomID(), asFault(rules.BadIdempotencyKey())
+			if !api.ValidIdempotencyKey(v) {
+				return randomID(), api.BadIdempotencyKey()
 			}
-			return hashID(v), nil
+			return api.HashID(v), nil
 		}
 	}
 	return randomID(), nil
@@ -280,12 +261,4 @@ func randomID() (id version.RequestID) {
 	binary.NativeEndian.PutUint64(id[:8], rand.Uint64())
 	binary.NativeEndian.PutUint64(id[8:], rand.Uint64())
 	return id
-}
-
-func hashID(text string) (id version.RequestID) {
-	return rules.HashID(text)
-}
-
-func validIdempotencyKey(v string) bool {
-	return rules.ValidIdempotencyKey(v)
 }

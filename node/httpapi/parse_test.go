@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -107,14 +108,14 @@ func TestBadRequestsReachNobody(t *testing.T) {
 		{"permission_denied", "PUT", "/keys/k", []string{"Origin: https://elsewhere.example"}},
 	} {
 		r := newRig(t)
-		row := errorTable[0]
-		for _, e := range errorTable {
-			if e.name == c.code {
+		row := api.Table[0]
+		for _, e := range api.Table {
+			if e.Name == c.code {
 				row = e
 			}
 		}
-		a := r.want(row.status, c.code, c.method, c.target, "", c.headers...)
-		if p := a.problem(t); row.outcome == core.NotApplied && row.status != 404 && p.Outcome != "not_applied" {
+		a := r.want(row.Status, c.code, c.method, c.target, "", c.headers...)
+		if p := a.problem(t); row.Outcome == core.NotApplied && row.Status != 404 && p.Outcome != "not_applied" {
 			t.Errorf("%s %s %v: outcome %q", c.method, c.target, c.headers, p.Outcome)
 		}
 		if n := len(r.b.requests()); n != 0 {
@@ -183,7 +184,7 @@ func FuzzParseRequest(f *testing.F) {
 		if parseCommon(h, &req, &p) != nil || parseEventual(h, &q, &req, &p) != nil {
 			return
 		}
-		if len(key) == 0 || len(key) > core.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > MaxTTL ||
+		if len(key) == 0 || len(key) > core.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > api.MaxTTL ||
 			req.Timeout < 0 || req.Timeout > core.MaxDeadline || req.HasContext && op == core.OpGet || req.HasAfter && op != core.OpGet {
 			t.Errorf("accepted %q %q: %+v", path, raw, req)
 		}

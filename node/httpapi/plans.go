@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // Plans are not stored. A plan's id encodes the ring version, the nodes to drain and a digest of the
@@ -63,7 +63,7 @@ func (c *call) makePlan() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Store, *fault) {
+func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Store, *api.Fault) {
 	r := c.a.b.Ring()
 	var stores []*hashring.Store
 	var sids []hashring.SID
@@ -79,9 +79,9 @@ func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Sto
 	ahead := c.a.forecast(withDraining(r.State, sids...), c.clusterNodes())
 	out := &planJSON{RingVersion: r.Version, Moves: []plannedJSON{}, Bytes: ahead.Bytes, RateBytes: ahead.rate, Nodes: ahead.nodes, FewerZones: len(ahead.FewerZones), Exposed: len(ahead.Exposed)}
 	for _, s := range ahead.Moves {
-		m := plannedJSON{Partition: s.Partition, To: c.a.nodeName(r, s.To)}
+		m := plannedJSON{Partition: s.Partition, To: c.a.self.NodeName(r, s.To)}
 		if !s.From.IsZero() {
-			m.From = c.a.nodeName(r, s.From)
+			m.From = c.a.self.NodeName(r, s.From)
 		}
 		out.Moves = append(out.Moves, m)
 	}
@@ -117,17 +117,17 @@ func (c *call) applyPlan() {
 		f = c.checkMoves()
 	}
 	if f == nil && action != "apply" {
-		f = refuse(codeNotFound, "no such action; plans support :apply")
+		f = api.Refuse(api.NotFound, "no such action; plans support :apply")
 	}
 	parts := strings.SplitN(id, ".", 4)
 	if f == nil && len(parts) != 4 {
-		f = refuse(codeNotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
+		f = api.Refuse(api.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 	}
 	var made uint64
 	if f == nil {
 		var err error
 		if made, err = strconv.ParseUint(parts[0], 10, 64); err != nil {
-			f = refuse(codeNotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
+			f = api.Refuse(api.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 		}
 	}
 	if f == nil {
@@ -146,9 +146,9 @@ func (c *call) applyPlan() {
 	switch {
 	case f != nil:
 	case strings.SplitN(now.ID, ".", 3)[1] != parts[1]:
-		f = refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d and would be different for the current version %d: plan again", made, now.RingVersion))
+		f = api.Refuse(api.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d and would be different for the current version %d: plan again", made, now.RingVersion))
 	case now.Refused != nil:
-		f = refuse(codeConflict, "the plan cannot be carried out: "+*now.Refused)
+		f = api.Refuse(api.Conflict, "the plan cannot be carried out: "+*now.Refused)
 	}
 	for _, st := range stores {
 		if f == nil && st.State != hashring.StoreDraining {
@@ -172,15 +172,15 @@ func (c *call) applyPlan() {
 }
 
 // checkPlanVersion checks that If-Match is present and equals the plan's ring version.
-func (c *call) checkPlanVersion(version uint64) *fault {
+func (c *call) checkPlanVersion(version uint64) *api.Fault {
 	v, given, f := one(c.h, hdrIfMatch)
 	switch {
 	case f != nil:
 		return f
 	case !given:
-		return refuse(codeInvalidArgument, "If-Match with the plan's ring_version is required")
-	case v != rules.RingETag(version) && v != strconv.FormatUint(version, 10):
-		return refuse(codePreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
+		return api.Refuse(api.InvalidArgument, "If-Match with the plan's ring_version is required")
+	case v != api.RingETag(version) && v != strconv.FormatUint(version, 10):
+		return api.Refuse(api.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // primariesBody is the body of POST /v1/cluster/primaries.
@@ -27,7 +28,7 @@ func (c *call) movePrimary() {
 	var body primariesBody
 	f := c.decode(&body, maxControlBody)
 	if f == nil && body.Partition == nil {
-		f = refuse(codeInvalidArgument, "partition is missing")
+		f = api.Refuse(api.InvalidArgument, "partition is missing")
 	}
 	if f == nil {
 		f = c.checkPartition(*body.Partition)
@@ -51,7 +52,7 @@ func (c *call) movePrimary() {
 	part := &r.Partitions[p]
 	if part.Primary != to {
 		if !c.a.b.Alive(to) {
-			c.fail(refuse(codePrimaryUnavailable, "node "+body.To+" is not reachable and cannot take over"))
+			c.fail(api.Refuse(api.PrimaryUnavailable, "node "+body.To+" is not reachable and cannot take over"))
 			return
 		}
 		if err := c.a.b.MovePrimary(ctx, uint32(p), to); err != nil {
@@ -59,21 +60,21 @@ func (c *call) movePrimary() {
 			return
 		}
 	}
-	c.json(http.StatusAccepted, primariesJSON{p, c.a.primary(r, part.Primary), body.To, part.Strong.Epoch})
+	c.json(http.StatusAccepted, primariesJSON{p, c.a.self.Primary(r, part.Primary), body.To, part.Strong.Epoch})
 }
 
 // moveTarget returns the store of the named node, which must be a member of partition p.
-func moveTarget(r *hashring.Ring, p int, node string) (hashring.SID, *fault) {
+func moveTarget(r *hashring.Ring, p int, node string) (hashring.SID, *api.Fault) {
 	strong := r.Partitions[p].Strong
 	if strong == nil {
-		return hashring.SID{}, refuse(codeInvalidArgument, fmt.Sprintf("partition %d has no primary: no strong bucket has been created yet", p))
+		return hashring.SID{}, api.Refuse(api.InvalidArgument, fmt.Sprintf("partition %d has no primary: no strong bucket has been created yet", p))
 	}
 	st, ok := r.StoreByNode(node)
 	if !ok {
-		return hashring.SID{}, refuse(codeInvalidArgument, `"to" is not the name of a node`)
+		return hashring.SID{}, api.Refuse(api.InvalidArgument, `"to" is not the name of a node`)
 	}
 	if !strong.IsMember(st.SID) {
-		return hashring.SID{}, refuse(codeInvalidArgument, fmt.Sprintf("node %s is not a member of partition %d and cannot lead it", node, p))
+		return hashring.SID{}, api.Refuse(api.InvalidArgument, fmt.Sprintf("node %s is not a member of partition %d and cannot lead it", node, p))
 	}
 	return st.SID, nil
 }

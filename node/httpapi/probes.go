@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // livez reports that the process is responsive.
@@ -43,7 +45,10 @@ func (c *call) readyz() {
 	c.w.Header()[hdrCacheControl] = valNoStore
 	for _, check := range checks {
 		if !check.OK {
-			c.fail(&fault{code: codeStarting, detail: "not ready: " + check.Name + ": " + check.Detail, checks: checks})
+			f = api.Refuse(api.Starting, "not ready: "+check.Name+": "+check.Detail)
+			p := c.problem(f)
+			p.Checks = checks
+			c.failWith(f, p)
 			return
 		}
 	}
@@ -56,7 +61,7 @@ func (c *call) readyz() {
 	}{"ready", checks})
 }
 
-func (a *api) metricsPage() func(*call) {
+func (a *apiHandler) metricsPage() func(*call) {
 	page := promhttp.HandlerFor(a.b.Gatherer(), promhttp.HandlerOpts{})
 	return func(c *call) {
 		h := c.headers()
@@ -83,7 +88,7 @@ func (c *call) openAPI() {
 	doc, err := openAPIDocument()
 	if err != nil {
 		c.a.Log.Error("the API document cannot be read", "error", err)
-		c.fail(refuse(codeInternal, "the API document cannot be read"))
+		c.fail(api.Refuse(api.Internal, "the API document cannot be read"))
 		return
 	}
 	c.jsonText(http.StatusOK, doc)

@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"net/http"
 
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
@@ -45,33 +47,32 @@ type problemFailed struct {
 }
 
 // problem builds the body of a fault.
-func (c *call) problem(f *fault) *problem {
-	row := &errorTable[f.code]
-	p := &problem{
-		Type:      "urn:quorate:error:" + row.name,
-		Title:     row.title,
-		Status:    row.status,
-		Detail:    f.detail,
-		Instance:  "urn:quorate:request:" + c.id.String(),
-		Code:      row.name,
-		Outcome:   c.outcome(f).String(),
-		Retryable: row.retryable,
-		ETag:      f.etag,
-		Siblings:  siblingList(f.siblings),
-		Checks:    f.checks,
+func (c *call) problem(f *api.Fault) *problem {
+	if c.id.IsZero() { // refused before serve
+		c.id = randomID()
 	}
-	if f.status != 0 {
-		p.Status = f.status
+	row := &api.Table[f.Code]
+	p := &problem{
+		Type:      "urn:quorate:error:" + row.Name,
+		Title:     row.Title,
+		Status:    row.Status,
+		Detail:    f.Detail,
+		Instance:  "urn:quorate:request:" + c.id.String(),
+		Code:      row.Name,
+		Outcome:   c.outcome(f).String(),
+		Retryable: row.Retryable,
+		ETag:      f.ETag,
+		Siblings:  siblingList(f.Siblings),
 	}
 	if c.changed {
 		p.Detail += "; the request was partly applied: check the current state and repeat the rest"
 	}
-	p.RetryAfterMS = f.rule().RetryAfter().Milliseconds()
+	p.RetryAfterMS = f.RetryAfter().Milliseconds()
 	ring := c.a.b.Ring()
 	if ring != nil {
 		p.RingVersion = ring.Version
 	}
-	rep := f.reply
+	rep := f.Reply
 	if rep == nil {
 		return p
 	}
@@ -81,22 +82,22 @@ func (c *call) problem(f *fault) *problem {
 	if rep.RingVersion != 0 {
 		p.RingVersion, p.Epoch, p.Partition = rep.RingVersion, rep.Epoch, &rep.Partition
 	}
-	if rep.Receipt.N != 0 || len(rep.Failed) != 0 {
+	if f.HasQuorum() {
 		q := rep.Receipt
 		p.Quorum = &problemQuorum{N: q.N, Need: q.Need, Acks: q.Acks, Owners: q.Owners, Fallbacks: q.Fallbacks, Failed: []problemFailed{}}
 		for _, x := range rep.Failed {
-			p.Quorum.Failed = append(p.Quorum.Failed, problemFailed{c.a.nodeName(ring, x.Store), x.Reason.String()})
+			p.Quorum.Failed = append(p.Quorum.Failed, problemFailed{c.a.self.NodeName(ring, x.Store), x.Reason.String()})
 		}
 	}
 	for _, sid := range rep.Owners {
-		p.Owners = append(p.Owners, c.a.nodeName(ring, sid))
+		p.Owners = append(p.Owners, c.a.self.NodeName(ring, sid))
 	}
 	return p
 }
 
 // outcome returns the fate of the request, which is unknown if it was partly applied.
-func (c *call) outcome(f *fault) core.Outcome {
-	o := f.rule().Outcome(c.write)
+func (c *call) outcome(f *api.Fault) core.Outcome {
+	o := f.Outcome(c.write)
 	if c.changed && o == core.NotApplied { // an earlier step was applied
 		return core.Unknown
 	}
@@ -104,12 +105,11 @@ func (c *call) outcome(f *fault) core.Outcome {
 }
 
 // fail answers with a problem.
-func (c *call) fail(f *fault) {
-	c.code = f.code
-	if c.id.IsZero() {
-		c.id = randomID()
-	}
-	p := c.problem(f)
+func (c *call) fail(f *api.Fault) { c.failWith(f, c.problem(f)) }
+
+// failWith is fail for callers that adjust f's problem document first.
+func (c *call) failWith(f *api.Fault, p *problem) {
+	c.code = f.Code
 	body, err := json.Marshal(p)
 	if err != nil { // cannot happen for strings and numbers
 		body = []byte(`{"code":"internal"}`)
@@ -121,17 +121,14 @@ func (c *call) fail(f *fault) {
 	if p.RetryAfterMS >= 1000 { // the header is in whole seconds, and HTTP libraries sleep that long automatically
 		h.number(hdrRetryAfter, uint64((p.RetryAfterMS+999)/1000))
 	}
-	if f.allow != "" {
-		h.text(hdrAllow, f.allow)
+	if f.ETag != "" {
+		h.text(hdrETag, f.ETag)
 	}
-	if f.etag != "" {
-		h.text(hdrETag, f.etag)
+	if len(f.Siblings) > 0 {
+		h.number(hdrSiblings, uint64(len(f.Siblings)))
 	}
-	if len(f.siblings) > 0 {
-		h.number(hdrSiblings, uint64(len(f.siblings)))
-	}
-	if f.reply != nil {
-		c.replyHeaders(h, f.reply)
+	if f.Reply != nil {
+		c.replyHeaders(h, f.Reply)
 	} else {
 		c.localHeaders(h)
 	}
@@ -150,7 +147,7 @@ func (c *call) send(status int, h *headerList, body []byte) {
 		}
 		if f := c.chargeAnswer(len(body)); f != nil {
 			if c.write { // the write may have been applied, which overloaded would deny
-				f = refuse(codeInternal, "the response could not be sent: "+f.detail)
+				f = api.Refuse(api.Internal, "the response could not be sent: "+f.Detail)
 			}
 			c.fail(f)
 			return
@@ -185,8 +182,8 @@ func (c *call) replyHeaders(h *headerList, rep *core.Reply) {
 	h.number(hdrRing, rep.RingVersion)
 	h.number(hdrEpoch, rep.Epoch)
 	h.number(hdrPartition, uint64(rep.Partition))
-	h.text(hdrServedBy, c.a.nodeName(c.a.b.Ring(), rep.ServedBy))
-	h.buf = appendHex(h.buf, c.id[:])
+	h.text(hdrServedBy, c.a.self.NodeName(c.a.b.Ring(), rep.ServedBy))
+	h.buf = hex.AppendEncode(h.buf, c.id[:])
 	h.done(hdrRequestID)
 }
 
@@ -196,7 +193,7 @@ func (c *call) localHeaders(h *headerList) {
 		h.number(hdrRing, ring.Version)
 	}
 	h.text(hdrServedBy, c.a.self.Node)
-	h.buf = appendHex(h.buf, c.id[:])
+	h.buf = hex.AppendEncode(h.buf, c.id[:])
 	h.done(hdrRequestID)
 }
 
@@ -205,7 +202,7 @@ func (c *call) json(status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		c.a.Log.Error("reply cannot be encoded", "operation", opNames[c.op.name], "error", err)
-		c.fail(refuse(codeInternal, "the reply could not be encoded"))
+		c.fail(api.Refuse(api.Internal, "the reply could not be encoded"))
 		return
 	}
 	c.jsonText(status, append(body, '\n'))

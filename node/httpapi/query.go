@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"net/url"
 	"strings"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // param is a query parameter of some route.
@@ -58,7 +60,7 @@ func (q *query) get(p param) (string, bool) { return q.val[p], q.given.has(p) }
 
 // parse parses raw without building a map. It rejects repeated parameters and those not in allowed, so
 // that a typo never weakens a read.
-func (q *query) parse(raw string, allowed params) *fault {
+func (q *query) parse(raw string, allowed params) *api.Fault {
 	for raw != "" {
 		var pair string
 		pair, raw, _ = strings.Cut(raw, "&")
@@ -68,17 +70,17 @@ func (q *query) parse(raw string, allowed params) *fault {
 		name, value, _ := strings.Cut(pair, "=")
 		name, err := url.QueryUnescape(name)
 		if err != nil || strings.Contains(pair, ";") {
-			return refuse(codeInvalidArgument, "the query string is not well formed")
+			return api.Refuse(api.InvalidArgument, "the query string is not well formed")
 		}
 		p, ok := findParam(name)
 		if !ok || !allowed.has(p) {
-			return refuse(codeUnknownParameter, "unknown query parameter "+quoteShort(name)+allowedText(allowed))
+			return api.Refuse(api.UnknownParameter, "unknown query parameter "+quoteShort(name)+allowedText(allowed))
 		}
 		if q.given.has(p) {
-			return refuse(codeInvalidArgument, "the query parameter "+name+" appears more than once")
+			return api.Refuse(api.InvalidArgument, "the query parameter "+name+" appears more than once")
 		}
 		if q.val[p], err = url.QueryUnescape(value); err != nil {
-			return refuse(codeInvalidArgument, "the value of "+name+" is not percent-encoded correctly")
+			return api.Refuse(api.InvalidArgument, "the value of "+name+" is not percent-encoded correctly")
 		}
 		q.given |= 1 << p
 	}
@@ -117,14 +119,14 @@ func quoteShort(s string) string {
 }
 
 // boolean reads true or false; a bare parameter is true.
-func (q *query) boolean(p param) (bool, *fault) {
+func (q *query) boolean(p param) (bool, *api.Fault) {
 	switch v, given := q.get(p); {
 	case !given || v == "false":
 		return false, nil
 	case v == "true" || v == "":
 		return true, nil
 	}
-	return false, refuse(codeInvalidArgument, paramNames[p]+" must be true or false")
+	return false, api.Refuse(api.InvalidArgument, paramNames[p]+" must be true or false")
 }
 
 // base64Bytes reads base64url, with or without padding.

@@ -4,15 +4,10 @@ import (
 	"strconv"
 	"strings"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// live is what a reader sees of an object, newest first; room spares an allocation.
-func live(o *version.Object, nowMS int64, scratch *rules.Scratch) []*version.Sibling {
-	return rules.Live(o, nowMS, scratch)
-}
 
 // showRead answers a GET or HEAD from the joined object.
 func (c *call) showRead(rep *core.Reply) {
@@ -20,23 +15,23 @@ func (c *call) showRead(rep *core.Reply) {
 		c.showStrong(rep)
 		return
 	}
-	var scratch rules.Scratch
-	v, f := rules.Present(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &scratch)
+	var scratch api.Scratch
+	v, f := api.Present(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &scratch)
 	if f != nil {
 		c.logDamage(f, rep)
-		c.fail(asFault(f))
+		c.fail(f)
 		return
 	}
 	if s := v.Value; s != nil {
 		c.out = len(s.Value)
-		c.send(v.Status, c.readHeaders(rep, &v, rules.ContentTypeOf(s), len(s.Value)), s.Value)
+		c.send(v.Status, c.readHeaders(rep, &v, api.ContentTypeOf(s), len(s.Value)), s.Value)
 		return
 	}
 	c.send(v.Status, c.readHeaders(rep, &v, "", -1), nil)
 }
 
 // logDamage logs f if it is a checksum failure.
-func (c *call) logDamage(f *rules.Fault, rep *core.Reply) {
+func (c *call) logDamage(f *api.Fault, rep *core.Reply) {
 	if f.Damaged {
 		c.a.Log.Error("value failed its checksum while being served", "request", c.id, "partition", rep.Partition)
 	}
@@ -44,9 +39,9 @@ func (c *call) logDamage(f *rules.Fault, rep *core.Reply) {
 
 // readHeaders builds the headers of a 200 or 304. An empty kind omits Content-Type, and a negative length
 // omits Content-Length.
-func (c *call) readHeaders(rep *core.Reply, v *rules.View, kind string, length int) *headerList {
+func (c *call) readHeaders(rep *core.Reply, v *api.View, kind string, length int) *headerList {
 	h := c.headers()
-	h.buf = appendETag(h.buf, v.Hash)
+	h.buf = api.AppendETag(h.buf, v.Hash)
 	h.done(hdrETag)
 	if length >= 0 {
 		h.number(hdrContentLength, uint64(length))
@@ -84,11 +79,9 @@ func siblingList(seen []*version.Sibling) []siblingJSON {
 	}
 	out := make([]siblingJSON, len(seen))
 	for i, s := range seen {
-		out[i] = siblingJSON{siblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC)}
+		out[i] = siblingJSON{api.SiblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC)}
 	}
 	return out
 }
 
 func hlcText(h version.HLC) string { return strconv.FormatUint(uint64(h), 10) }
-
-func matchesETag(list, tag string) bool { return rules.MatchesETag(list, tag) }

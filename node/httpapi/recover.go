@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -67,7 +68,7 @@ type memberJSON struct {
 
 // recovery is a snapshot of the ring and the nodes' log positions.
 type recovery struct {
-	a     *api
+	a     *apiHandler
 	r     *hashring.Ring
 	heard map[hashring.SID]*NodeLogs
 	from  []hashring.SID // chosen by the operator
@@ -103,7 +104,7 @@ func (c *call) recoverStrong() {
 		return
 	}
 	if len(out.Refused) > 0 && (len(body.Partitions) > 0 || len(out.Partitions) == 0) { // otherwise recover the rest and list the refusals in the response
-		c.fail(refuse(codeConflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
+		c.fail(api.Refuse(api.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
 	if err := c.recoverAll(out.Partitions); err != nil {
@@ -130,7 +131,7 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 		}
 		for i := range some {
 			if p := some[i].Partition; st != nil && st.Partitions[p].Strong.Incarnation == some[i].Incarnation {
-				return refuse(codeConflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
+				return api.Refuse(api.Conflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
 			}
 		}
 	}
@@ -138,14 +139,14 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 }
 
 // recoverFrom finds the stores of the named nodes.
-func recoverFrom(r *hashring.Ring, names []string) (out []hashring.SID, f *fault) {
+func recoverFrom(r *hashring.Ring, names []string) (out []hashring.SID, f *api.Fault) {
 	if len(names) > 2 {
-		return nil, refuse(codeInvalidArgument, `"from" must name at most two nodes: a recovery uses one or two logs`)
+		return nil, api.Refuse(api.InvalidArgument, `"from" must name at most two nodes: a recovery uses one or two logs`)
 	}
 	for _, name := range names {
 		st, ok := r.StoreByNode(name)
 		if !ok || slices.Contains(out, st.SID) {
-			return nil, refuse(codeInvalidArgument, `"from" names a node twice, or one that is not in the ring`)
+			return nil, api.Refuse(api.InvalidArgument, `"from" names a node twice, or one that is not in the ring`)
 		}
 		out = append(out, st.SID)
 	}
@@ -243,23 +244,23 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 	case len(stores) > 0:
 		stores = stores[:min(2, len(stores))]
 	case len(able) > 0:
-		return row, "none of the named nodes has its log, but node " + x.a.nodeName(x.r, able[0]) + " does"
+		return row, "none of the named nodes has its log, but node " + x.a.self.NodeName(x.r, able[0]) + " does"
 	case len(x.from) == 0:
 		return row, "no reachable member has a log that can be trusted; name a node in service to restart the partition there without keys"
 	default:
 		for _, sid := range x.from {
 			if n := x.heard[sid]; n == nil || !x.serves(sid) || slices.Contains(c.Lost, sid) || n.Logs[uint32(p)] != (StrongLog{}) {
-				return row, "node " + x.a.nodeName(x.r, sid) + " is not in service, its log is damaged, or an earlier recovery excluded it"
+				return row, "node " + x.a.self.NodeName(x.r, sid) + " is not in service, its log is damaged, or an earlier recovery excluded it"
 			}
 		}
 		stores, row.Empty = x.from[:1], true
 	}
 	for _, sid := range c.Members() {
 		if !slices.Contains(stores, sid) {
-			row.GivesUp = append(row.GivesUp, x.a.nodeName(x.r, sid))
+			row.GivesUp = append(row.GivesUp, x.a.self.NodeName(x.r, sid))
 		}
 	}
-	row.From, row.Primary = x.a.names(x.r, stores), x.a.nodeName(x.r, stores[0])
+	row.From, row.Primary = x.a.self.Names(x.r, stores), x.a.self.NodeName(x.r, stores[0])
 	row.change = hashring.StrongChange{Partition: uint32(p), Epoch: c.Epoch, Kind: hashring.StrongRecover, Primary: stores[0], Stores: stores}
 	return row, ""
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // Refound describes what remains of a cluster whose Raft group has lost its majority, and what a recovery
@@ -45,7 +46,7 @@ func (c *call) refound(apply bool) bool {
 	case errors.Is(err, ErrMaybeProposed):
 		c.fail(proposeFault(err))
 	case err != nil:
-		c.fail(refuse(codeConflict, err.Error()))
+		c.fail(api.Refuse(api.Conflict, err.Error()))
 	case plan == nil:
 		return false
 	default:

@@ -6,16 +6,21 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // refusal returns the complete response to a request that is refused before routing, such as one with a
 // malformed escape, an invalid header or an oversized head. It is a problem document with net/http's
 // status, and it closes the connection.
-func (a *api) refusal(status int, reason string) []byte {
+func (a *apiHandler) refusal(status int, reason string) []byte {
 	w := refusalWriter{header: http.Header{}}
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: &w, h: netHeaders(nil), ctx: context.Background(), op: &operation{name: opOther}, start: a.Now()}
-	c.fail(&fault{code: codeInvalidArgument, status: status, detail: whyRefused(status, reason)})
+	f := api.Refuse(api.InvalidArgument, whyRefused(status, reason))
+	p := c.problem(f)
+	p.Status = status
+	c.failWith(f, p)
 	c.finish()
 	res := http.Response{StatusCode: w.status, ProtoMajor: 1, ProtoMinor: 1, Header: w.header, Close: true,
 		ContentLength: int64(w.body.Len()), Body: io.NopCloser(&w.body)}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // MaxRepairRows limits each kind of row per node. The worst rows are shown and the rest counted.
@@ -154,7 +156,7 @@ func (c *call) startRepair() {
 		c.forceFull(body.Partitions, body.Apply)
 		return
 	case f == nil && (body.ForceFull || body.Apply || body.Partitions != nil):
-		f = refuse(codeInvalidArgument, `"partitions" and "apply" require force_full, and "partition" cannot be combined with it`)
+		f = api.Refuse(api.InvalidArgument, `"partitions" and "apply" require force_full, and "partition" cannot be combined with it`)
 	}
 	if f == nil && body.Partition != nil {
 		partition = *body.Partition

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -195,7 +196,7 @@ func (b *fakeBackend) last(t testing.TB) core.Request {
 // sibling is a live value with its checksum.
 func sibling(actor, counter uint64, ms int64, kind, value string) version.Sibling {
 	return version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: counter}, HLC: version.HLCFromMS(ms),
-		ContentType: kind, Value: []byte(value), Sum: checksum([]byte(value))}
+		ContentType: kind, Value: []byte(value), Sum: api.Checksum([]byte(value))}
 }
 
 // object holds siblings that are sorted by dot.

@@ -5,11 +5,8 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 )
-
-// ringJSON is the ring as clients are shown it.
-type ringJSON = rules.RingView
 
 // ring serves this node's ring state. Its ETag is the ring version.
 func (c *call) ring() {
@@ -19,20 +16,20 @@ func (c *call) ring() {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			c.fail(refuse(codeInvalidArgument, hdrRing+" must be a ring version number"))
+			c.fail(api.Refuse(api.InvalidArgument, hdrRing+" must be a ring version number"))
 			return
 		}
 		c.catchUp(n)
 	}
 	r := c.a.b.Ring()
 	if r == nil {
-		c.fail(refuse(codeStarting, "the node does not know the ring yet"))
+		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
 		return
 	}
-	tag := rules.RingETag(r.Version)
+	tag := api.RingETag(r.Version)
 	c.w.Header()[hdrETag] = []string{tag}
 	for _, list := range c.h.Values(hdrIfNoneMatch) {
-		if matchesETag(list, tag) {
+		if api.MatchesETag(list, tag) {
 			h := c.headers()
 			c.localHeaders(h)
 			h.flush(c.w.Header())
@@ -40,27 +37,7 @@ func (c *call) ring() {
 			return
 		}
 	}
-	c.json(http.StatusOK, c.a.ringJSON(r))
-}
-
-func (a *api) ringJSON(r *hashring.Ring) ringJSON {
-	self := a.asSelf()
-	return self.Ring(r)
-}
-
-// asSelf names this node for the rules that both ways in share.
-func (a *api) asSelf() rules.Self {
-	return rules.Self{SID: a.self.SID, Node: a.self.Node, Cluster: a.self.Cluster}
-}
-
-func (a *api) primary(r *hashring.Ring, sid hashring.SID) *string {
-	self := a.asSelf()
-	return self.Primary(r, sid)
-}
-
-func (a *api) names(r *hashring.Ring, sids []hashring.SID) []string {
-	self := a.asSelf()
-	return self.Names(r, sids)
+	c.json(http.StatusOK, c.a.self.Ring(r))
 }
 
 type locateJSON struct {
@@ -74,9 +51,9 @@ type locateJSON struct {
 // locate shows the nodes responsible for a key, whether or not the key exists.
 func (c *call) locate() {
 	name, given := c.q.get(paramBucket)
-	f := checkBucket(name)
+	f := api.CheckBucket(name)
 	if !given {
-		f = refuse(codeInvalidArgument, "the query parameter bucket is missing")
+		f = api.Refuse(api.InvalidArgument, "the query parameter bucket is missing")
 	}
 	var key []byte
 	if f == nil {
@@ -88,7 +65,7 @@ func (c *call) locate() {
 		b, r, f = c.find(name)
 	}
 	if f == nil && !r.HasRing() {
-		f = refuse(codeStarting, "the first ring has not been created yet")
+		f = api.Refuse(api.Starting, "the first ring has not been created yet")
 	}
 	if f != nil {
 		c.fail(f)
@@ -98,24 +75,24 @@ func (c *call) locate() {
 }
 
 // place returns the nodes that hold a bucket's keys in partition p.
-func (a *api) place(r *hashring.Ring, b *hashring.Bucket, p uint32) locateJSON {
+func (a *apiHandler) place(r *hashring.Ring, b *hashring.Bucket, p uint32) locateJSON {
 	part := &r.Partitions[p]
 	if b.Mode == hashring.Strong && part.Strong != nil {
-		return locateJSON{p, part.Strong.Epoch, a.primary(r, part.Primary), a.names(r, part.Strong.Members()), []string{}}
+		return locateJSON{p, part.Strong.Epoch, a.self.Primary(r, part.Primary), a.self.Names(r, part.Strong.Members()), []string{}}
 	}
 	n := r.N(b, p)
-	return locateJSON{p, part.Epoch, nil, a.names(r, r.Owners(p, n)), a.names(r, r.Fallbacks(p, n))}
+	return locateJSON{p, part.Epoch, nil, a.self.Names(r, r.Owners(p, n)), a.self.Names(r, r.Fallbacks(p, n))}
 }
 
 // queryKey takes the key from key or key64.
-func (c *call) queryKey() ([]byte, *fault) {
+func (c *call) queryKey() ([]byte, *api.Fault) {
 	text, given := c.q.get(paramKey)
 	_, given64 := c.q.get(paramKey64)
 	if given && given64 {
-		return nil, refuse(codeInvalidArgument, "key and key64 are mutually exclusive")
+		return nil, api.Refuse(api.InvalidArgument, "key and key64 are mutually exclusive")
 	}
 	if given64 {
 		return parseKey("", &c.q)
 	}
-	return []byte(text), checkKey([]byte(text))
+	return []byte(text), api.CheckKey([]byte(text))
 }

@@ -7,17 +7,19 @@ import (
 	"strings"
 
 	"github.com/gorilla/mux"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // endpoint dispatches one route by method. mux is not used for this because it would try every other route
 // for an unknown method, and its 405 has no Allow header.
 type endpoint struct {
-	a                             *api
+	a                             *apiHandler
 	get, put, post, patch, delete *operation
 	allow                         string
 }
 
-func (a *api) endpoint(e endpoint) *endpoint {
+func (a *apiHandler) endpoint(e endpoint) *endpoint {
 	e.a = a
 	for _, m := range []struct {
 		names string
@@ -50,7 +52,8 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if o == nil {
 		c := e.a.newCall(w, r, &operation{name: opOther})
-		c.fail(&fault{code: codeMethodNotAllowed, detail: "this route allows " + e.allow, allow: e.allow})
+		w.Header()[hdrAllow] = []string{e.allow}
+		c.fail(api.Refuse(api.MethodNotAllowed, "this route allows "+e.allow))
 		c.finish()
 		return
 	}
@@ -65,7 +68,7 @@ var (
 
 // routes builds the router. It matches raw paths, including escapes and double slashes, since cleaning
 // would redirect one key to another. The key routes come first because mux tries routes in order.
-func (a *api) routes() *mux.Router {
+func (a *apiHandler) routes() *mux.Router {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	kv := a.endpoint(endpoint{
 		get:    &operation{name: opGet, params: readParams, run: (*call).get},
@@ -129,7 +132,7 @@ func (a *api) routes() *mux.Router {
 }
 
 // bucketRoute serves /v1/kv/{bucket}: the list, :get, :batch, and a single key given in key64.
-func (a *api) bucketRoute(kv http.Handler) http.Handler {
+func (a *apiHandler) bucketRoute(kv http.Handler) http.Handler {
 	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramLimit, paramCursor, paramValues), run: (*call).list}})
 	multiGet := a.endpoint(endpoint{post: &operation{name: opMultiGet, params: paramSet(paramR, paramConsistency, paramResolve, paramSloppy), run: (*call).multiGet, hasBody: true}})
 	batch := a.endpoint(endpoint{post: &operation{name: opBatch, params: paramSet(paramW, paramPW, paramSloppy, paramConsistency), run: (*call).batch, hasBody: true}})
@@ -164,9 +167,9 @@ func hasKey64(raw string) bool {
 	return strings.HasPrefix(raw, "key64=") || strings.Contains(raw, "&key64=")
 }
 
-func (a *api) notFound(w http.ResponseWriter, r *http.Request) {
+func (a *apiHandler) notFound(w http.ResponseWriter, r *http.Request) {
 	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(refuse(codeNotFound, "no such route; /openapi.json lists them all"))
+	c.fail(api.Refuse(api.NotFound, "no such route; /openapi.json lists them all"))
 	c.finish()
 }
 
@@ -179,10 +182,10 @@ var reserved = []struct{ path, methods, what string }{
 	{"/console/{page:.*}", "GET", "the console"},
 }
 
-func (a *api) reserve(m *mux.Router) {
+func (a *apiHandler) reserve(m *mux.Router) {
 	for _, route := range reserved {
 		answer := &operation{name: opReserved, anyQuery: true, run: func(c *call) {
-			c.fail(refuse(codeNotSupported, route.what+": the route is reserved and not supported yet"))
+			c.fail(api.Refuse(api.NotSupported, route.what+": the route is reserved and not supported yet"))
 		}}
 		e := endpoint{}
 		if strings.Contains(route.methods, "GET") {

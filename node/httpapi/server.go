@@ -32,7 +32,7 @@ const (
 func NewServer(h http.Handler) *h1.Server {
 	cfg := h1.Config{Other: netServer(h), MaxHeaderBytes: MaxHeaderBytes,
 		HeaderTimeout: headerTimeout, BodyTimeout: readTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout}
-	if a, ok := h.(*api); ok {
+	if a, ok := h.(*apiHandler); ok {
 		cfg.Names, cfg.Takes, cfg.Serve, cfg.Log = fastHeaders, a.fast.takes, a.fast.serve, a.Log
 		cfg.Refusal, cfg.MaxConns, cfg.Heads = a.refusal, a.MaxConns, a.Requests
 	} else {

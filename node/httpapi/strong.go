@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -13,8 +13,8 @@ var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 
 // parseStrong fills req and out with the parameters specific to strong buckets. The query overrides
 // headers.
-func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault) {
-	var a rules.StrongParams
+func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fault) {
+	var a api.StrongParams
 	if q.given != 0 {
 		for _, p := range countParams {
 			if q.given.has(p) {
@@ -22,7 +22,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 			}
 		}
 		if v, given := q.get(paramResolve); given && v != "newest" {
-			return refuse(codeInvalidArgument, `resolve must be "newest"`)
+			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
 		}
 		if f = parseTTL(q, req); f != nil {
 			return f
@@ -44,7 +44,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 			a.Token = hdrReadAfter
 		}
 		out.match, out.noneMatch, out.consistency = match, none, a.Consistency
-		return asFault(a.Fill(req))
+		return a.Fill(req)
 	}
 	if len(h.Values(hdrContext)) > 0 {
 		a.Token = hdrContext
@@ -53,7 +53,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *fault)
 	if key := h.Values(hdrIdempotencyKey); len(key) > 0 { // validated by requestID
 		a.IdempotencyKey = key[0]
 	}
-	return asFault(a.Fill(req))
+	return a.Fill(req)
 }
 
 func isWriteOp(op core.Op) bool {
@@ -61,7 +61,7 @@ func isWriteOp(op core.Op) bool {
 }
 
 // parseLevel returns the consistency level from the query or the header.
-func parseLevel(h headers, q *query) (string, *fault) {
+func parseLevel(h headers, q *query) (string, *api.Fault) {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
 		return "", f
@@ -70,14 +70,14 @@ func parseLevel(h headers, q *query) (string, *fault) {
 		v, given = word, true
 	}
 	if given && v == "" {
-		return "", refuse(codeInvalidArgument, "consistency is empty")
+		return "", api.Refuse(api.InvalidArgument, "consistency is empty")
 	}
 	return v, nil
 }
 
 // tagList joins the lines of an ETag list header. It rejects an empty header, which must not be mistaken
 // for no condition.
-func tagList(h headers, name string) (string, *fault) {
+func tagList(h headers, name string) (string, *api.Fault) {
 	v := h.Values(name)
 	if len(v) == 0 {
 		return "", nil
@@ -87,18 +87,18 @@ func tagList(h headers, name string) (string, *fault) {
 		list = strings.Join(v, ",")
 	}
 	if strings.Trim(list, ", \t") == "" {
-		return "", refuse(codeInvalidArgument, name+" is empty; it must be * or quoted ETags")
+		return "", api.Refuse(api.InvalidArgument, name+" is empty; it must be * or quoted ETags")
 	}
 	return list, nil
 }
 
 // presentStrong returns the client's view of a strong read.
-func (c *call) presentStrong(rep *core.Reply) (rules.StrongResult, *fault) {
-	v, f := rules.PresentStrong(rep, c.p.match, c.p.noneMatch)
+func (c *call) presentStrong(rep *core.Reply) (api.StrongResult, *api.Fault) {
+	v, f := api.PresentStrong(rep, c.p.match, c.p.noneMatch)
 	if f != nil {
 		c.logDamage(f, rep)
 	}
-	return v, asFault(f)
+	return v, f
 }
 
 // showStrong answers a GET or HEAD of a key in a strong bucket.
@@ -109,7 +109,7 @@ func (c *call) showStrong(rep *core.Reply) {
 		return
 	}
 	h := c.headers()
-	h.buf = rules.AppendVersion(h.buf, v.Version)
+	h.buf = api.AppendVersion(h.buf, v.Version)
 	h.done(hdrETag)
 	if v.Status == http.StatusNotModified {
 		h.text(hdrNosniff, nosniff)
@@ -119,7 +119,7 @@ func (c *call) showStrong(rep *core.Reply) {
 	}
 	c.out = len(v.Value.Data)
 	h.number(hdrContentLength, uint64(len(v.Value.Data)))
-	kind := rules.StrongContentType(v.Value)
+	kind := api.StrongContentType(v.Value)
 	h.text(hdrContentType, kind)
 	if activeContent(kind) {
 		h.text(hdrCSP, sandbox)
@@ -135,9 +135,9 @@ func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
 	if s == nil || c.write {
 		return
 	}
-	h.text(hdrConsistency, rules.LevelName(s.Level))
+	h.text(hdrConsistency, api.LevelName(s.Level))
 	if s.Level == core.LevelStale {
-		h.buf = rules.AppendStale(h.buf, s)
+		h.buf = api.AppendStale(h.buf, s)
 		h.done(hdrStale)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	rules "github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -59,7 +59,7 @@ func strongReply(s *core.StrongReply) *core.Reply {
 
 // held is a reply to a read.
 func held(index uint64, value string) *core.Reply {
-	v := &strong.Value{Version: strongVersion(index), Data: []byte(value), ContentType: "text/plain", Sum: checksum([]byte(value))}
+	v := &strong.Value{Version: strongVersion(index), Data: []byte(value), ContentType: "text/plain", Sum: api.Checksum([]byte(value))}
 	return strongReply(&core.StrongReply{Version: v.Version, Value: v, Level: core.LevelLeader, Applied: index})
 }
 
@@ -72,7 +72,7 @@ func TestStrongWrites(t *testing.T) {
 		t.Errorf("%v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != core.OpPut || string(got.Value) != "v" || got.Sum != checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
+	if got.Op != core.OpPut || string(got.Value) != "v" || got.Sum != api.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
 		t.Errorf("%+v", got)
 	}
 	never := strong.Version{Incarnation: 1<<64 - 1, Epoch: 1<<64 - 1, Index: 1<<64 - 1}
@@ -518,7 +518,7 @@ func TestStrongPlaces(t *testing.T) {
 }
 
 func rulesName(r *rig, sid hashring.SID) string {
-	self := rules.Self{}
+	self := api.Self{}
 	return self.NodeName(r.b.ring, sid)
 }
 
