@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -202,14 +203,14 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 	c.put++
 	s.state, s.seq = slotWaiting, c.put
 	size := wire.ClientRequestSize(q)
-	if size > maxPayload {
+	if size > framing.MaxPayload {
 		b := wire.AppendClientRequest(make([]byte, 0, size), q)
 		c.large = append(c.large, large{id, b})
 		c.bytes += len(b)
 	} else {
 		at := len(c.buf)
-		c.buf = wire.AppendClientRequest(beginFrame(c.buf, id), q)
-		sealFrame(c.buf, at, frameMessage)
+		c.buf = wire.AppendClientRequest(codec.Begin(c.buf, id), q)
+		codec.Seal(c.buf[at:], frameMessage, nil)
 		c.bytes += len(c.buf) - at
 	}
 	first := c.idle
@@ -310,14 +311,11 @@ func (c *Conn) write() {
 // read is the reader goroutine.
 func (c *Conn) read() {
 	large := assembly{limit: wire.MaxClientReply}
-	buf := make([]byte, readBuffer)
-	have := 0
+	in := framing.NewReader(codec)
 	for {
-		n, err := c.nc.Read(buf[have:])
+		_, err := in.Fill(c.nc)
 		c.lastRead.Store(time.Now().UnixNano())
-		have += n
-		used, need, bad := c.frames(buf[:have], &large)
-		if bad != nil {
+		if bad := c.frames(in, &large); bad != nil {
 			c.fail(bad)
 			return
 		}
@@ -328,10 +326,6 @@ func (c *Conn) read() {
 			c.fail(fmt.Errorf("read: %w", err))
 			return
 		}
-		have = copy(buf, buf[used:have])
-		if need > len(buf) {
-			buf = append(buf[:have], make([]byte, need-have)...)
-		}
 	}
 }
 
@@ -341,31 +335,30 @@ func (c *Conn) isAway() bool {
 	return c.away
 }
 
-// frames takes all whole frames off the front of b: used bytes; need is the size of
-// the frame that is not whole yet.
-func (c *Conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
+// frames handles all buffered frames.
+func (c *Conn) frames(in *framing.Reader, chunks *assembly) error {
 	for {
-		f, size, err := parseFrame(b[used:])
-		if err != nil || size > len(b)-used {
-			return used, size, err
+		f, ok, err := in.Next()
+		if !ok {
+			return err
 		}
-		switch f.kind {
+		switch f.Kind {
 		case frameMessage:
-			err = c.deliver(f.id, f.payload, true)
+			err = c.deliver(f.ID, f.Payload, true)
 		case frameFirst, frameNext:
 			m, bad := chunks.add(&f)
 			switch {
 			case bad != nil:
 				err = bad
-			case m != nil && m.why != whole:
-				err = fmt.Errorf("%w: a reply above %d bytes", errFrame, wire.MaxClientReply)
+			case m != nil && m.Dropped:
+				err = fmt.Errorf("%w: a reply above %d bytes", framing.ErrBroken, wire.MaxClientReply)
 			case m != nil:
-				err = c.deliver(f.id, m.buf, false)
+				err = c.deliver(f.ID, m.Buf, false)
 			}
 		case framePing:
 			c.mu.Lock()
-			c.buf = appendFrame(c.buf, framePong, f.id, nil)
-			c.bytes += frameHead
+			c.buf = codec.Append(c.buf, framePong, f.ID, nil)
+			c.bytes += codec.HeaderSize()
 			c.mu.Unlock()
 			wake(c.wake)
 		case framePong:
@@ -373,9 +366,8 @@ func (c *Conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
 			c.onGoAway()
 		}
 		if err != nil {
-			return used, 0, err
+			return err
 		}
-		used += size
 	}
 }
 
@@ -404,7 +396,7 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 	c.mu.Lock()
 	if int(id) >= len(c.slots) {
 		c.mu.Unlock()
-		return fmt.Errorf("%w: reply id %d is out of range", errFrame, id)
+		return fmt.Errorf("%w: reply id %d is out of range", framing.ErrBroken, id)
 	}
 	switch s := &c.slots[id]; s.state {
 	case slotWaiting:
@@ -415,7 +407,7 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 		c.release(id)
 	default:
 		c.mu.Unlock()
-		return fmt.Errorf("%w: unexpected reply to request %d", errFrame, id)
+		return fmt.Errorf("%w: unexpected reply to request %d", framing.ErrBroken, id)
 	}
 	return nil
 }

@@ -15,11 +15,6 @@ import (
 )
 
 const (
-	readBuffer = 32 << 10 // always holds at least one frame once it has grown to one
-	// slabBytes is how much of one read shares an allocation: requests of one slab keep
-	// each other's bytes alive, so that a small key that is kept for long pins at most
-	// this.
-	slabBytes = 4 << 10
 	// freeUnsent is how many bytes of unsent replies a connection may hold uncharged. The excess is charged
 	// to Config.Answers in steps of chargeStep.
 	freeUnsent = 256 << 10
@@ -157,7 +152,7 @@ const faultSize = 256
 func (c *conn) sendControl(kind byte, id uint32, text string) {
 	c.mu.Lock()
 	if len(c.control) < maxControl {
-		c.control = appendFrame(c.control, kind, id, []byte(text))
+		c.control = codec.Append(c.control, kind, id, []byte(text))
 	}
 	c.mu.Unlock()
 	wake(c.signal)

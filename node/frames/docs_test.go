@@ -31,8 +31,8 @@ func TestDocumentedExample(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"hello":   h.append(nil),
-		"request": appendFrame(nil, frameMessage, 7, wire.AppendClientRequest(nil, &q)),
-		"reply":   appendFrame(nil, frameMessage, 7, wire.AppendClientReply(nil, &r)),
+		"request": codec.Append(nil, frameMessage, 7, wire.AppendClientRequest(nil, &q)),
+		"reply":   codec.Append(nil, frameMessage, 7, wire.AppendClientReply(nil, &r)),
 	} {
 		if dump := hex.Dump(b); !strings.Contains(doc, dump) {
 			t.Errorf("the document has another %s; it is\n%s", name, dump)

@@ -4,85 +4,25 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// A frame is CRC-32C(4), type(1), length(3), id(4), payload; the CRC covers all
-// behind it, the length counts the payload.
 const (
-	frameHead = 12
-	// maxPayload of one frame. What is longer travels in chunks, which those of other
-	// messages and whole messages may stand between: a large value holds up nobody.
-	maxPayload = 64 << 10
-	chunkHead  = 4 // total length of the message, in its first chunk
-)
-
-const (
-	framePing    byte = 1 // the far side answers with a pong of the same id
+	framePing    byte = 1 // answered by a pong with the same id
 	framePong    byte = 2
 	frameMessage byte = 3 // one whole request or reply
 	frameFirst   byte = 4 // total length and first bytes of a large one
 	frameNext    byte = 5 // its next bytes
-	frameGoAway  byte = 6 // from the server: send no more requests; payload: why, for a person
+	frameGoAway  byte = 6 // from the server: send no more requests; the payload is a human-readable reason
 )
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errFrame   = errors.New("broken frame")
-)
-
-// frame is one parsed frame; its payload aliases the input.
-type frame struct {
-	kind    byte
-	id      uint32
-	payload []byte
-}
-
-// beginFrame appends the room of a frame's head and its id.
-func beginFrame(dst []byte, id uint32) []byte {
-	return binary.BigEndian.AppendUint32(append(dst, 0, 0, 0, 0, 0, 0, 0, 0), id)
-}
-
-// sealFrame fills in the head of the frame that starts at b[at:] and ends with b.
-func sealFrame(b []byte, at int, kind byte) {
-	n := len(b) - at - frameHead
-	binary.BigEndian.PutUint32(b[at+4:], uint32(kind)<<24|uint32(n))
-	binary.BigEndian.PutUint32(b[at:], crc32.Checksum(b[at+4:], castagnoli))
-}
-
-// appendFrame appends a whole frame.
-func appendFrame(dst []byte, kind byte, id uint32, payload []byte) []byte {
-	at := len(dst)
-	dst = append(beginFrame(dst, id), payload...)
-	sealFrame(dst, at, kind)
-	return dst
-}
-
-// parseFrame looks at the front of b. size is what the frame takes, or what is
-// needed to know more; the frame is whole when size <= len(b).
-func parseFrame(b []byte) (f frame, size int, err error) {
-	if len(b) < frameHead {
-		return f, frameHead, nil
-	}
-	word := binary.BigEndian.Uint32(b[4:])
-	n := int(word & 0xffffff)
-	f.kind, f.id = byte(word>>24), binary.BigEndian.Uint32(b[8:])
-	if f.kind < framePing || f.kind > frameGoAway || n > maxPayload {
-		return f, 0, fmt.Errorf("%w: type %d of %d bytes", errFrame, f.kind, n)
-	}
-	if size = frameHead + n; len(b) < size {
-		return f, size, nil
-	}
-	if got, want := crc32.Checksum(b[4:size], castagnoli), binary.BigEndian.Uint32(b); got != want {
-		return f, 0, fmt.Errorf("%w: CRC-32C %08x, the head says %08x", errFrame, got, want)
-	}
-	f.payload = b[frameHead:size]
-	return f, size, nil
-}
+// codec is the frame format. The id pairs a reply with its request, and lets the chunks of a large message
+// interleave with other frames so that it does not delay them.
+var codec = framing.Format{MaxKind: frameGoAway, HasID: true}
 
 // outgoing is a large message being sent.
 type outgoing struct {
@@ -93,12 +33,12 @@ type outgoing struct {
 
 // appendChunk appends the next chunk of m and reports whether it was the last.
 func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
-	at, kind, space := len(dst), frameNext, maxPayload
-	dst = beginFrame(dst, m.id)
+	at, kind, space := len(dst), frameNext, framing.MaxPayload
+	dst = codec.Begin(dst, m.id)
 	if !m.sent {
 		kind, m.sent = frameFirst, true
 		dst = binary.BigEndian.AppendUint32(dst, uint32(wire.PartsSize(m.rest)))
-		space -= chunkHead
+		space -= framing.TotalSize
 	}
 	for space > 0 && len(m.rest) > 0 {
 		n := min(len(m.rest[0]), space)
@@ -107,7 +47,7 @@ func (m *outgoing) appendChunk(dst []byte) ([]byte, bool) {
 			m.rest = m.rest[1:]
 		}
 	}
-	sealFrame(dst, at, kind)
+	codec.Seal(dst[at:], kind, nil)
 	return dst, len(m.rest) == 0
 }
 
@@ -136,125 +76,78 @@ func (c *chunker) appendRound(dst []byte) []byte {
 	return dst
 }
 
-// incoming is a large message on its way in.
-type incoming struct {
-	buf     []byte
-	why     dropped // not whole: what comes is thrown away
-	total   int
-	got     int
-	account *intake.Account // nil: the client's, who knows what it has asked for
+// left returns the unsent bytes of large messages.
+func (c *chunker) left() (n int64) {
+	for _, m := range c.queue {
+		n += int64(wire.PartsSize(m.rest))
+	}
+	return n
 }
 
-// assembly puts large messages together, at most maxParts at a time.
+// assembly reassembles up to maxParts interleaved messages.
 type assembly struct {
-	parts map[uint32]*incoming
-	limit int // bytes of one message
-	// open begins the account of a message, whose buffer then grows with what comes. nil:
-	// there is none, and room for the whole message at once.
-	open func() *intake.Account
+	parts map[uint32]*framing.Message
+	limit int                    // larger messages are dropped
+	open  func() *intake.Account // opens the memory account of a message; nil on the client side
 }
-
-// maxParts is how many large messages may come in at a time, with room for senders
-// that take more turns.
-const maxParts = 4 * turns
-
-// dropped says why a large message is thrown away while it comes in.
-type dropped byte
 
 const (
-	whole       dropped = iota
-	tooLarge            // above limit
-	noMemory            // others needed the memory more
-	absurdTotal = 1 << 30
+	maxParts = 4 * turns // allows for senders that interleave more than this package does
+	maxTotal = 1 << 30   // announcing more is a protocol violation
 )
 
-// add takes a chunk. At the last one it returns the message, or why it was thrown
-// away: not before, for until then the sender may not use its id again. The account
-// of a whole message is then the caller's.
-func (a *assembly) add(f *frame) (done *incoming, err error) {
-	p := f.payload
-	m := a.parts[f.id]
-	if f.kind == frameFirst {
-		if m != nil || len(p) < chunkHead || len(a.parts) >= maxParts {
-			return nil, fmt.Errorf("%w: large message %d begins, %d are open", errFrame, f.id, len(a.parts))
+// add consumes a chunk. After the last one it returns the message, whose account the caller must close.
+// A message that is too large or lost its memory is returned as Dropped, but no earlier: the sender may
+// not reuse its id until then.
+func (a *assembly) add(f *framing.Frame) (m *framing.Message, err error) {
+	m, chunk := a.parts[f.ID], f.Payload
+	if f.Kind == frameFirst {
+		if m != nil || len(a.parts) >= maxParts {
+			return nil, fmt.Errorf("%w: cannot start large message %d with %d open", framing.ErrBroken, f.ID, len(a.parts))
 		}
-		total := binary.BigEndian.Uint32(p)
-		if total == 0 || total > absurdTotal {
-			return nil, fmt.Errorf("%w: a message of %d bytes", errFrame, total)
+		m = new(framing.Message)
+		if chunk, err = m.Start(chunk, maxTotal); err != nil {
+			return nil, err
 		}
-		p = p[chunkHead:]
-		m = &incoming{total: int(total)}
-		switch {
-		case m.total > a.limit:
-			m.why = tooLarge
-		case a.open != nil:
-			m.account = a.open()
-		default:
-			m.buf = make([]byte, 0, m.total)
+		if m.Total > a.limit {
+			m.Drop()
+		} else if a.open != nil {
+			m.Account = a.open()
 		}
 		if a.parts == nil {
-			a.parts = map[uint32]*incoming{}
+			a.parts = map[uint32]*framing.Message{}
 		}
-		a.parts[f.id] = m
+		a.parts[f.ID] = m
 	}
-	if m == nil || len(p) == 0 || m.got+len(p) > m.total {
-		return nil, fmt.Errorf("%w: chunk of %d bytes of message %d", errFrame, len(p), f.id)
+	if m == nil {
+		return nil, fmt.Errorf("%w: chunk of unknown message %d", framing.ErrBroken, f.ID)
 	}
-	m.got += len(p)
-	if m.why == whole && !m.take(p) {
-		m.drop()
+	if err := m.Add(chunk); errors.Is(err, framing.ErrBroken) { // other errors only drop m
+		return nil, err
 	}
-	if m.got < m.total {
+	if !m.Done() {
 		return nil, nil
 	}
-	delete(a.parts, f.id)
-	if m.account != nil && !m.account.Complete() {
-		m.drop()
+	delete(a.parts, f.ID)
+	if m.Account != nil && !m.Account.Complete() {
+		m.Drop()
 	}
 	return m, nil
 }
 
-// take appends p; false when there is no memory for it.
-func (m *incoming) take(p []byte) bool {
-	if m.account != nil {
-		m.account.Moved(len(p))
-	}
-	for len(p) > 0 {
-		if len(m.buf) == cap(m.buf) {
-			buf, err := m.account.Extend(m.buf, m.total)
-			if err != nil {
-				return false
-			}
-			m.buf = buf
-		}
-		n := min(len(p), cap(m.buf)-len(m.buf))
-		m.buf, p = append(m.buf, p[:n]...), p[n:]
-	}
-	return true
-}
-
-// drop gives the memory back. The rest of the message is thrown away.
-func (m *incoming) drop() {
-	m.buf, m.why = nil, noMemory
-	m.account.Close()
-	m.account = nil
-}
-
-// dropEnded lets go of the messages whose accounts have given way.
+// dropEnded drops the messages whose accounts were evicted.
 func (a *assembly) dropEnded() {
 	for _, m := range a.parts {
-		if m.account != nil && m.account.Ended() {
-			m.drop()
+		if m.Account != nil && m.Account.Ended() {
+			m.Drop()
 		}
 	}
 }
 
-// close gives back what messages that never became whole hold.
+// close releases all incomplete messages.
 func (a *assembly) close() {
-	for id, m := range a.parts {
-		if m.account != nil {
-			m.drop()
-		}
-		delete(a.parts, id)
+	for _, m := range a.parts {
+		m.Drop()
 	}
+	clear(a.parts)
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // A connection opens with two prefaces, or four with a token. All have this layout:
 //
 //	magic(4) shape(1) code(1) length(2) body(length) CRC-32C(4)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -205,33 +206,33 @@ func FuzzPreface(f *testing.F) {
 }
 
 func FuzzFrames(f *testing.F) {
-	b := appendFrame(nil, frameMessage, 1, []byte("payload"))
+	b := codec.Append(nil, frameMessage, 1, []byte("payload"))
 	var ch chunker
-	ch.add(2, bytes.Repeat([]byte("x"), 3*maxPayload))
+	ch.add(2, bytes.Repeat([]byte("x"), 3*framing.MaxPayload))
 	b = ch.appendRound(b)
 	f.Add(b)
-	f.Add(appendFrame(nil, frameFirst, 3, []byte{0, 0, 0, 2, 1}))
+	f.Add(codec.Append(nil, frameFirst, 3, []byte{0, 0, 0, 2, 1}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		budget := intake.New(1<<30, nil)
 		a := assembly{limit: 1 << 20, open: func() *intake.Account { return budget.Open(func() {}) }}
 		came := 0
 		for len(b) > 0 {
-			fr, size, err := parseFrame(b)
+			fr, size, err := codec.Parse(b)
 			if err != nil || size > len(b) {
 				return
 			}
-			if again := appendFrame(nil, fr.kind, fr.id, fr.payload); !bytes.Equal(again, b[:size]) {
+			if again := codec.Append(nil, fr.Kind, fr.ID, fr.Payload); !bytes.Equal(again, b[:size]) {
 				t.Fatalf("%x is written as %x", b[:size], again)
 			}
-			if fr.kind == frameFirst || fr.kind == frameNext {
+			if fr.Kind == frameFirst || fr.Kind == frameNext {
 				if _, err := a.add(&fr); err != nil {
 					return
 				}
-				came += len(fr.payload)
+				came += len(fr.Payload)
 			}
 			b = b[size:]
 		}
-		if used := budget.Stats().Used; used > int64(maxParts*maxPayload+4*came) {
+		if used := budget.Stats().Used; used > int64(maxParts*framing.MaxPayload+4*came) {
 			t.Fatalf("%d bytes are held of %d that came", used, came)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -86,7 +87,7 @@ func (b *bubble) dial() *peer {
 
 func (p *peer) send(kind byte, id uint32, payload []byte) {
 	p.t.Helper()
-	if _, err := p.Write(appendFrame(nil, kind, id, payload)); err != nil {
+	if _, err := p.Write(codec.Append(nil, kind, id, payload)); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -106,20 +107,20 @@ func (p *peer) announce(id uint32, total int, first []byte) {
 func (p *peer) reply() (id uint32, rep wire.ClientReply) {
 	p.t.Helper()
 	for {
-		f, size, err := parseFrame(p.buf)
+		f, size, err := codec.Parse(p.buf)
 		if err != nil {
 			p.t.Fatal(err)
 		}
 		if size <= len(p.buf) {
-			if p.buf = p.buf[size:]; f.kind != frameMessage {
+			if p.buf = p.buf[size:]; f.Kind != frameMessage {
 				continue
 			}
-			if err := wire.DecodeClientReply(f.payload, &rep); err != nil {
+			if err := wire.DecodeClientReply(f.Payload, &rep); err != nil {
 				p.t.Fatal(err)
 			}
-			return f.id, rep
+			return f.ID, rep
 		}
-		room := make([]byte, maxPayload)
+		room := make([]byte, framing.MaxPayload)
 		n, err := p.Read(room)
 		if err != nil {
 			p.t.Fatal(err)
@@ -150,7 +151,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 				p.announce(id, 4<<20, []byte{1})
 			}
 		}
-		if held := b.s.Requests.Stats(); held.Used > 6*maxParts*maxPayload {
+		if held := b.s.Requests.Stats(); held.Used > 6*maxParts*framing.MaxPayload {
 			t.Errorf("%+v are held for %d bytes", held, 6*maxParts)
 		}
 		c := b.dial()
@@ -177,9 +178,9 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 		whole := wire.AppendClientRequest(nil, &q)
 		const half = 512 << 10
 		for id := range uint32(8) {
-			slow.announce(id, len(whole), whole[:maxPayload-chunkHead])
-			for at := maxPayload - chunkHead; at < half; at += maxPayload {
-				slow.send(frameNext, id, whole[at:at+maxPayload])
+			slow.announce(id, len(whole), whole[:framing.MaxPayload-framing.TotalSize])
+			for at := framing.MaxPayload - framing.TotalSize; at < half; at += framing.MaxPayload {
+				slow.send(frameNext, id, whole[at:at+framing.MaxPayload])
 			}
 		}
 		if used := b.s.Requests.Stats().Used; used < 7<<20 {
@@ -197,8 +198,8 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 		}
 		refused := 0
 		for id := range uint32(8) {
-			for at := half + maxPayload - chunkHead; at < len(whole); at += maxPayload {
-				slow.send(frameNext, id, whole[at:min(at+maxPayload, len(whole))])
+			for at := half + framing.MaxPayload - framing.TotalSize; at < len(whole); at += framing.MaxPayload {
+				slow.send(frameNext, id, whole[at:min(at+framing.MaxPayload, len(whole))])
 			}
 			got, rep := slow.reply()
 			switch {
@@ -292,7 +293,7 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 			time.Sleep(time.Second)
 			for _, p := range idle {
 				p.send(framePing, 1, nil)
-				if _, err := io.ReadFull(p, make([]byte, frameHead)); err != nil {
+				if _, err := io.ReadFull(p, make([]byte, codec.HeaderSize())); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -34,16 +35,13 @@ func (c *conn) read() {
 	r := reader{c: c}
 	r.large = assembly{limit: wire.MaxClientRequest, open: r.openLarge}
 	defer r.large.close()
-	buf := make([]byte, readBuffer)
-	have := 0
+	in := framing.NewReader(codec)
 	for c.awaitBacklog() {
-		n, err := c.nc.Read(buf[have:])
+		n, err := in.Fill(c.nc)
 		c.reads.Add(1)
 		c.s.count.reads.Add(1)
 		c.s.count.bytesIn.Add(uint64(n))
-		have += n
-		used, need, bad := r.frames(buf[:have])
-		if bad != nil {
+		if bad := r.frames(in); bad != nil {
 			c.cutOff(bad)
 			return
 		}
@@ -55,10 +53,6 @@ func (c *conn) read() {
 		if err != nil {
 			c.fail(fmt.Errorf("read: %w", err))
 			return
-		}
-		have = copy(buf, buf[used:have])
-		if need > len(buf) {
-			buf = append(buf[:have], make([]byte, need-have)...)
 		}
 	}
 }
@@ -88,39 +82,31 @@ func (r *reader) openLarge() *intake.Account {
 
 var longAgo = time.Unix(1, 0)
 
-// frames takes all whole frames off the front of b and hands their requests on
-// together: used bytes; need is the size of the frame that is not whole yet.
-func (r *reader) frames(b []byte) (used, need int, err error) {
-	var slab []byte
+// frames handles all buffered frames and submits their requests as one batch.
+func (r *reader) frames(in *framing.Reader) error {
 	r.ring, r.now = r.c.s.Backend.Ring(), time.Now()
 	defer r.submit()
 	for {
-		f, size, err := parseFrame(b[used:])
-		if err != nil || size > len(b)-used {
-			return used, size, err
+		f, ok, err := in.Next()
+		if !ok {
+			return err
 		}
-		switch f.kind {
+		switch f.Kind {
 		case frameMessage:
-			n := len(f.payload)
-			if n > cap(slab)-len(slab) {
-				slab = make([]byte, 0, max(n, min(slabBytes, len(b)-used-frameHead)))
-			}
-			slab = append(slab, f.payload...)
-			r.request(f.id, slab[len(slab)-n:len(slab):len(slab)], nil)
+			r.request(f.ID, in.Keep(f.Payload), nil)
 		case frameFirst, frameNext:
 			if err := r.chunk(&f); err != nil {
-				return used, 0, err
+				return err
 			}
 		case framePing:
-			r.c.sendControl(framePong, f.id, "")
+			r.c.sendControl(framePong, f.ID, "")
 		default:
-			return used, 0, fmt.Errorf("%w: type %d from a client", errFrame, f.kind)
+			return fmt.Errorf("%w: type %d from a client", framing.ErrBroken, f.Kind)
 		}
-		used += size
 	}
 }
 
-func (r *reader) chunk(f *frame) error {
+func (r *reader) chunk(f *framing.Frame) error {
 	c := r.c
 	if len(r.large.parts) == 0 {
 		c.pace.Begin(time.Since(c.born))
@@ -129,19 +115,19 @@ func (r *reader) chunk(f *frame) error {
 	if err != nil {
 		return err
 	}
-	c.pace.Moved(len(f.payload))
+	c.pace.Moved(len(f.Payload))
 	if len(r.large.parts) == 0 {
 		c.pace.End()
 	}
 	switch {
 	case m == nil:
-	case m.why == tooLarge:
-		r.refuse(f.id, api.TooLarge(-1, c.s.MaxValue))
-	case m.why == noMemory:
+	case m.Total > r.large.limit:
+		r.refuse(f.ID, api.TooLarge(-1, c.s.MaxValue))
+	case m.Dropped:
 		c.s.count.shed.Add(1)
-		r.refuse(f.id, api.Refuse(api.Overloaded, "the memory limit for requests has been reached"))
+		r.refuse(f.ID, api.Refuse(api.Overloaded, "the memory limit for requests has been reached"))
 	default:
-		r.request(f.id, m.buf, m.account)
+		r.request(f.ID, m.Buf, m.Account)
 	}
 	return nil
 }

@@ -309,10 +309,10 @@ func TestSlowReader(t *testing.T) {
 	nc := rawDial(t, r)
 	defer nc.Close()
 	q := get("big")
-	message := appendFrame(nil, frameMessage, 0, wire.AppendClientRequest(nil, &q))
+	message := codec.Append(nil, frameMessage, 0, wire.AppendClientRequest(nil, &q))
 	for id := range uint32(100) {
 		copy(message[8:], []byte{0, 0, 0, byte(id)})
-		sealFrame(message, 0, frameMessage)
+		codec.Seal(message, frameMessage, nil)
 		if _, err := nc.Write(message); err != nil {
 			break
 		}
@@ -342,14 +342,14 @@ func TestGarbage(t *testing.T) {
 	r := newRig(t, nil)
 	good := get("k")
 	for name, bad := range map[string][]byte{
-		"checksum":   append(appendFrame(nil, frameMessage, 0, []byte("x"))[:frameHead], 'y'),
-		"type":       appendFrame(nil, 9, 0, nil),
-		"pong":       appendFrame(nil, framePong, 0, nil),
+		"checksum":   append(codec.Append(nil, frameMessage, 0, []byte("x"))[:codec.HeaderSize()], 'y'),
+		"type":       codec.Append(nil, 9, 0, nil),
+		"pong":       codec.Append(nil, framePong, 0, nil),
 		"length":     {0, 0, 0, 0, frameMessage, 0xff, 0xff, 0xff, 0, 0, 0, 0},
-		"no first":   appendFrame(nil, frameNext, 0, []byte("x")),
-		"no chunk":   appendFrame(nil, frameFirst, 0, []byte{0, 0, 0, 9}),
-		"absurd":     appendFrame(nil, frameFirst, 0, []byte{0xff, 0xff, 0xff, 0xff, 1}),
-		"more":       appendFrame(nil, frameFirst, 0, []byte{0, 0, 0, 1, 1, 2}),
+		"no first":   codec.Append(nil, frameNext, 0, []byte("x")),
+		"no chunk":   codec.Append(nil, frameFirst, 0, []byte{0, 0, 0, 9}),
+		"absurd":     codec.Append(nil, frameFirst, 0, []byte{0xff, 0xff, 0xff, 0xff, 1}),
+		"more":       codec.Append(nil, frameFirst, 0, []byte{0, 0, 0, 1, 1, 2}),
 		"not a text": []byte("GET / HTTP/1.1\r\n\r\n"),
 	} {
 		nc := rawDial(t, r)
@@ -366,8 +366,8 @@ func TestGarbage(t *testing.T) {
 	c.free = c.free[:len(c.free)-1]
 	s := &c.slots[id]
 	s.ch, s.state = make(chan struct{}, 1), slotWaiting
-	c.buf = appendFrame(c.buf, frameMessage, id, []byte{99})
-	c.bytes += frameHead + 1
+	c.buf = codec.Append(c.buf, frameMessage, id, []byte{99})
+	c.bytes += codec.HeaderSize() + 1
 	c.mu.Unlock()
 	wake(c.wake)
 	<-s.ch
@@ -383,15 +383,15 @@ func TestPing(t *testing.T) {
 	r := newRig(t, nil)
 	nc := rawDial(t, r)
 	defer nc.Close()
-	if _, err := nc.Write(appendFrame(nil, framePing, 7, nil)); err != nil {
+	if _, err := nc.Write(codec.Append(nil, framePing, 7, nil)); err != nil {
 		t.Fatal(err)
 	}
-	b := make([]byte, frameHead)
+	b := make([]byte, codec.HeaderSize())
 	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	if _, err := nc.Read(b); err != nil {
 		t.Fatal(err)
 	}
-	if f, _, err := parseFrame(b); err != nil || f.kind != framePong || f.id != 7 {
+	if f, _, err := codec.Parse(b); err != nil || f.Kind != framePong || f.ID != 7 {
 		t.Errorf("%+v, %v", f, err)
 	}
 }

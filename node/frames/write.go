@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -87,14 +88,6 @@ func (w *writer) round(todo []answer, control []byte) bool {
 	return ok
 }
 
-// left returns the unsent bytes of large messages.
-func (c *chunker) left() (n int64) {
-	for _, m := range c.queue {
-		n += int64(wire.PartsSize(m.rest))
-	}
-	return n
-}
-
 func (w *writer) flush() bool {
 	c := w.c
 	for rest := w.out; len(rest) > 0; {
@@ -130,14 +123,14 @@ func (w *writer) add(a *answer) {
 		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
 	switch size := wire.ClientReplySize(rep); {
-	case size > maxPayload && a.size <= int64(size+maxPayload):
+	case size > framing.MaxPayload && a.size <= int64(size+framing.MaxPayload):
 		w.large.add(p.id, wire.ClientReplyParts(rep)...)
-	case size > maxPayload: // one sibling of several: sharing it would keep the others in memory, uncounted
+	case size > framing.MaxPayload: // one sibling of several: sharing it would keep the others in memory, uncounted
 		w.large.add(p.id, wire.AppendClientReply(make([]byte, 0, size), rep))
 	default:
 		at := len(w.out)
-		w.out = wire.AppendClientReply(beginFrame(w.out, p.id), rep)
-		sealFrame(w.out, at, frameMessage)
+		w.out = wire.AppendClientReply(codec.Begin(w.out, p.id), rep)
+		codec.Seal(w.out[at:], frameMessage, nil)
 	}
 	w.c.s.Observe(&Served{Op: p.op, Code: code, Mode: p.mode, Took: w.now.Sub(p.began), In: p.in, Out: len(rep.Value)})
 }

@@ -1,8 +1,10 @@
 package peer
 
 import (
+	"bytes"
 	"testing"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -38,8 +40,12 @@ func TestReceiveAllocs(t *testing.T) {
 	tr := &Transport{cfg: Config{Deliver: func(*core.Message) { got++ }}}
 	c := &conn{link: &link{p: &peer{t: tr}}}
 	var chunks assembly
+	var src bytes.Reader
+	in := framing.NewReader(codec)
 	n := testing.AllocsPerRun(200, func() {
-		if used, _, err := c.frames(wire, &chunks); used != len(wire) || err != nil {
+		src.Reset(wire)
+		used, _ := in.Fill(&src)
+		if err := c.frames(in, &chunks); used != len(wire) || err != nil {
 			t.Fatal(used, err)
 		}
 	})

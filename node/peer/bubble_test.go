@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 )
 
 // These tests run on an in-memory network in virtual time, so waits are instant and exact.
@@ -155,13 +156,13 @@ func TestOverflowIsBoundedAndEndsTheConnection(t *testing.T) {
 			t.Error("Send has waited")
 		}
 		s := a.Stats()
-		if s.Overflow == 0 || s.Overflow+s.Sent != n || s.Peers[0].QueuedBytes > outboxBytes+maxPayload {
+		if s.Overflow == 0 || s.Overflow+s.Sent != n || s.Peers[0].QueuedBytes > outboxBytes+framing.MaxPayload {
 			t.Errorf("%d of %d messages refused, %d bytes queued", s.Overflow, n, s.Peers[0].QueuedBytes)
 		}
 		for i := range uint64(20) {
 			a.Send(write(sid(2), i, 4<<20-1000))
 		}
-		if s := a.Stats(); s.Peers[0].QueuedBytes > outboxBytes+maxPayload+bulkBytes {
+		if s := a.Stats(); s.Peers[0].QueuedBytes > outboxBytes+framing.MaxPayload+bulkBytes {
 			t.Errorf("%d bytes queued", s.Peers[0].QueuedBytes)
 		}
 		a.waitDown(sid(2))

@@ -59,8 +59,8 @@ func (t *Transport) ClockMS(sid hashring.SID) (int64, bool) {
 
 // pingFrame returns a ping that carries this node's clock. Older builds omit and ignore the payload.
 func pingFrame(wallMS int64) []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, frameHead, frameHead+8), uint64(wallMS))
-	sealFrame(b, 0, framePing)
+	b := binary.BigEndian.AppendUint64(codec.Begin(make([]byte, 0, codec.HeaderSize()+8), 0), uint64(wallMS))
+	codec.Seal(b, framePing, nil)
 	return b
 }
 

@@ -10,19 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-const (
-	readBuffer = 32 << 10 // grows to one frame at most
-	// slabBytes bounds the allocation that the messages of one read share. It is the most memory that a
-	// small, long-lived key can pin.
-	slabBytes = 4 << 10
-	// pieceBytes bounds one write. A peer that cannot receive this much within stuckTicks is down.
-	pieceBytes = 256 << 10
-)
+// pieceBytes bounds one write. A peer that cannot receive this much within stuckTicks is down.
+const pieceBytes = 256 << 10
 
 // conn is one established connection of a link.
 type conn struct {
@@ -97,19 +92,16 @@ func (c *conn) begin() *intake.Account {
 // read is the reader goroutine. It ends when the connection does.
 func (c *conn) read() {
 	count := &c.link.p.t.count
-	buf := make([]byte, readBuffer)
+	in := framing.NewReader(codec)
 	chunks := assembly{open: c.begin}
-	defer chunks.close()
-	have := 0
+	defer chunks.Drop()
 	for {
-		n, err := c.Conn.Read(buf[have:])
+		n, err := in.Fill(c.Conn)
 		c.reads.Add(1)
 		count.reads.Add(1)
 		count.bytesIn.Add(uint64(n))
-		have += n
-		used, need, bad := c.frames(buf[:have], &chunks)
-		if bad != nil {
-			if errors.Is(bad, errFrame) {
+		if bad := c.frames(in, &chunks); bad != nil {
+			if errors.Is(bad, framing.ErrBroken) {
 				count.malformed.Add(1)
 			}
 			c.fail(bad)
@@ -122,48 +114,36 @@ func (c *conn) read() {
 			c.fail(fmt.Errorf("read: %w", err))
 			return
 		}
-		have = copy(buf, buf[used:have])
-		if need > len(buf) {
-			buf = append(buf[:have], make([]byte, need-have)...)
-		}
 	}
 }
 
-// frames handles all complete frames at the start of b. It returns the bytes used and the size needed for
-// the next frame. Payloads are copied into shared slabs, so that b can be reused.
-func (c *conn) frames(b []byte, chunks *assembly) (used, need int, err error) {
-	var slab []byte
+// frames handles all buffered frames.
+func (c *conn) frames(in *framing.Reader, chunks *assembly) error {
 	received := uint64(0)
 	for {
-		kind, payload, size, err := parseFrame(b[used:])
-		if err != nil || size > len(b)-used {
+		f, ok, err := in.Next()
+		if !ok {
 			c.link.p.t.count.received.Add(received)
-			return used, size, err
+			return err
 		}
-		switch kind {
+		switch f.Kind {
 		case framePing:
-			c.pinged(payload)
+			c.pinged(f.Payload)
 		case frameMessage:
-			n := len(payload)
-			if n > cap(slab)-len(slab) {
-				slab = make([]byte, 0, max(n, min(slabBytes, len(b)-used-frameHead)))
-			}
-			slab = append(slab, payload...)
-			c.deliver(slab[len(slab)-n : len(slab) : len(slab)])
+			c.deliver(in.Keep(f.Payload))
 			received++
 		case frameFirst, frameNext:
-			whole, err := chunks.add(kind, payload)
+			whole, err := chunks.add(f.Kind, f.Payload)
 			if err != nil {
-				return used, 0, err
+				return err
 			}
-			c.pace.Moved(len(payload))
+			c.pace.Moved(len(f.Payload))
 			if whole != nil {
 				c.pace.End()
 				c.deliver(whole)
 				received++
 			}
 		}
-		used += size
 	}
 }
 
@@ -221,7 +201,7 @@ func (l *link) flushBulk(c *conn) {
 	for len(m) > 0 {
 		var bufs net.Buffers
 		for size := 0; len(m) > 0 && size < pieceBytes; kind, total = frameNext, nil {
-			part := m[0][:min(len(m[0]), maxPayload-len(total))]
+			part := m[0][:min(len(m[0]), framing.MaxPayload-len(total))]
 			if m[0] = m[0][len(part):]; len(m[0]) == 0 {
 				m = m[1:]
 			}

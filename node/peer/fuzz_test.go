@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -54,24 +55,25 @@ func FuzzFrames(f *testing.F) {
 		b = bytes.Clone(b)
 		chunks := assembly{open: unbounded}
 		for at := 0; at < len(b); {
-			if n := len(b) - at; n >= frameHead {
-				size := frameHead + int(binary.BigEndian.Uint32(b[at+4:])&0xffffff)
+			if n := len(b) - at; n >= codec.HeaderSize() {
+				size := codec.HeaderSize() + int(binary.BigEndian.Uint32(b[at+4:])&0xffffff)
 				if size <= n {
 					binary.BigEndian.PutUint32(b[at:], crc32.Checksum(b[at+4:at+size], castagnoli))
 				}
 			}
-			kind, payload, size, err := parseFrame(b[at:])
+			fr, size, err := codec.Parse(b[at:])
+			kind, payload := fr.Kind, fr.Payload
 			if err != nil || size > len(b)-at {
 				return
 			}
-			if len(payload) != size-frameHead {
+			if len(payload) != size-codec.HeaderSize() {
 				t.Fatalf("frame of %d bytes has a payload of %d", size, len(payload))
 			}
 			switch kind {
 			case frameMessage:
 				_, _ = wire.DecodeMessage(payload)
 			case frameFirst, frameNext:
-				if chunks.total == 0 && len(payload) >= chunkHead && binary.BigEndian.Uint32(payload) > 1<<20 {
+				if chunks.Total == 0 && len(payload) >= framing.TotalSize && binary.BigEndian.Uint32(payload) > 1<<20 {
 					return // the bound itself is tested elsewhere; here it would only cost memory
 				}
 				if _, err := chunks.add(kind, payload); err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // Every connection starts with a preface in each direction, the dialler's first:
 //
 //	magic(4) version(1) kind or status(1) length(2) body(length) CRC-32C(4)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -90,7 +91,7 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 			gone = append(gone, pingOn(c))
 		}
 		synctest.Wait()
-		if s, held := a.Stats(), budget.Stats(); len(s.Peers) != maxNonMembers+1 || held.Used > maxNonMembers*maxPayload {
+		if s, held := a.Stats(), budget.Stats(); len(s.Peers) != maxNonMembers+1 || held.Used > maxNonMembers*framing.MaxPayload {
 			t.Errorf("%d peers, %d bytes for %d that have come", len(s.Peers), held.Used, len(gone))
 		}
 		began := time.Now()
@@ -124,7 +125,7 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 		var gone []<-chan time.Time
 		for i := range 50 { // of members: nothing but their size and their time bounds them
 			c := m.intrude(t, "node1", kindBulk, sid(byte(i+3)))
-			announce(t, c, 4<<20, maxPayload-chunkHead)
+			announce(t, c, 4<<20, framing.MaxPayload-framing.TotalSize)
 			gone = append(gone, pingOn(c))
 		}
 		synctest.Wait()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -56,7 +57,7 @@ func (p *peer) link(k kind) *link {
 
 // send queues m on the link for its size. It returns false if p is gone and must be re-created.
 func (p *peer) send(m *core.Message) bool {
-	if wire.SizeHint(m) <= maxPayload {
+	if wire.SizeHint(m) <= framing.MaxPayload {
 		if v := p.small.put(m); v != tooLong {
 			return v == done
 		}
