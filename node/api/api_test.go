@@ -58,7 +58,7 @@ func TestFault(t *testing.T) {
 	}
 }
 
-// What a parsed request turns into; refusals are in the suite of both ways in.
+// Valid parameters become the expected core request. The front ends' shared suite covers refusals.
 func TestRequest(t *testing.T) {
 	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
 	p := Params{Op: core.OpPut, Bucket: "b", Key: []byte("k"), Context: token, W: 300, PW: 1, Sloppy: core.No, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, IdempotencyKey: "1-a"}

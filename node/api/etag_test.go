@@ -33,8 +33,7 @@ func TestVersionETags(t *testing.T) {
 	}
 }
 
-// FuzzCondition: whatever the headers say, a condition holds or the request is
-// refused; what was given never turns into no condition.
+// Any header value either becomes a condition or is refused. It is never silently dropped.
 func FuzzCondition(f *testing.F) {
 	for _, list := range []string{"*", `"1.2.3"`, `W/"1.2.3", "4.5.6"`, `"a,b" , `, `,"1.2.3"`, `"`, ` * `, `"1.2.3",,"1.2.3"`} {
 		f.Add(list, "")
@@ -68,7 +67,7 @@ func trimmed(list string) (out []byte) {
 	return out
 }
 
-// What frames carry means in a strong bucket what it means over HTTP.
+// In a strong bucket, parameters mean the same over frames as over HTTP.
 func TestParamsOfStrongBuckets(t *testing.T) {
 	b := &hashring.Bucket{Mode: hashring.Strong}
 	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()

@@ -11,7 +11,7 @@ func TestIdempotencyKeys(t *testing.T) {
 		"0-x":                                  0,
 		"019a3f5e-7b2e-7c11-8a40-3b9f1c2d4e5f": 0x019a3f5e7b2e,
 		"019A3F5E-7B2E-7C11-BA40-3B9F1C2D4E5F": 0x019a3f5e7b2e,
-		// It begins with digits, and is no time of 1970 all the same.
+		// Its leading digits must not be read as a time in 1970.
 		"01985102-6411-7abc-9def-0123456789ab": 0x019851026411,
 		// The variant is not a UUID's, so this is a time and a random part.
 		"01985102-6411-7abc-0def-0123456789ab": 1985102,

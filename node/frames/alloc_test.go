@@ -9,9 +9,8 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// A request costs both ends together what it must: the request and what stands around
-// it in the node, the slab that its bytes are in, the client's text and value, and the
-// backend of this test, which makes a reply.
+// Allocations per request on both sides: the pending request, its slab, the client's text and value, and
+// the fake backend's reply.
 func TestRoundTripAllocations(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(DialConfig{})

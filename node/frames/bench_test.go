@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// What a request costs both ends together, beyond the node: CPU with processCPU, for
-// the wall is shared.
+// Measures client and server together, without a node. It reports CPU time, since wall time depends on
+// other load.
 func BenchmarkRoundTrip(b *testing.B) {
 	for _, c := range []struct {
 		name    string

@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// The example of the document is what this package writes.
+// The example in docs/FRAMES.md matches this package's output.
 func TestDocumentedExample(t *testing.T) {
 	text, err := os.ReadFile("../../docs/FRAMES.md")
 	if err != nil {

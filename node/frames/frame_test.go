@@ -8,8 +8,7 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 )
 
-// Large messages take turns, so that the last of a few is through soon after the
-// first; what is put together is what was sent.
+// Large messages are interleaved, so they finish at about the same time, and they arrive intact.
 func TestLargeMessagesTakeTurns(t *testing.T) {
 	var out chunker
 	want := map[uint32][]byte{}

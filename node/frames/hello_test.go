@@ -37,7 +37,7 @@ func TestToken(t *testing.T) {
 	}
 }
 
-// Who has a token does not talk to a server that cannot show that it knows it.
+// A client with a token rejects a server that cannot prove that it knows the token.
 func TestServerWithoutTokenIsRefused(t *testing.T) {
 	r := newRig(t, nil)
 	var no *RefusedError
@@ -46,7 +46,7 @@ func TestServerWithoutTokenIsRefused(t *testing.T) {
 	}
 }
 
-// A recorded proof is of no use: both nonces are in it.
+// A proof cannot be replayed, because it covers both nonces.
 func TestProofIsBoundToTheHello(t *testing.T) {
 	sent, answer := []byte("hello 1"), []byte("challenge 1")
 	mac := secret.prove("client", sent, answer)
@@ -109,7 +109,7 @@ func TestTooManyConnections(t *testing.T) {
 	eventually(t, "there is room again", func() bool { _, err := r.tryDial(DialConfig{}); return err == nil })
 }
 
-// Strangers who sit on the port do not keep clients out.
+// Connections that never finish the handshake do not lock clients out.
 func TestStrangers(t *testing.T) {
 	r := newRig(t, nil)
 	for range maxPending + 20 {

@@ -168,9 +168,8 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 	})
 }
 
-// TestHalfRequestsGiveWay: when half-received requests fill the memory, those that stand
-// still give way to one that comes. They are refused as not applied, and what else
-// their clients ask for is served.
+// When partial requests fill the memory, stalled ones are evicted for one that is making progress. They
+// are refused as not applied, and their clients' other requests are still served.
 func TestHalfRequestsGiveWay(t *testing.T) {
 	inBubble(t, Config{MaxValue: core.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
 		slow := b.dial()
@@ -215,8 +214,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 	})
 }
 
-// TestUntakenRepliesHoldNoPlace: clients that do not read their replies stop themselves
-// alone, and what waits for them is bounded.
+// Clients that do not read their replies block only themselves, and their backlog is bounded.
 func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 	const places = 64
 	answers := intake.New(6<<20, nil)

@@ -68,7 +68,7 @@ func TestRing(t *testing.T) {
 	}
 }
 
-// Replies come in the order in which they are ready: nobody waits for another.
+// Replies are sent in order of completion.
 func TestPipelining(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(DialConfig{})
@@ -301,7 +301,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 	}
 }
 
-// A client that does not read its replies is stopped first, and cut off at last.
+// A client that does not read its replies is first paused and then disconnected.
 func TestSlowReader(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxValue, c.Stall = core.MaxValue, tick })
 	c := r.dial(DialConfig{})
@@ -337,7 +337,7 @@ func rawDial(t *testing.T, r *rig) net.Conn {
 	return nc
 }
 
-// What breaks the framing ends the connection; what is odd inside does not.
+// A broken frame closes the connection; a malformed request in a valid frame does not.
 func TestGarbage(t *testing.T) {
 	r := newRig(t, nil)
 	good := get("k")

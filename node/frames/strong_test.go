@@ -126,8 +126,7 @@ func TestStrongBuckets(t *testing.T) {
 	}
 }
 
-// A connection of version 1 cannot be told a strong bucket's versions, so it gets
-// nothing of it.
+// Version 1 cannot carry strong versions, so requests to strong buckets are refused.
 func TestStrongBucketsNeedVersion2(t *testing.T) {
 	s := newScripted(t)
 	p := &pending{c: &conn{version: 1}}

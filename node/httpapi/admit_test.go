@@ -44,7 +44,7 @@ func hurried() func() time.Time {
 	return func() time.Time { return began.Add(10 * time.Since(began)) }
 }
 
-// await waits until what holds, for a good while.
+// await polls a condition, with a generous timeout.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	again, late := time.NewTicker(time.Millisecond), time.After(10*time.Second)
@@ -60,9 +60,8 @@ func await(t *testing.T, what string, holds func() bool) {
 
 const putHead = "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n"
 
-// A client that sends its body slowly takes no place from others, and what it has
-// announced takes no memory before it comes: more heads than there is memory for their
-// bodies stop nobody.
+// A slow upload holds no in-flight slot, and an announced length reserves no memory, so neither blocks
+// other clients.
 func TestSlowBodiesHoldNothing(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Requests = 1, intake.New(DefaultMaxValue, nil) })
 	a := r.h.(*apiHandler)
@@ -83,8 +82,8 @@ func TestSlowBodiesHoldNothing(t *testing.T) {
 	}
 }
 
-// The memory for bodies is full of halves: one that stands still gives way, is told that
-// nothing was written, and another client's value comes through.
+// When partial bodies fill the memory, a stalled one is evicted as not applied and another client's write
+// succeeds.
 func TestHalfSentBodyGivesWay(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Requests = intake.New(3*DefaultMaxValue, hurried()) })
 	budget := r.h.(*apiHandler).Requests
@@ -133,8 +132,8 @@ func deaf(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
 	return c, in
 }
 
-// Clients that do not take their answers hold no place, and lose their own connections
-// when others need the memory.
+// Clients that do not read their responses hold no in-flight slot, and are disconnected when others need
+// the memory.
 func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	const size = 16 << 20 // more than any socket buffers
 	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Answers = 1, intake.New(4*size, hurried()) })
@@ -170,7 +169,7 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	}
 }
 
-// A large value arrives whole, however it was cut on its way.
+// A large value arrives intact however it is fragmented.
 func TestLargeValuesInParts(t *testing.T) {
 	r := newRig(t)
 	addr := r.serve(t)

@@ -26,8 +26,8 @@ func keysBody(n int) string {
 	return string(b)
 }
 
-// A node holds one part of the answer to a :get, whatever was asked for: it reads on once
-// the client has taken it. Meanwhile the request has no place among those in flight.
+// A node holds only one part of a :get response at a time. While the client reads it, the request holds no
+// in-flight slot.
 func TestMultiGetHoldsOnePart(t *testing.T) {
 	const size, keys = 1 << 20, 24
 	r := newRig(t, func(o *Options) { o.MaxInFlight = 1 })
@@ -56,8 +56,7 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 	await(t, "nothing is held", func() bool { return a.Answers.Stats().Used == 0 })
 }
 
-// The memory for answers is nearly full: a :get gets the values that find room, and is told
-// to ask again for the others.
+// When response memory is short, a :get returns the values that fit and a retryable error for the rest.
 func TestMultiGetWithoutRoom(t *testing.T) {
 	const size = 1 << 20
 	r := newRig(t, func(o *Options) { o.Answers = intake.New(5*size, nil) })

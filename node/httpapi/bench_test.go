@@ -82,8 +82,8 @@ func (b benchBackend) Do(_ context.Context, req *core.Request) *core.Reply {
 func (b benchBackend) Admit(*core.Request) bool { return true }
 func (b benchBackend) Ring() *hashring.Ring     { return b.ring }
 
-// Allocations of our own code for a request, beside net/http and mux; the core
-// request, the key and the value are among them. A rise wants a reason.
+// Allocations per request, excluding net/http and mux but including the core request, key and value. Any
+// increase needs a reason.
 func TestHotPathAllocations(t *testing.T) {
 	for _, c := range []struct {
 		method string

@@ -95,8 +95,8 @@ func decodeLines(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi
 	}
 }
 
-// checkContract holds a request and its answer to the document: what the handler
-// accepts the document must allow, and every answer must be as the document says.
+// checkContract validates a response, and any request that the handler accepted, against the OpenAPI
+// document.
 func checkContract(req *http.Request, a *answer) error {
 	c, err := loadContract()
 	if err != nil {
@@ -140,8 +140,7 @@ func allowAnyValue(item *openapi3.PathItem) {
 	}
 }
 
-// What made generators give clients without PUT, or none at all (TestE2EGeneratedClients
-// runs them).
+// Guards against constructs that broke client generators. TestE2EGeneratedClients runs the generators.
 func TestDocumentSuitsGenerators(t *testing.T) {
 	text, err := openAPIDocument()
 	if err != nil {
@@ -204,8 +203,7 @@ func TestDocumentIsValidAndServed(t *testing.T) {
 	}
 }
 
-// Every route of the handler stands in the document with its methods, and the
-// other way round: whatever the document names is answered, not 404 and not 405.
+// The handler and the document have exactly the same routes and methods.
 func TestDocumentAndRoutesAgree(t *testing.T) {
 	r := newRig(t)
 	r.b.propose = ErrNotProposed // a DELETE must not take the bucket away from the rest

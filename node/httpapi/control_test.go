@@ -160,8 +160,8 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// What is no plain JSON object of the route's changes nothing: where a missing member means
-// everything, null must not count as missing.
+// An invalid JSON body changes nothing. Where a missing member means "everything", null must not count as
+// missing.
 func TestOddJSONChangesNothing(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = hashring.NewRing(strongState(t))
@@ -188,7 +188,7 @@ func TestOddJSONChangesNothing(t *testing.T) {
 	if r.b.asked != nil {
 		t.Errorf("repairs were started: %v", r.b.asked)
 	}
-	// The decoder takes the long s for an s.
+	// The decoder folds the long s to s.
 	if why := checkMembers([]byte(`{"partitions":[1],"partition\u017f":[]}`), true); why == "" {
 		t.Error("a member that is there twice, in letters that the decoder takes for the same")
 	}
@@ -211,7 +211,7 @@ func TestTooManyBuckets(t *testing.T) {
 	}
 }
 
-// An owner that is being filled, or whose store must not serve, counts for nothing.
+// Building and suspect owners do not count.
 func TestHealthCountsFullOwners(t *testing.T) {
 	owners := []hashring.SID{testSID(1), testSID(2), testSID(3)}
 	ring := hashring.NewRing(&hashring.State{

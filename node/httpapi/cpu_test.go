@@ -25,12 +25,12 @@ type benchT struct{ testing.TB }
 func (benchT) Helper()           {}
 func (benchT) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
-// benchServer serves on the road until its standard input ends.
+// benchServer serves until its standard input is closed.
 func benchServer(on string) {
 	b := newBenchBackend(benchT{})
 	h := New(b, Options{Registerer: b.reg})
 	var s listening = NewServer(h)
-	if on == roadNet {
+	if on == viaNet {
 		s = netServer(h)
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -50,7 +50,7 @@ func benchServer(on string) {
 //
 //	go test -bench ServerCPU -benchtime 200000x ./node/httpapi
 func BenchmarkServerCPU(b *testing.B) {
-	for _, on := range []string{roadNet, roadLoop} {
+	for _, on := range []string{viaNet, viaLoop} {
 		for _, method := range []string{"PUT", "GET"} {
 			b.Run(on+"/"+method, func(b *testing.B) { benchmarkCPU(b, on, method) })
 		}
@@ -151,11 +151,10 @@ func skipAnswer(in *bufio.Reader) error {
 	}
 }
 
-// Allocations of a whole request through the loop, the client's none included: the
-// core's request, the key, the value, the copy of the head, and what the answer is
-// made of. A rise wants a reason.
+// Server-side allocations of a request on the fast path: core request, key, value, the copy of the head,
+// and the response. Any increase needs a reason.
 func TestLoopAllocations(t *testing.T) {
-	if road != roadLoop {
+	if transport != viaLoop {
 		return
 	}
 	s := NewServer(New(newBenchBackend(t), Options{}))

@@ -246,14 +246,14 @@ func TestProblemMembers(t *testing.T) {
 	if fmt.Sprint(p.Owners) != "[n3 n1]" {
 		t.Errorf("owners %v", p.Owners)
 	}
-	// What the core says of the fate beats the table.
+	// The outcome that the core reports overrides the table.
 	rep = failure(core.ReplicaFailure, true)
 	rep.Outcome = core.NotApplied
 	r.b.answer(rep)
 	if p = r.want(503, "replica_failure", "PUT", "/keys/k", "v").problem(t); p.Outcome != "not_applied" {
 		t.Errorf("outcome %s", p.Outcome)
 	}
-	// A read that failed inside has no fate to tell.
+	// A read that fails internally has no outcome.
 	r.b.answer(failure(core.Internal, false))
 	if p = r.want(500, "internal", "GET", "/keys/k", "").problem(t); p.Outcome != "" {
 		t.Errorf("outcome %s", p.Outcome)

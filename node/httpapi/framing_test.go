@@ -12,7 +12,7 @@ import (
 // However a body is framed, it is taken whole or not at all: a value is never stored
 // shorter than it was sent.
 func TestNoBodyIsTakenForLess(t *testing.T) {
-	if road != roadLoop {
+	if transport != viaLoop {
 		return // net/http alone takes a coded body in HTTP/1.0 for none; nodes never serve that way
 	}
 	const sent, chunks = "hello", "2\r\nhe\r\n3;x=y\r\nllo\r\n0\r\n\r\n"

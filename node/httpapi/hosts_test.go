@@ -5,10 +5,9 @@ import (
 	"testing"
 )
 
-// A page on a name that is made to point at the node is of the node's own origin to the
-// browser: only its Host header tells, and it must not read either.
+// After DNS rebinding only the Host header gives a page away. Its reads must be refused too.
 func TestHostsThatAreNotAllowed(t *testing.T) {
-	if road == roadHandler {
+	if transport == viaHandler {
 		return // its requests have a fixed Host
 	}
 	r := newRig(t, func(o *Options) { o.AllowedHosts, o.Profile = []string{"Store.example"}, true })

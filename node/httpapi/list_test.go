@@ -329,8 +329,7 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// What a batch writes to one key is done in the order in which it stands; the last is what
-// is read afterwards.
+// Operations on one key run in request order, so the last write wins.
 func TestBatchWritesAKeyInOrder(t *testing.T) {
 	r := newRig(t)
 	r.b.reply = func(*core.Request) *core.Reply { return okReply(object(sibling(1, 1, 1, "", ""))) }
@@ -382,7 +381,7 @@ func TestBatchRefusals(t *testing.T) {
 	}
 	r.want(404, "bucket_not_found", "POST", "/v1/kv/none:get", `{"keys":["a"]}`)
 	r.want(400, "invalid_argument", "POST", "/v1/kv/UP:get", `{"keys":["a"]}`)
-	// What curl -d sends of itself is taken.
+	// The default Content-Type of curl -d is accepted.
 	if a := r.raw("POST", "/v1/kv/default:get", `{"keys":["a"]}`, "Content-Type: application/x-www-form-urlencoded"); a.StatusCode != 200 {
 		t.Errorf("curl -d: %d", a.StatusCode)
 	}
@@ -426,7 +425,7 @@ func TestBatchBounds(t *testing.T) {
 	}
 }
 
-// What the batch's deadline leaves no time for is not begun, and says so.
+// Operations that miss the batch's deadline are not started, and report that.
 func TestBatchDeadline(t *testing.T) {
 	var now atomic.Int64
 	r := newRig(t, func(o *Options) { o.Now = func() time.Time { return time.UnixMilli(now.Load()) } })

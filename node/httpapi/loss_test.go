@@ -27,8 +27,7 @@ func logsOf(n byte, p uint32, l StrongLog) NodeLogs {
 	return NodeLogs{SID: testSID(n), Logs: map[uint32]StrongLog{p: l}}
 }
 
-// A recovery is for partitions that have lost a majority, and goes by the furthest log that
-// can be trusted.
+// Recovery applies to partitions that have lost their majority, and uses the newest trustworthy log.
 func TestRecoverPlans(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = lossRing(t, nil)
@@ -90,7 +89,7 @@ func TestRecoverPlans(t *testing.T) {
 	}
 }
 
-// Where some partitions cannot be recovered, the others are, unless it was about just those.
+// Unrecoverable partitions do not block the others, unless the request named them.
 func TestRecoverWhatCanBe(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = lossRing(t, func(s *hashring.State) {
@@ -108,7 +107,7 @@ func TestRecoverWhatCanBe(t *testing.T) {
 	r.want(409, "conflict", "POST", path, `{"apply":true}`)
 }
 
-// Without a Raft group everything else waits for it to be founded anew.
+// A lost Raft group must be re-created before any other recovery.
 func TestRecoverTheRaftGroupFirst(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = lossRing(t, nil)

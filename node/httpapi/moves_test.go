@@ -94,7 +94,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 	}
 }
 
-// What only a lost node has is named, and given up by who says so.
+// Removing a lost node reports what may be lost and requires accept_loss.
 func TestRemoveALostNode(t *testing.T) {
 	r := movingRig(t)
 	r.b.dead[testSID(2)] = true
@@ -167,8 +167,7 @@ func TestPlans(t *testing.T) {
 	r.want(404, "not_found", "POST", "/v1/cluster/plans", `{"drain":["n9"]}`)
 }
 
-// A request of several steps that is refused on the way has changed something: it may not say
-// that it was not applied (S14).
+// A multi-step request that fails halfway must not report not_applied (S14).
 func TestStepsThatWereCarriedOut(t *testing.T) {
 	r := movingRig(t)
 	refused := &hashring.Refusal{Code: "invalid", Detail: "somebody was faster"}
@@ -213,8 +212,7 @@ func TestSafeToStop(t *testing.T) {
 	r.want(400, "invalid_argument", "GET", "/v1/cluster/safe-to-stop?nodes=", "")
 }
 
-// A disk that could not hold what would come to it, and zones that would be missing, are
-// reasons not to begin.
+// A drain is refused if it would overfill a disk or lose a zone.
 func TestDrainsThatDoNotFit(t *testing.T) {
 	r := movingRig(t)
 	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })

@@ -8,10 +8,9 @@ import (
 	"testing"
 )
 
-// Whatever is refused, a problem says so: also what net/http refuses by itself, on the
-// way of the key routes and of all others, and in the odd forms that only net/http reads.
+// Every refusal is a problem document, on all routes, including those that net/http issues by itself.
 func TestRefusalsAreProblems(t *testing.T) {
-	if road != roadLoop {
+	if transport != viaLoop {
 		return // net/http alone has its own words; nodes never serve that way
 	}
 	tw := newTwins(t)
@@ -58,10 +57,10 @@ func TestRefusalsAreProblems(t *testing.T) {
 	}
 }
 
-// What an answered request leaves on a connection is not taken for a refusal, nor is an
-// answer with an error status that the handler gave.
+// Neither the remains of an earlier request nor a handler's error response is mistaken for a refusal by
+// net/http.
 func TestAnswersAreNoRefusals(t *testing.T) {
-	if road != roadLoop {
+	if transport != viaLoop {
 		return
 	}
 	tw := newTwins(t)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What nodes keep is shown by the store it is kept for.
+// Hints are grouped by their target store.
 func TestHintsAreShownByTarget(t *testing.T) {
 	r := newRig(t)
 	two, gone := testSID(2).String(), testSID(77).String()
@@ -89,7 +89,7 @@ func TestQuietPairs(t *testing.T) {
 	}
 }
 
-// POST /v1/repair is of all partitions or of one.
+// POST /v1/repair covers all partitions or just one.
 func TestRepairIsStarted(t *testing.T) {
 	r := newRig(t)
 	type asked struct{ Asked []NodeAsked }

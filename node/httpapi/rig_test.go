@@ -286,7 +286,7 @@ func (r *rig) request(method, target, body string, headers []string) *http.Reque
 
 // raw is do without the check.
 func (r *rig) raw(method, target, body string, headers ...string) *answer {
-	if road != roadHandler {
+	if transport != viaHandler {
 		return r.wire.send(r, method, target, body, headers)
 	}
 	rec := httptest.NewRecorder()

@@ -19,8 +19,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// twins are two servers of one handler each, which answer alike: net/http's and the
-// loop in front of it.
+// twins are two servers that must give the same responses: plain net/http, and the h1 loop.
 type twins struct {
 	net, loop string
 	// manyFaults: a request may be wrong in several ways, and refused for any of them.
@@ -28,14 +27,14 @@ type twins struct {
 }
 
 func newTwins(t testing.TB, change ...func(*rig)) twins {
-	was := road
-	defer func() { road = was }()
+	was := transport
+	defer func() { transport = was }()
 	var out twins
 	for _, to := range []struct {
-		road string
-		addr *string
-	}{{roadNet, &out.net}, {roadLoop, &out.loop}} {
-		road = to.road
+		transport string
+		addr      *string
+	}{{viaNet, &out.net}, {viaLoop, &out.loop}} {
+		transport = to.transport
 		r := newRig(t, func(o *Options) { o.MaxValue = 1000 })
 		r.b.propose = ErrNotProposed // no request may change what the next one meets
 		r.b.reply = func(req *core.Request) *core.Reply {
@@ -98,7 +97,7 @@ func methodOfAnswer(in, answer []byte) string {
 
 var randomPart = regexp.MustCompile(`urn:quorate:request:[0-9a-f]{32}`)
 
-// looks is what must be the same in two answers.
+// looks returns the parts of a response that must match.
 func looks(a *answer) string {
 	var lines []string
 	for name, v := range a.Header {
@@ -112,9 +111,9 @@ func looks(a *answer) string {
 	return fmt.Sprintf("%s %d\n%s\nlength %d\n%s", a.Proto, a.StatusCode, strings.Join(lines, "\n"), a.ContentLength, randomPart.ReplaceAll(a.body, nil))
 }
 
-// compare sends the same bytes to both. The loop may end a connection earlier, and says
-// so, behind lines that others may see elsewhere; it refuses what leaves the end of a
-// request in doubt; and what net/http refuses by itself it refuses as a problem.
+// compare sends the same bytes to both servers. The loop may differ in three ways: it closes the
+// connection after ambiguous line endings, it refuses ambiguous framing, and it turns net/http's own
+// refusals into problem documents.
 func (tw twins) compare(t interface {
 	testing.TB
 }, in []byte) (n int) {
@@ -248,9 +247,9 @@ var streams = []struct {
 	{"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 1},
 }
 
-// The same bytes bring the same answers by both servers.
+// Both servers give the same responses to the same bytes.
 func TestSameAsNetHTTP(t *testing.T) {
-	if road != roadHandler {
+	if transport != viaHandler {
 		return // this one takes two roads by itself
 	}
 	tw := newTwins(t)
@@ -261,9 +260,9 @@ func TestSameAsNetHTTP(t *testing.T) {
 	}
 }
 
-// So do random requests, each of which has parts that are usual and parts that are not.
+// They also agree on random mixtures of ordinary and unusual requests.
 func TestSameAsNetHTTPForRandomRequests(t *testing.T) {
-	if road != roadHandler {
+	if transport != viaHandler {
 		return
 	}
 	tw := newTwins(t)

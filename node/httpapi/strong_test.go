@@ -156,7 +156,7 @@ func TestStrongRefusals(t *testing.T) {
 	if got := r.b.requests(); len(got) != 0 {
 		t.Errorf("%d requests reached the backend: %+v", len(got), got[0])
 	}
-	// An eventual bucket says what it has always said.
+	// Eventual buckets are unaffected.
 	for _, word := range []string{"leader", "lease", "replica", "stale"} {
 		r.want(400, "invalid_argument", "GET", "/keys/k?consistency="+word, "")
 	}
@@ -222,7 +222,7 @@ func TestStrongReads(t *testing.T) {
 	r.want(500, "internal", "GET", "/v1/kv/s/k", "")
 }
 
-// Nothing there, and a deletion: the same to a reader.
+// A missing key and a deleted key look the same.
 func TestStrongAbsence(t *testing.T) {
 	r := newStrongRig(t)
 	gone := &strong.Value{Version: strongVersion(9), Tombstone: true}
@@ -433,7 +433,7 @@ func TestStrongBuckets(t *testing.T) {
 		next.Stores[i].FeatureMax = 4
 	}
 	r.b.ring = hashring.NewRing(&next)
-	// All are able, and the level is about to rise: waited for within the deadline.
+	// All nodes support it, so the request waits for the feature level to rise.
 	r.want(503, "starting", "POST", "/v1/buckets", `{"name":"b","mode":"strong"}`, "Quorate-Timeout: 20ms")
 	r.b.newer = hashring.NewRing(withFeature(t, &next, 4))
 	made := decodeInto[bucketJSON](t, r.want(201, "", "POST", "/v1/buckets", `{"name":"b","mode":"strong"}`))
@@ -524,7 +524,7 @@ func rulesName(r *rig, sid hashring.SID) string {
 
 // The requests of strong buckets are answered by the loop as by net/http.
 func TestStrongSameAsNetHTTP(t *testing.T) {
-	if road != roadHandler {
+	if transport != viaHandler {
 		return // this one takes two roads by itself
 	}
 	tw := newTwins(t, func(r *rig) {
@@ -551,9 +551,9 @@ func TestStrongSameAsNetHTTP(t *testing.T) {
 	}
 }
 
-// How a strong read or write costs no more than an eventual one.
+// A strong read or write costs no more than an eventual one.
 func TestStrongAllocations(t *testing.T) {
-	if road != roadHandler {
+	if transport != viaHandler {
 		return
 	}
 	r := newStrongRig(t)

@@ -106,8 +106,7 @@ func genRound(t *rapid.T, answer bool) *core.RoundWords {
 	return &core.RoundWords{Report: r}
 }
 
-// What antientropy counts as a message's bytes, for its pace and its figures, is about
-// what the codec makes of it.
+// The size estimate that antientropy uses for pacing and statistics is close to the encoded size.
 func TestExchangeSize(t *testing.T) {
 	var m antientropy.Message
 	m.Kind = antientropy.MsgPush
@@ -120,8 +119,7 @@ func TestExchangeSize(t *testing.T) {
 	}
 }
 
-// The versions that kinds came with: an older peer takes what it knows, and nobody
-// takes a kind under the version of another.
+// Each kind is sent with the version that introduced it, and is rejected under any other.
 func TestProtocolOfKinds(t *testing.T) {
 	for _, k := range kinds() {
 		want := uint16(2)

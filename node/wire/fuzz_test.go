@@ -10,8 +10,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// The decoders never panic, and what they take is canonical: it encodes to the
-// very bytes it came from.
+// The decoders never panic, and any input they accept re-encodes to the same bytes.
 
 func FuzzDecodeMessage(f *testing.F) {
 	for _, m := range goldenMessages() {

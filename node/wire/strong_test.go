@@ -149,7 +149,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	return m
 }
 
-// genStrongRequest adds what only strong buckets know.
+// genStrongRequest adds the fields of strong buckets.
 func genStrongRequest(t *rapid.T, r *core.Request) {
 	yes := func(name string) bool { return rapid.Bool().Draw(t, name) }
 	r.Level, r.Delta = core.Level(rapid.IntRange(0, int(core.LevelLease)).Draw(t, "level")), rapid.Int64().Draw(t, "delta")
@@ -181,9 +181,8 @@ func genStrongReply(t *rapid.T, r *core.Reply) {
 	}
 }
 
-// What says nothing of strong buckets is sent as before, so that older nodes
-// understand it; anything that does is of the version that they came with, and nothing
-// is taken under the version of the other.
+// Messages without strong fields keep their old version, so that older nodes understand them. The others
+// use protocolStrong. A mismatch is rejected.
 func TestProtocolOfStrongBuckets(t *testing.T) {
 	value := goldenEntry(1).Value
 	request := func(r core.Request) core.Message {
@@ -223,7 +222,7 @@ func TestProtocolOfStrongBuckets(t *testing.T) {
 	}
 }
 
-// Every kind of strong message comes back with all that it carries.
+// Every kind of strong message survives a round trip.
 func TestStrongRoundTrip(t *testing.T) {
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		t.Run(k.String(), func(t *testing.T) {
@@ -242,7 +241,7 @@ func TestStrongRoundTrip(t *testing.T) {
 	}
 }
 
-// The rows of strong partitions come back from the disk, and no flipped bit passes.
+// Stored strong rows survive a round trip, and every flipped bit is detected.
 func TestStrongRowsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		row := func(b []byte, want any, decode func([]byte) (any, error)) {
@@ -271,7 +270,7 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 	})
 }
 
-// What the shape of a strong message allows but its rules do not.
+// Strong messages that are well formed but invalid are rejected.
 func TestStrongRefused(t *testing.T) {
 	entry := func(change func(*strong.Entry)) *strong.Entry {
 		e := goldenEntry(8)
@@ -319,8 +318,8 @@ func TestStrongRefused(t *testing.T) {
 	}
 }
 
-// Whoever adds a field to what this codec carries finds it here, and says in the codec
-// which kinds have it. A Reply's AtMS and a Row's Leaf stay at the node.
+// This fails when a field is added to an encoded type, as a reminder to update the codec. Reply.AtMS and
+// Row.Leaf are not sent.
 func TestFieldsAreKnown(t *testing.T) {
 	for _, c := range []struct {
 		of     any
@@ -335,8 +334,8 @@ func TestFieldsAreKnown(t *testing.T) {
 	}
 }
 
-// A full Append with one of the largest values behind it fits into a message, and a
-// message is about as long as its Size, by which the road is chosen.
+// A full Append plus the largest value fits into a message. Size, which selects the connection, is close
+// to the encoded size.
 func TestStrongMessageSize(t *testing.T) {
 	small, large := appendOf(1000, 150), appendOf(1, core.MaxValue)
 	large.Entries[0].Key = make([]byte, core.MaxKey)
@@ -367,7 +366,7 @@ func appendOf(n, size int) *strong.Message {
 	return m
 }
 
-// A length that promises more than the input holds is not believed here either.
+// A length that exceeds the input is rejected.
 func TestStrongLengthsAreNotBelieved(t *testing.T) {
 	m := core.Message{Kind: core.MsgStrong, Strong: []*strong.Message{{Kind: strong.MsgAppend}}}
 	b := AppendMessage(nil, &m)

@@ -23,8 +23,8 @@ func kinds() (all []core.Kind) {
 	return all
 }
 
-// Every kind comes back with every field it carries, encodes to the same bytes
-// again, and neither a shorter nor a longer input is taken.
+// Every kind survives a round trip and re-encodes to the same bytes. Truncated or extended input is
+// rejected.
 func TestMessageRoundTrip(t *testing.T) {
 	for _, k := range kinds() {
 		t.Run(k.String(), func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestObjectRoundTrip(t *testing.T) {
 	})
 }
 
-// What merges into a decoded object must not reach the memory of its neighbours.
+// Merging into a decoded object must not overwrite adjacent memory.
 func TestDecodedSlicesHaveNoSpareRoom(t *testing.T) {
 	o, err := DecodeObject(AppendObject(nil, sample(10)))
 	if err != nil {
@@ -133,7 +133,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// What the shape of a message allows but its rules do not.
+// Messages that are well formed but invalid are rejected.
 func TestRefused(t *testing.T) {
 	write := func(change func(*core.Message)) []byte {
 		m := core.Message{Kind: core.MsgWrite, Key: []byte("k"), Object: sample(5)}
@@ -202,7 +202,7 @@ func manyRows(n int) []core.Row {
 	return rows
 }
 
-// A length that promises more than the input holds must not be believed.
+// A length that exceeds the input is rejected.
 func TestLengthsAreNotBelieved(t *testing.T) {
 	actors := append([]byte{0xff, 0xff, 0x03}, make([]byte, 100)...) // 65,535 actors in 100 bytes
 	if got := testing.AllocsPerRun(10, func() { _, _ = DecodeObject(actors) }); got > 6 {

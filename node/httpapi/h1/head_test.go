@@ -68,7 +68,7 @@ func TestParseHead(t *testing.T) {
 		{"GET / HTTP/1.1\r\n" + host + "Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n", lengthAndCoding},
 		{"GET / HTTP/1.1\r\n" + host + "Content-Length: 1\r\nTransfer-Encoding: identity\r\n\r\n", lengthAndCoding},
 
-		// Lines that others may see elsewhere.
+		// Line endings that a proxy may interpret differently.
 		{"GET / HTTP/1.1\r\n" + host + "X: a\r\n b\r\n\r\n", plain},
 		{"GET / HTTP/1.1\r\n" + host + "X: a\nY: b\r\n\r\n", plain},
 		{"PUT / HTTP/1.1\r\n" + host + "X: a\nContent-Length: 3\r\n\r\n", unevenLines},
@@ -111,8 +111,7 @@ func TestChunkLength(t *testing.T) {
 	}
 }
 
-// FuzzHead: net/http sees the same end of every request that it may get to see, and
-// takes what the parser calls plain, with the same meaning.
+// net/http agrees on where every lent request ends, and reads every plain head the same way.
 func FuzzHead(f *testing.F) {
 	f.Add([]byte("PUT /a%20b?c=d HTTP/1.1\r\nHost: n\r\nx-one:  1 \r\nContent-Length: 5\r\nConnection: close\r\n\r\nhello"))
 	f.Add([]byte("GET / HTTP/1.1\r\nHost: [::1]:80\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n"))
@@ -166,7 +165,7 @@ func FuzzHead(f *testing.F) {
 	})
 }
 
-// FuzzChunked: what the decoder takes net/http's takes too, with the same bytes.
+// net/http decodes every body that this decoder accepts to the same bytes.
 func FuzzChunked(f *testing.F) {
 	f.Add([]byte("5\r\nhello\r\n0\r\n\r\n"))
 	f.Add([]byte("003;a=b\r\nabc\r\n1\r\nd\r\n0\r\nT: v\r\n\r\nGET"))

@@ -46,8 +46,7 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
-// rig is a server whose fast road answers with the request's path, query, headers
-// and body, and whose other road says that it is the other.
+// rig is a server whose fast path echoes the request, and whose net/http handler identifies itself.
 type rig struct {
 	t     *testing.T
 	s     *Server
@@ -161,7 +160,7 @@ const fastGet = "GET /fast HTTP/1.1\r\nHost: n\r\n\r\n"
 
 const fastAnswer = `GET /fast? [] [] ""`
 
-func TestBothRoadsOnOneConnection(t *testing.T) {
+func TestBothPathsOnOneConnection(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		defer r.close()
@@ -235,8 +234,7 @@ func TestLastRequestOfAConnection(t *testing.T) {
 	}
 }
 
-// Where the end of a request is in doubt it is refused, and nothing behind it is
-// answered.
+// Ambiguous framing is refused, and nothing after it is answered.
 func TestFramingInDoubt(t *testing.T) {
 	const both = "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"
 	for _, in := range []string{
@@ -286,8 +284,7 @@ func TestExpectContinue(t *testing.T) {
 	})
 }
 
-// An answer that does not wait for the body keeps the connection if little is left
-// of it, and closes it else.
+// An early response keeps the connection only if little of the body is left.
 func TestUnreadBodies(t *testing.T) {
 	for _, c := range []struct {
 		size  int

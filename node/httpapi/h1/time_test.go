@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 )
 
-// within tells that a timeout came when it should: up to two ticks late.
+// within checks that a timeout fired on time, or up to two ticks late.
 func within(t *testing.T, what string, got, want time.Duration) {
 	t.Helper()
 	if got < want || got > want+3*tickEvery {
@@ -47,7 +47,7 @@ func TestTimeouts(t *testing.T) {
 	})
 }
 
-// A head that comes by the byte is given no more time for each.
+// Trickling a head does not extend its timeout.
 func TestSlowHead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
@@ -67,8 +67,7 @@ func TestSlowHead(t *testing.T) {
 	})
 }
 
-// A slow body ends with an answer, then the connection; its time does not start
-// anew with each part.
+// A slow body gets an error response and the connection closes. Each part does not restart the timeout.
 func TestSlowBody(t *testing.T) {
 	for _, framing := range []string{"Content-Length: 1000\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n3e8\r\n"} {
 		bubble(t, func(t *testing.T) {
@@ -99,7 +98,7 @@ func TestSlowBody(t *testing.T) {
 	}
 }
 
-// A client that does not take its answer is left.
+// A client that does not read its response is disconnected.
 func TestSlowReader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
@@ -114,7 +113,7 @@ func TestSlowReader(t *testing.T) {
 	})
 }
 
-// A request may take its time; its client's leaving ends its context.
+// A request may run for long. Its context is cancelled when the client disconnects.
 func TestLongRequests(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
@@ -152,8 +151,8 @@ func TestLongRequests(t *testing.T) {
 	})
 }
 
-// So does the context on the other road, through a connection that is only lent.
-func TestLeavingTheOtherRoad(t *testing.T) {
+// The same holds for a connection that is lent to net/http.
+func TestLeavingALentConnection(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		defer r.close()
@@ -228,8 +227,7 @@ func TestShutdownThatTakesTooLong(t *testing.T) {
 	})
 }
 
-// Over its bound of connections the server serves none; idle ones make room early, but
-// not those that are in use.
+// The server never exceeds MaxConns. It evicts idle connections, but not busy ones.
 func TestConnectionBound(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
@@ -253,7 +251,7 @@ func TestConnectionBound(t *testing.T) {
 	})
 }
 
-// Connections that send nothing keep nobody out, and nobody in use loses his for them.
+// Silent connections neither lock out new clients nor displace active ones.
 func TestSilentConnectionsMakeRoom(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
@@ -275,8 +273,7 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 	})
 }
 
-// Nor do connections that stand still in the midst of a request or of its answer, by either
-// road, once they have done so for a second or two.
+// Nor do connections that have stalled for a second or two in a request or response, on either path.
 func TestSlowConnectionsMakeRoom(t *testing.T) {
 	for _, half := range []string{
 		fastGet + "GET /fast HT",
@@ -306,8 +303,7 @@ func TestSlowConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
-// Long heads that do not come to their end hold a bounded amount of memory, all together, and
-// give way to one that does.
+// Unfinished long heads share a bounded budget and are evicted for one that completes.
 func TestHalfHeadsGiveWay(t *testing.T) {
 	for _, before := range []string{"", fastGet} {
 		bubble(t, func(t *testing.T) {

@@ -17,27 +17,26 @@ import (
 	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
-// road is how a rig's requests reach the handler. Every test of this package runs
-// on each road: one contract, however a request comes.
-var road = roadHandler
+// transport is how a rig's requests reach the handler. Every test in this package runs over each transport.
+var transport = viaHandler
 
 const (
-	roadHandler = "handler" // called as a function
-	roadNet     = "net"     // behind net/http's server
-	roadLoop    = "loop"    // behind NewServer
+	viaHandler = "handler" // called as a function
+	viaNet     = "net"     // behind net/http's server
+	viaLoop    = "loop"    // behind NewServer
 )
 
-// allRoads runs the tests on each road; benchmarks and fuzzing have one.
-type allRoads struct{ *testing.M }
+// allTransports runs the tests over each transport. Benchmarks and fuzzing use only the first.
+type allTransports struct{ *testing.M }
 
-func (m allRoads) Run() (code int) {
-	roads := []string{roadHandler, roadNet, roadLoop}
+func (m allTransports) Run() (code int) {
+	transports := []string{viaHandler, viaNet, viaLoop}
 	for _, name := range []string{"test.bench", "test.fuzz"} {
 		if f := flag.Lookup(name); f != nil && f.Value.String() != "" {
-			roads = roads[:1]
+			transports = transports[:1]
 		}
 	}
-	for _, road = range roads {
+	for _, transport = range transports {
 		code = max(code, m.M.Run())
 	}
 	return code
@@ -50,7 +49,7 @@ func TestMain(m *testing.M) {
 		benchServer(addr)
 		return
 	}
-	leaktest.Exit(allRoads{m}.Run())
+	leaktest.Exit(allTransports{m}.Run())
 }
 
 // listening is a server of either kind.
@@ -68,7 +67,7 @@ func (r *rig) serve(t testing.TB) string {
 		t.Fatal(err)
 	}
 	var s listening = NewServer(r.h)
-	if road == roadNet {
+	if transport == viaNet {
 		s = netServer(r.h)
 	}
 	done := make(chan struct{})
