@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // Bucket is a handle for a named set of keys. Keys are 1 to 1,024 arbitrary bytes. Handles are cheap, but
@@ -121,7 +123,7 @@ func (b *Bucket) Update(ctx context.Context, key string, change func(*Value) ([]
 	v, err := b.Get(ctx, key)
 	if err != nil {
 		f, ok := err.(*Error)
-		if !ok || f.Code != codeKeyNotFound {
+		if !ok || f.Code != api.KeyNotFound.String() {
 			return nil, err
 		}
 		v = &Value{Context: f.Context}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // call holds the state of one API call across its attempts.
@@ -218,9 +220,9 @@ func (c *Client) refused(n *node, now int64, p *response) *Error {
 	}
 	f.Node, f.RequestID = p.servedBy, p.requestID
 	switch f.Code {
-	case codeDraining, codeStarting:
+	case api.Draining.String(), api.Starting.String():
 		c.failed(n)
-	case codeOverloaded:
+	case api.Overloaded.String():
 		n.avoid(now, f.RetryAfter)
 	}
 	return f

@@ -1,27 +1,11 @@
 package client
 
-// Server error codes that need special handling, followed by the client's own codes. Any other code,
+import "github.com/quoratedb/quorate/node/api"
+
+// The client's own error codes; the server's are in api.Table. A code that gets no special handling,
 // including one from a newer server, is handled according to the retryable and outcome fields of its
 // problem document.
 const (
-	codeKeyNotFound    = "key_not_found"
-	codeBucketNotFound = "bucket_not_found"
-	codeNotOwner       = "not_owner"
-	codeOverloaded     = "overloaded"
-	codeRateLimited    = "rate_limited"
-	codeHotKey         = "hot_key_throttled"
-	codeDraining       = "draining"
-	codeStarting       = "starting"
-	codeStaleReplica   = "stale_replica"
-	codeInternal       = "internal"
-
-	codePrecondition       = "precondition_failed"
-	codeIdempotencyExpired = "idempotency_expired"
-	codeNotSupported       = "not_supported"
-	codeConflict           = "conflict"
-	codePrimaryUnavailable = "primary_unavailable"
-	codePrimaryChanged     = "primary_changed"
-
 	codeUnreachable = "unreachable"
 	codeTimeout     = "timeout"
 	codeCanceled    = "canceled"
@@ -29,41 +13,29 @@ const (
 	codeClosed      = "closed"
 )
 
-// statusRow interprets an HTTP status that comes without a problem document, as in a response to HEAD or
-// from a proxy.
-type statusRow struct {
-	status    int
-	code      string
-	outcome   Outcome // for writes
-	retryable bool
-}
+// impliedCodes are the codes assumed for their statuses. All of them mean that nothing was applied.
+var impliedCodes = []api.Code{api.InvalidArgument, api.Unauthenticated, api.PermissionDenied, api.NotFound, api.MethodNotAllowed,
+	api.PreconditionFailed, api.ValueTooLarge, api.KeyTooLong, api.UnsupportedMedia, api.NotOwner, api.NotSupported,
+	api.RateLimited, api.InsufficientStorage}
 
-var statusTable = []statusRow{
-	{400, "invalid_argument", NotApplied, false},
-	{401, "unauthenticated", NotApplied, false},
-	{403, "permission_denied", NotApplied, false},
-	{404, "not_found", NotApplied, false},
-	{405, "method_not_allowed", NotApplied, false},
-	{409, codeConflict, Unknown, false},
-	{412, codePrecondition, NotApplied, false},
-	{413, "value_too_large", NotApplied, false},
-	{414, "key_too_long", NotApplied, false},
-	{415, "unsupported_media", NotApplied, false},
-	{421, codeNotOwner, NotApplied, true},
-	{422, codeNotSupported, NotApplied, false},
-	{429, codeRateLimited, NotApplied, true},
-	{502, "bad_gateway", Unknown, true},
-	{503, "unavailable", Unknown, true},
-	{504, "gateway_timeout", Unknown, true},
-	{507, "insufficient_storage", NotApplied, false},
-}
-
-// faultOf returns the error for a bare HTTP status.
+// faultOf returns the error for an HTTP status that comes without a problem document, as in a response to
+// HEAD or from a proxy.
 func faultOf(status int) *Error {
-	for _, row := range statusTable {
-		if row.status == status {
-			return &Error{Status: status, Code: row.code, Outcome: row.outcome, Retryable: row.retryable}
+	for _, code := range impliedCodes {
+		if row := &api.Table[code]; row.Status == status {
+			return &Error{Status: status, Code: row.Name, Outcome: NotApplied, Retryable: row.Retryable}
 		}
 	}
-	return &Error{Status: status, Code: codeInternal, Outcome: Unknown, Retryable: status >= 500}
+	code := api.Internal.String()
+	switch status {
+	case 409:
+		code = api.Conflict.String()
+	case 502:
+		code = "bad_gateway"
+	case 503:
+		code = "unavailable"
+	case 504:
+		code = "gateway_timeout"
+	}
+	return &Error{Status: status, Code: code, Outcome: Unknown, Retryable: status >= 500}
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // Outcome says whether a write took effect.
@@ -149,27 +151,27 @@ func (e *Error) Unwrap() error { return e.Err }
 func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrNotFound:
-		return e.Code == codeKeyNotFound
+		return e.Code == api.KeyNotFound.String()
 	case ErrBucketNotFound:
-		return e.Code == codeBucketNotFound
+		return e.Code == api.BucketNotFound.String()
 	case ErrInvalid:
 		return e.Status == 400 || e.Status == 405 || e.Status >= 413 && e.Status <= 415 || e.Status == 422
 	case ErrPreconditionFailed:
-		return e.Code == codePrecondition
+		return e.Code == api.PreconditionFailed.String()
 	case ErrIdempotencyExpired:
-		return e.Code == codeIdempotencyExpired
+		return e.Code == api.IdempotencyExpired.String()
 	case ErrConflict:
 		return e.Status == 409 || e.Status == 412
 	case ErrUnavailable:
 		return e.Status == 429 || e.Status == 503 || e.Code == codeUnreachable
 	case ErrOverloaded:
-		return e.Status == 429 || e.Code == codeOverloaded
+		return e.Status == 429 || e.Code == api.Overloaded.String()
 	case ErrTimeout:
 		return e.Status == 504 || e.Code == codeTimeout
 	case ErrOutcomeUnknown:
 		return e.Outcome == Unknown
 	case ErrStale:
-		return e.Code == codeStaleReplica
+		return e.Code == api.StaleReplica.String()
 	case ErrClosed:
 		return e.Code == codeClosed
 	}

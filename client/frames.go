@@ -91,7 +91,7 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		notSent := errors.Is(err, frames.ErrNotSent)
 		return &netError{sent: !notSent, stale: errors.Is(err, frames.ErrGoAway), err: cause(ctx, err)}
 	}
-	if old && r.Status == 422 && r.Code == codeNotSupported { // possibly a strong bucket
+	if old && r.Status == 422 && r.Code == api.NotSupported.String() { // possibly a strong bucket
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	p.fill(q, &r)
@@ -288,7 +288,7 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 		p.fault = framesFault(r, p)
 	case r.Status == 200 && q.op == opCount && !r.Strong.Counted: // frames read a counter with a plain GET
 		p.status = 409
-		p.fault = &Error{Status: 409, Code: codeConflict, Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
+		p.fault = &Error{Status: 409, Code: api.Conflict.String(), Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
 	case r.Status == 200 && q.op != opHead && !q.op.counter():
 		if p.value = r.Value; p.value == nil {
 			p.value = []byte{}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http/httputil"
 	"strconv"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 const (
@@ -240,9 +242,9 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 			p.fault.ETag = p.etag
 		}
 		if q.op == opHead && p.status == 404 && p.servedBy != "" {
-			p.fault.Code = codeBucketNotFound
+			p.fault.Code = api.BucketNotFound.String()
 			if p.hasPartition {
-				p.fault.Code = codeKeyNotFound // the request reached a partition, so the bucket exists
+				p.fault.Code = api.KeyNotFound.String() // the request reached a partition, so the bucket exists
 			}
 		}
 		if p.fault.RetryAfter == 0 {

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // Got is the result of GetMany for one key: a Value or an error.
@@ -119,7 +121,7 @@ func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency st
 	k := &call{req: request{op: o, bucket: b.name, idempotency: idempotency}, prefer: to, once: o == opBatch && idempotency == ""}
 	body, err := json.Marshal(ask)
 	if err != nil {
-		return b.c.end(k, &Error{Code: codeInternal, Outcome: NotApplied, Err: err})
+		return b.c.end(k, &Error{Code: api.Internal.String(), Outcome: NotApplied, Err: err})
 	}
 	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, limit: manyMax}
 	if idempotency != "" {
@@ -292,7 +294,7 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 // fail records a failed attempt. An unknown outcome stays unknown, unless a precondition fails under the
 // operation's own idempotency key (see call.settled).
 func (d *Done) fail(f *Error) {
-	if d.unknown && (f.Code != codePrecondition || f.IdempotencyKey == "") {
+	if d.unknown && (f.Code != api.PreconditionFailed.String() || f.IdempotencyKey == "") {
 		f.Outcome = Unknown
 	}
 	d.Err, d.unknown = f, f.Outcome == Unknown

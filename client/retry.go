@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 const (
@@ -32,21 +34,21 @@ func decide(o op, once bool, f *Error) decision {
 		return decision{}
 	}
 	switch f.Code {
-	case codeNotOwner:
+	case api.NotOwner.String():
 		return decision{again: true, now: true, refresh: true, costs: true}
-	case codeDraining, codeStarting:
+	case api.Draining.String(), api.Starting.String():
 		return decision{again: true, now: true, costs: true}
-	case codePrimaryUnavailable, codePrimaryChanged:
+	case api.PrimaryUnavailable.String(), api.PrimaryChanged.String():
 		// The node has already waited for a primary, and there may be a new one by now.
 		return decision{again: f.Retryable, refresh: true, costs: true}
-	case codeOverloaded, codeStaleReplica:
+	case api.Overloaded.String(), api.StaleReplica.String():
 		return decision{again: f.Retryable, costs: true}
 	case codeUnreachable:
 		// Refused and stale connections put no load on the cluster.
 		var ne *netError
 		free := errors.As(f.Err, &ne) && (!ne.sent || ne.stale)
 		return decision{again: true, now: true, costs: !free}
-	case codeInternal, codeBadAnswer:
+	case api.Internal.String(), codeBadAnswer:
 		// Another node may be able to serve a read. Writes are not retried, because the cause is unknown.
 		return decision{again: !o.write(), costs: true}
 	}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // verdicts lists what is retried for each error code: r a read, w a write, o a write with Once.
@@ -424,16 +426,16 @@ func TestErrorText(t *testing.T) {
 		t.Errorf("%s", got)
 	}
 	for err, is := range map[*Error][]error{
-		{Code: codeKeyNotFound, Status: 404}:                          {ErrNotFound},
-		{Code: codeBucketNotFound, Status: 404}:                       {ErrBucketNotFound},
-		{Code: codeOverloaded, Status: 503, Outcome: NotApplied}:      {ErrOverloaded, ErrUnavailable},
-		{Code: codeStaleReplica, Status: 503}:                         {ErrStale, ErrUnavailable},
-		{Code: "write_quorum_timeout", Status: 504, Outcome: Unknown}: {ErrTimeout, ErrOutcomeUnknown},
-		{Code: "precondition_failed", Status: 412}:                    {ErrConflict},
-		{Code: "quorum_impossible", Status: 422}:                      {ErrInvalid},
-		{Code: codeClosed, Err: ErrClosed}:                            {ErrClosed},
-		{Code: codeTimeout, Err: context.DeadlineExceeded}:            {ErrTimeout, context.DeadlineExceeded},
-		{Code: codeUnreachable, Outcome: NotApplied, Err: io.EOF}:     {ErrUnavailable, io.EOF},
+		{Code: api.KeyNotFound.String(), Status: 404}:                     {ErrNotFound},
+		{Code: api.BucketNotFound.String(), Status: 404}:                  {ErrBucketNotFound},
+		{Code: api.Overloaded.String(), Status: 503, Outcome: NotApplied}: {ErrOverloaded, ErrUnavailable},
+		{Code: api.StaleReplica.String(), Status: 503}:                    {ErrStale, ErrUnavailable},
+		{Code: "write_quorum_timeout", Status: 504, Outcome: Unknown}:     {ErrTimeout, ErrOutcomeUnknown},
+		{Code: "precondition_failed", Status: 412}:                        {ErrConflict},
+		{Code: "quorum_impossible", Status: 422}:                          {ErrInvalid},
+		{Code: codeClosed, Err: ErrClosed}:                                {ErrClosed},
+		{Code: codeTimeout, Err: context.DeadlineExceeded}:                {ErrTimeout, context.DeadlineExceeded},
+		{Code: codeUnreachable, Outcome: NotApplied, Err: io.EOF}:         {ErrUnavailable, io.EOF},
 	} {
 		for _, x := range []error{ErrNotFound, ErrBucketNotFound, ErrOverloaded, ErrUnavailable, ErrStale, ErrTimeout, ErrOutcomeUnknown,
 			ErrConflict, ErrInvalid, ErrClosed, context.DeadlineExceeded, io.EOF} {

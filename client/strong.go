@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // ETag identifies a version of a value in HTTP form, including the quotes. "" means none.
@@ -270,7 +272,7 @@ func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
 	}
-	return f.Code == codePrecondition || f.Code == codeConflict && k.req.op == opIncrement
+	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && k.req.op == opIncrement
 }
 
 const deltaHead = `{"delta":`
