@@ -124,11 +124,11 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	}
 	out.Voters = len(voters)
 	stores := n.probeAll(ctx, ring.State)
-	out.Nodes = httpapi.NodesFromRing(ring, func(sid hashring.SID) httpapi.Sight {
+	out.Nodes = httpapi.NodesFromRing(ring, func(sid hashring.SID) httpapi.Liveness {
 		if s := stores[sid]; s != nil {
 			return s.liveness
 		}
-		return httpapi.Sight{}
+		return httpapi.Liveness{}
 	})
 	var dirty []uint32
 	for i := range out.Nodes {

@@ -70,7 +70,7 @@ func (a *absences) all() []absence {
 
 // probeResult is the result of probing one store.
 type probeResult struct {
-	liveness httpapi.Sight
+	liveness httpapi.Liveness
 	report   *nodeReport // nil if the node did not answer
 }
 
@@ -90,7 +90,7 @@ func (n *Node) probeAll(ctx context.Context, ring *hashring.State) map[hashring.
 		out[st.SID] = s
 		if st.SID == n.self {
 			r := n.report()
-			s.liveness, s.report = httpapi.Sight{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
+			s.liveness, s.report = httpapi.Liveness{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
 			continue
 		}
 		m, alive := view.Member(st.SID)

@@ -233,12 +233,12 @@ func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
 }
 
 // liveness returns gossip's view of another store, or why this node's own store must not serve.
-func (b suspectBackend) liveness(sid hashring.SID) httpapi.Sight {
+func (b suspectBackend) liveness(sid hashring.SID) httpapi.Liveness {
 	if sid == b.s.store.Identity().SID {
-		return httpapi.Sight{Unfit: b.detail()}
+		return httpapi.Liveness{Unfit: b.detail()}
 	}
 	m, known := b.s.gossip.View().Member(sid)
-	return httpapi.Sight{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
+	return httpapi.Liveness{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
 }
 
 // control answers status calls and passes all others to membership.

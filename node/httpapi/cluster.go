@@ -62,7 +62,7 @@ type NodeStatus struct {
 	Hints      uint64 `json:"hints"` // held for others
 	HintBytes  uint64 `json:"hint_bytes"`
 	DebtKeys   uint64 `json:"debt_keys"` // approximate keys known to differ from its peers and not yet repaired
-	// Free is the free disk space beyond the reserve, Disk the store's size, and Rate the bytes per second
+	// Room is the free disk space beyond the reserve, Disk the store's size, and Rate the bytes per second
 	// currently allowed for moves and repair. They are absent if the node did not report them.
 	Room *int64 `json:"room_bytes,omitempty"`
 	Disk int64  `json:"disk_bytes,omitempty"`
@@ -133,7 +133,7 @@ func Health(r *hashring.Ring, serves func(hashring.SID) bool) (h PartitionHealth
 
 // NodesFromRing returns the status of each registered store, omitting retired stores that own nothing. see
 // supplies each store's liveness. The backend adds the nodes' own reports.
-func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Sight) []NodeStatus {
+func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Liveness) []NodeStatus {
 	out := []NodeStatus{}
 	if r == nil {
 		return out
@@ -218,7 +218,7 @@ func (c *call) cluster() {
 		s.RingVersion = ring.Version
 	}
 	if s.Nodes == nil {
-		s.Nodes = NodesFromRing(ring, func(sid hashring.SID) Sight { return Sight{Alive: c.a.b.Alive(sid)} })
+		s.Nodes = NodesFromRing(ring, func(sid hashring.SID) Liveness { return Liveness{Alive: c.a.b.Alive(sid)} })
 	}
 	serves := Serving(s.Nodes)
 	s.Partitions = Health(ring, serves)

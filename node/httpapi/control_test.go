@@ -243,22 +243,22 @@ func TestNodeStates(t *testing.T) {
 	for _, c := range []struct {
 		registered hashring.StoreState
 		building   int
-		sight      Sight
+		sight      Liveness
 		want       NodeState
 	}{
-		{hashring.StoreUp, 0, Sight{Alive: true}, NodeUp},
-		{hashring.StoreUp, 3, Sight{Alive: true}, NodeBuilding},
-		{hashring.StoreUp, 3, Sight{}, NodeDown},
-		{hashring.StoreUp, 0, Sight{Since: since}, NodeDown},
-		{hashring.StoreUp, 0, Sight{Since: since, Stopped: true}, NodeStopped},
-		{hashring.StoreUp, 0, Sight{Alive: true, Silent: "refused"}, NodeDown},
-		{hashring.StoreUp, 0, Sight{Alive: true, Refused: "rolled back"}, NodeRefused},
-		{hashring.StoreUp, 0, Sight{Stopped: true, Refused: "retired"}, NodeRefused},
-		{hashring.StoreUp, 0, Sight{Alive: true, Starting: "not yet"}, NodeStarting},
-		{hashring.StoreUp, 0, Sight{Unfit: "damaged"}, NodeSuspect},
-		{hashring.StoreSuspect, 0, Sight{Alive: true}, NodeSuspect},
-		{hashring.StoreDraining, 0, Sight{Alive: true}, NodeDraining},
-		{hashring.StoreRetired, 0, Sight{Alive: true}, NodeRetired},
+		{hashring.StoreUp, 0, Liveness{Alive: true}, NodeUp},
+		{hashring.StoreUp, 3, Liveness{Alive: true}, NodeBuilding},
+		{hashring.StoreUp, 3, Liveness{}, NodeDown},
+		{hashring.StoreUp, 0, Liveness{Since: since}, NodeDown},
+		{hashring.StoreUp, 0, Liveness{Since: since, Stopped: true}, NodeStopped},
+		{hashring.StoreUp, 0, Liveness{Alive: true, Silent: "refused"}, NodeDown},
+		{hashring.StoreUp, 0, Liveness{Alive: true, Refused: "rolled back"}, NodeRefused},
+		{hashring.StoreUp, 0, Liveness{Stopped: true, Refused: "retired"}, NodeRefused},
+		{hashring.StoreUp, 0, Liveness{Alive: true, Starting: "not yet"}, NodeStarting},
+		{hashring.StoreUp, 0, Liveness{Unfit: "damaged"}, NodeSuspect},
+		{hashring.StoreSuspect, 0, Liveness{Alive: true}, NodeSuspect},
+		{hashring.StoreDraining, 0, Liveness{Alive: true}, NodeDraining},
+		{hashring.StoreRetired, 0, Liveness{Alive: true}, NodeRetired},
 	} {
 		got, note := c.sight.state(ring, &hashring.Store{SID: testSID(1), State: c.registered}, c.building)
 		if got != c.want {

@@ -57,7 +57,7 @@ func TestRecoverPlans(t *testing.T) {
 	if fmt.Sprintf("%d %d %v %s %v %v", p.Partition, p.Epoch, p.From, p.Primary, p.GivesUp, p.Empty) != "2 5 [n3] n3 [n1 n2] false" || len(p.Members) != 3 || p.Members[2].Log == nil || p.Members[2].Log.Index != 9 || p.Members[0].Answers {
 		t.Errorf("%+v", p)
 	}
-	if d := plan(`{"from":["n4"]}`); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "node n3 has") {
+	if d := plan(`{"from":["n4"]}`); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "node n3 does") {
 		t.Errorf("a node without the log: %+v", d)
 	}
 	r.b.logs[0] = logsOf(3, 2, StrongLog{Epoch: 5, Index: 9})

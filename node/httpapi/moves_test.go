@@ -59,7 +59,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 	if a := r.want(409, "conflict", "POST", "/v1/nodes/n1:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions depend on it: drain it first") {
 		t.Errorf("%s", a.body)
 	}
-	if n := NodesFromRing(r.b.ring, func(sid hashring.SID) Sight { return Sight{Alive: sid != testSID(4)} })[3]; n.State != NodeDown || !strings.Contains(n.Note, "quorate node remove n4") {
+	if n := NodesFromRing(r.b.ring, func(sid hashring.SID) Liveness { return Liveness{Alive: sid != testSID(4)} })[3]; n.State != NodeDown || !strings.Contains(n.Note, "quorate node remove n4") {
 		t.Errorf("a dead newcomer: %+v", n)
 	}
 	got := decodeInto[nodeChanged](t, r.want(202, "", "POST", "/v1/nodes/n1:drain", ""))
@@ -79,7 +79,7 @@ func TestDrainAndRemoveANode(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 	r.settle()
-	if n := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })[0]; n.State != NodeDraining || !strings.Contains(n.Note, "quorate node remove n1") {
+	if n := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })[0]; n.State != NodeDraining || !strings.Contains(n.Note, "quorate node remove n1") {
 		t.Errorf("%+v", n)
 	}
 	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/drain-n1", "")); o.State != "done" || o.Left != 0 {
@@ -215,7 +215,7 @@ func TestSafeToStop(t *testing.T) {
 // A drain is refused if it would overfill a disk or lose a zone.
 func TestDrainsThatDoNotFit(t *testing.T) {
 	r := movingRig(t)
-	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	room := int64(1000)
 	for i := range nodes {
 		nodes[i].Room, nodes[i].Disk = &room, 8000 // of 24 replicas
@@ -242,7 +242,7 @@ func TestSetReplicas(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	r.want(200, "", "POST", "/v1/cluster/replicas", `{"replicas":4}`)
-	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":5}`); !strings.Contains(a.problem(t).Detail, "there are 4") {
+	if a := r.want(409, "conflict", "POST", "/v1/cluster/replicas", `{"replicas":5}`); !strings.Contains(a.problem(t).Detail, "only 4 are available") {
 		t.Errorf("%s", a.body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/cluster/replicas", `{"replicas":0}`)
@@ -268,7 +268,7 @@ func TestSetReplicas(t *testing.T) {
 func TestANodeWithHintsIsNotDrained(t *testing.T) {
 	r := movingRig(t)
 	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
-	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	r.b.status.Nodes[3].Hints = 7
 	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/drain-n4", "")); o.State != "running" || !strings.Contains(o.Note, "7 hints") {
 		t.Errorf("%+v", o)
@@ -304,7 +304,7 @@ func TestChangeNOfABucket(t *testing.T) {
 func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
 	r := movingRig(t)
 	r.want(202, "", "POST", "/v1/nodes/n4:drain", "")
-	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", "") // it sent no report, and gossip has not noticed yet
 	r.b.dead[testSID(4)] = true
 	if a := r.want(409, "conflict", "POST", "/v1/nodes/n4:decommission", ""); !strings.Contains(a.problem(t).Detail, "may keep hints") {
@@ -315,7 +315,7 @@ func TestADrainedNodeThatIsDownMayKeepHints(t *testing.T) {
 
 func TestMoreReplicasThanFitOnTheDisks(t *testing.T) {
 	r := movingRig(t)
-	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	room := int64(1000)
 	for i := range nodes {
 		nodes[i].Room, nodes[i].Disk = &room, 8000
@@ -361,7 +361,7 @@ func TestOneDrainAtATime(t *testing.T) {
 
 func TestEstimatesCountRecords(t *testing.T) {
 	r := movingRig(t)
-	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Sight { return Sight{Alive: true} })
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	room := int64(1 << 30)
 	for i := range nodes[:3] { // a second for the bytes, eight for the records
 		nodes[i].Room, nodes[i].Disk, nodes[i].Keys, nodes[i].Rate = &room, 1<<20, 8<<20/core.RowCost, 1<<20

@@ -25,9 +25,9 @@ const (
 // Serves reports whether a node in this state serves its full replicas.
 func (s NodeState) Serves() bool { return s == NodeUp || s == NodeBuilding || s == NodeDraining }
 
-// Sight is what is known about a registered store apart from the ring state. The zero value is a store
+// Liveness is what is known about a registered store apart from the ring state. The zero value is a store
 // that no node has seen.
-type Sight struct {
+type Liveness struct {
 	Alive   bool      // according to gossip
 	Stopped bool      // not alive, and announced its shutdown
 	Since   time.Time // when it stopped being alive; zero if unknown
@@ -42,7 +42,7 @@ type Sight struct {
 
 // state returns a store's state and a note for the operator. building is the number of its partitions
 // still being filled.
-func (s *Sight) state(r *hashring.Ring, st *hashring.Store, building int) (state NodeState, why string) {
+func (s *Liveness) state(r *hashring.Ring, st *hashring.Store, building int) (state NodeState, why string) {
 	switch {
 	case st.State == hashring.StoreRetired:
 		return NodeRetired, ""

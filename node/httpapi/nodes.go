@@ -228,5 +228,5 @@ func (c *call) clusterNodes() []NodeStatus {
 	if nodes := c.a.b.Cluster(c.ctx).Nodes; nodes != nil {
 		return nodes
 	}
-	return NodesFromRing(c.a.b.Ring(), func(sid hashring.SID) Sight { return Sight{Alive: c.a.b.Alive(sid)} })
+	return NodesFromRing(c.a.b.Ring(), func(sid hashring.SID) Liveness { return Liveness{Alive: c.a.b.Alive(sid)} })
 }
