@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// An election in the middle of a change of a bucket is not the client's problem, but a
-// deletion is sent once.
+// A bucket change is retried across an election, but a deletion is sent only once.
 func TestProposeAgain(t *testing.T) {
 	for _, x := range []struct {
 		kind    hashring.CommandKind

@@ -31,8 +31,8 @@ type segment struct {
 	data []byte
 }
 
-// arrived tells whether there is something to read now. If it is still on its way,
-// those who wait are woken when it comes. Under the mutex, like all methods.
+// arrived reports whether data can be read now. For data in transit it schedules a wake-up. Like all
+// methods, it requires the mutex.
 func (h *halfPipe) arrived(n *memNet) bool {
 	if len(h.buf) == 0 {
 		return false
@@ -73,7 +73,7 @@ type memConn struct {
 	read, write deadline
 }
 
-// deadline wakes those who wait when it has come.
+// deadline wakes waiters when it expires.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer

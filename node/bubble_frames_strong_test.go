@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// readStrong fills in what HTTP says of a strong bucket.
+// readStrong parses the strong-mode fields of an HTTP response.
 func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.Header, body []byte) {
 	t.Helper()
 	s := &r.Strong
@@ -46,7 +46,7 @@ func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.
 	}
 }
 
-// The suite of strong buckets, at whole nodes, by both ways.
+// The suite for strong buckets, on full nodes, over both front ends.
 func TestBubbleBothWaysStrong(t *testing.T) {
 	const put, get, head, del, add = wire.ClientPut, wire.ClientGet, wire.ClientHead, wire.ClientDelete, wire.ClientIncrement
 	type Q = wire.ClientRequest
@@ -145,8 +145,8 @@ func (w *twoWays) strongBucket(name string) {
 	})
 }
 
-// led is a key that begins so and whose primary in strong buckets is this node: then
-// nobody else is named as the one that served it.
+// led returns a key with this prefix whose strong primary is this node, so that replies name no other
+// node.
 func (n *bubbleNode) led(prefix string) []byte {
 	r := n.node.ring.Load()
 	for i := 0; ; i++ {
@@ -157,8 +157,8 @@ func (n *bubbleNode) led(prefix string) []byte {
 	}
 }
 
-// strongEverywhere: any node takes any request; the one that is no primary refuses it
-// only if it is told not to forward.
+// strongEverywhere checks that any node accepts any request. A non-primary refuses one only if told not to
+// forward.
 func (w *twoWays) strongEverywhere() {
 	w.t.Helper()
 	key := []byte("everywhere")
@@ -191,7 +191,7 @@ func (w *twoWays) nameOf(sid [16]byte) string {
 	return self.NodeName(w.nodes[0].node.ring.Load(), sid)
 }
 
-// strongOnce: one key names one write, whichever way and node it comes by.
+// strongOnce checks that an idempotency key identifies one write across front ends and nodes.
 func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 	w.t.Helper()
 	q := wire.ClientRequest{Op: wire.ClientIncrement, Bucket: "s", Key: []byte("once"), Delta: 3, IdempotencyKey: stamp + "-once"}
@@ -208,9 +208,8 @@ func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 	}
 }
 
-// What becomes of requests when the primary dies, and when no majority is left: with
-// an idempotency key a write is carried on to the next primary; what cannot be done is
-// refused as not applied; what is stale says so.
+// When the primary dies, a write with an idempotency key continues at the next one. Without a majority,
+// requests are refused as not applied, and stale reads are labelled.
 func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 	const put, get, add = wire.ClientPut, wire.ClientGet, wire.ClientIncrement
 	type Q = wire.ClientRequest
@@ -229,7 +228,7 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 		if rep := w.byHTTP(n, Q{Op: put, Bucket: "s", Key: value, Value: []byte("v")}); rep.Status != 204 {
 			t.Fatalf("%+v", rep)
 		}
-		// A full disk stops the writes that its node orders, not those that it passes on.
+		// A full disk stops the writes that its node leads, but not those that it forwards.
 		n.node.testing.diskFull.Store(true)
 		time.Sleep(2 * time.Second)
 		for _, c := range []oneCase{
@@ -266,7 +265,7 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 			c.asIs, c.q.Bucket, c.q.Key, c.q.Timeout = true, "s", other, time.Second
 			c.run(w, n)
 		}
-		// A primary that is cut off from the others cannot know whether they take it.
+		// An isolated primary cannot know whether the others accepted the write.
 		for _, c := range []oneCase{
 			{name: "write at a primary without others", q: Q{Op: put, Value: []byte("v")}, status: 504, code: "write_quorum_timeout"},
 			{name: "read at a primary without others", q: Q{Op: get}, status: 504, code: "read_quorum_timeout", sameKey: true},

@@ -27,18 +27,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Both ways into a node are one contract: every request of the suite goes through
-// HTTP and through frames, at whole nodes in virtual time, and what comes back is
-// compared member by member.
+// Both front ends implement one contract. The suite sends each request over HTTP and over frames, to full
+// nodes in virtual time, and compares the replies field by field.
 
-// twoWays is a cluster whose nodes are asked in both ways.
+// twoWays is a cluster that is queried over both front ends.
 type twoWays struct {
 	*bubble
 	token frames.Token
 	conns map[string]*frames.Conn
 }
 
-// way is one of the two.
+// way is one front end.
 type way func(n *bubbleNode, q wire.ClientRequest) wire.ClientReply
 
 func inTwoWays(t *testing.T, nodes int, f func(w *twoWays)) {
@@ -85,7 +84,7 @@ func (w *twoWays) byFrames(n *bubbleNode, q wire.ClientRequest) (rep wire.Client
 	return rep
 }
 
-// byHTTP asks through the node's HTTP port, and reads the answer as frames would give it.
+// byHTTP sends the request over HTTP and converts the response to a frames reply.
 func (w *twoWays) byHTTP(n *bubbleNode, q wire.ClientRequest) wire.ClientReply {
 	w.t.Helper()
 	res, body, err := w.send(n, httpRequest(w.t, n, q))
@@ -170,7 +169,7 @@ func httpRequest(t *testing.T, n *bubbleNode, q wire.ClientRequest) *http.Reques
 	return req
 }
 
-// readHTTP fills in what HTTP says in headers and bodies.
+// readHTTP parses an HTTP response's headers and body.
 func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byte) (r wire.ClientReply) {
 	t.Helper()
 	h := res.Header
@@ -271,8 +270,8 @@ func readProblem(t *testing.T, r *wire.ClientReply, body []byte) {
 	}
 }
 
-// blur takes out what differs between two requests that are alike: ids always; of
-// writes to two keys also versions and places.
+// blur clears the fields that differ between equivalent requests: ids and, for writes to different keys,
+// versions and placement.
 func blur(r wire.ClientReply, twoKeys bool) wire.ClientReply {
 	if r.RequestID != [16]byte{} {
 		r.RequestID = [16]byte{1}
@@ -298,7 +297,7 @@ func blur(r wire.ClientReply, twoKeys bool) wire.ClientReply {
 	return r
 }
 
-// oneCase is one request of the suite. Its key is given an end of its own for each way.
+// oneCase is one request of the suite. Its key gets a different suffix for each front end.
 type oneCase struct {
 	name   string
 	before func(do way, key []byte) (context string) // prepares the key; its result goes where use says
@@ -306,17 +305,16 @@ type oneCase struct {
 	q      wire.ClientRequest
 	status uint16
 	code   string
-	// sameKey: the request changes nothing, so both ways ask for one key, and all
-	// members are equal.
+	// sameKey marks a read-only request: both front ends use one key, and all fields must match.
 	sameKey bool
-	// noDetail: the sentence names the thing as its way knows it.
+	// noDetail marks a reply whose detail text depends on the front end.
 	noDetail bool
 	asIs     bool // the key is sent as it stands
-	// pick finds a key that begins so; nil: one that the node owns.
+	// pick returns a key with the given prefix. By default it is one that the node owns.
 	pick func(prefix string) []byte
 }
 
-// run asks through both ways.
+// run sends the request over both front ends.
 func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	w.t.Helper()
 	ask := func(do way, end string) wire.ClientReply {
@@ -373,7 +371,7 @@ func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	}
 }
 
-// key is the request's own key, with an end for each way.
+// key returns the request's key with the front end's suffix.
 func (c *oneCase) key(n *bubbleNode, end string) []byte {
 	if c.pick != nil {
 		return c.pick("case " + c.name + end)
@@ -381,8 +379,7 @@ func (c *oneCase) key(n *bubbleNode, end string) []byte {
 	return n.owned("case " + c.name + end)
 }
 
-// owned is a key that begins so and has this node as an owner, as far as it knows:
-// then nobody else coordinates its writes.
+// owned returns a key with this prefix that the node owns, so that it coordinates the writes itself.
 func (n *bubbleNode) owned(prefix string) []byte {
 	key := prefix
 	for i := 0; n.node.ring.Load() != nil && n.node.ring.Load().HasRing() && !n.owns(key); i++ {
@@ -391,7 +388,7 @@ func (n *bubbleNode) owned(prefix string) []byte {
 	return []byte(key)
 }
 
-// wrote is a preparation: the key has a value; it gives the context.
+// wrote is a setup step that writes a value and returns its context.
 func wrote(n *bubbleNode, values ...string) func(way, []byte) string {
 	return func(do way, key []byte) string {
 		var last wire.ClientReply
@@ -402,7 +399,7 @@ func wrote(n *bubbleNode, values ...string) func(way, []byte) string {
 	}
 }
 
-// forked is a preparation: count values that saw the same one before them.
+// forked is a setup step that writes count concurrent values.
 func forked(n *bubbleNode, count int) func(way, []byte) string {
 	return func(do way, key []byte) string {
 		first := wrote(n, "first")(do, key)
@@ -505,7 +502,7 @@ func TestBubbleBothWays(t *testing.T) {
 	})
 }
 
-// expiry: what has run out is gone in both ways.
+// expiry checks that an expired key is gone on both front ends.
 func (w *twoWays) expiry(n *bubbleNode) {
 	w.t.Helper()
 	gone := oneCase{name: "expired", q: wire.ClientRequest{Op: wire.ClientGet, R: 3}, status: 404, code: "key_not_found", sameKey: true,
@@ -517,8 +514,7 @@ func (w *twoWays) expiry(n *bubbleNode) {
 	gone.run(w, n)
 }
 
-// notOwner: a request for the owner alone, at a node that is none; without it both
-// ways forward.
+// notOwner sends an owner-only request to a non-owner. Without that flag both front ends forward.
 func (w *twoWays) notOwner() {
 	w.t.Helper()
 	for _, n := range w.nodes {
@@ -535,7 +531,7 @@ func (w *twoWays) notOwner() {
 	w.t.Error("everybody owns the key")
 }
 
-// idempotent: one key names one write, whichever way it comes.
+// idempotent checks that an idempotency key identifies one write across front ends.
 func (w *twoWays) idempotent(n *bubbleNode) {
 	w.t.Helper()
 	q := wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: []byte("again"), Value: []byte("v"), IdempotencyKey: "1760000000000-again"}
@@ -548,8 +544,7 @@ func (w *twoWays) idempotent(n *bubbleNode) {
 	}
 }
 
-// What goes wrong around a request: nodes that are cut off, a full disk, a node
-// without a ring, one that is being stopped.
+// Failures around a request: isolated nodes, a full disk, a node without a ring, a stopping node.
 func TestBubbleBothWaysInTrouble(t *testing.T) {
 	const put, get = wire.ClientPut, wire.ClientGet
 	type Q = wire.ClientRequest

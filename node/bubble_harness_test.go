@@ -40,7 +40,7 @@ type bubble struct {
 	client *http.Client
 }
 
-// bubbleNode is one node through all its lives.
+// bubbleNode is one node across its restarts.
 type bubbleNode struct {
 	b    *bubble
 	name string
@@ -85,8 +85,7 @@ func inBubble(t *testing.T, n int, f func(b *bubble)) {
 	})
 }
 
-// end stops what runs; then nothing may be left. goleveldb's pools outlive their
-// databases by a second.
+// end stops all nodes and waits a second for goleveldb's pools, so that no goroutine remains.
 func (b *bubble) end() {
 	for _, nd := range b.nodes {
 		nd.stop()
@@ -131,7 +130,7 @@ func (n *bubbleNode) start() {
 	n.node = node
 }
 
-// stop is the planned one.
+// stop stops the node gracefully.
 func (n *bubbleNode) stop() {
 	n.b.t.Helper()
 	node := n.node
@@ -143,7 +142,7 @@ func (n *bubbleNode) stop() {
 	n.host.unplug()
 }
 
-// halt stops a node and looks for an error it may have ended with.
+// halt stops a node and checks for a fatal error.
 func halt(t *testing.T, name string, node *Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -158,9 +157,8 @@ func halt(t *testing.T, name string, node *Node) {
 	}
 }
 
-// kill takes the node away as SIGKILL does: the others see resets, then nothing, and
-// the next life begins with the files as they are now. Since nothing runs while they
-// are copied, the copy is of one moment. The old process ends where nobody hears it.
+// kill simulates SIGKILL: peers see resets and then silence, and the next start uses a copy of the current
+// files. Nothing runs during the copy, so it is consistent. The old process shuts down disconnected.
 func (n *bubbleNode) kill() {
 	n.b.t.Helper()
 	settle()
@@ -184,8 +182,8 @@ func (b *bubble) within(d time.Duration, what string, ok func() bool) {
 	}
 }
 
-// startAll starts every node and waits until each is ready with all in its ring, there
-// are as many voters as there will be, and all know the feature level that they speak.
+// startAll starts all nodes and waits until they are ready, with the full ring, all voters and the highest
+// feature level.
 func (b *bubble) startAll() {
 	b.t.Helper()
 	for _, nd := range b.nodes {
@@ -238,7 +236,7 @@ func (b *bubble) whole(d time.Duration) {
 	b.t.Logf("whole again after %s", time.Since(began))
 }
 
-// voters is how many there will be; no test has more than six nodes.
+// voters returns the expected number of voters, for up to six nodes.
 func (b *bubble) voters() int {
 	if len(b.nodes) < 3 {
 		return 1
@@ -251,7 +249,7 @@ func (n *bubbleNode) ready() bool {
 	return status == http.StatusOK
 }
 
-// ownsWith tells that this node knows a ring in which every partition has count owners.
+// ownsWith reports whether every partition in this node's ring has count owners.
 func (n *bubbleNode) ownsWith(count int) bool {
 	ring := n.node.ring.Load()
 	if ring == nil || !ring.HasRing() || len(ring.Stores) != len(n.b.nodes) {
@@ -265,10 +263,10 @@ func (n *bubbleNode) ownsWith(count int) bool {
 	return true
 }
 
-// sees tells whether gossip here holds other for alive.
+// sees reports whether this node's gossip sees other alive.
 func (n *bubbleNode) sees(other *bubbleNode) bool { return n.node.alive(other.node.self) }
 
-// ask is one request of a client that always reaches the node; status 0: no answer.
+// ask sends a request from a client that can always reach the node. Status 0 means no answer.
 func (n *bubbleNode) ask(method, path, body string) (int, string) {
 	n.b.t.Helper()
 	req, err := http.NewRequest(method, "http://"+n.addr(7400)+path, bytes.NewReader([]byte(body)))
@@ -295,7 +293,7 @@ func (n *bubbleNode) put(key, value, query string) {
 	}
 }
 
-// get wants a value.
+// get checks a key's value.
 func (n *bubbleNode) get(key, value, query string) {
 	n.b.t.Helper()
 	if status, got := n.ask("GET", "/keys/"+key+query, ""); status != http.StatusOK || got != value {
@@ -303,7 +301,7 @@ func (n *bubbleNode) get(key, value, query string) {
 	}
 }
 
-// hints is what all running nodes keep for others.
+// hints counts the hints on all running nodes.
 func (b *bubble) hints() (count uint64) {
 	for _, nd := range b.nodes {
 		if nd.node != nil {
@@ -313,8 +311,8 @@ func (b *bubble) hints() (count uint64) {
 	return count
 }
 
-// repair reads every key through everybody with all owners: without stores beside the
-// owners nobody keeps hints, and reads are what brings owners up.
+// repair reads every key from all owners through every node. Without fallback stores there are no hints,
+// so read repair updates the owners.
 func (b *bubble) repair(keys ...string) {
 	b.t.Helper()
 	for range 2 {
@@ -337,14 +335,14 @@ func numbered(prefix string, n int) (out []string) {
 	return out
 }
 
-// quiet waits until nobody keeps a hint; shards publish their figures once a second.
+// quiet waits until no hints remain. Shards publish statistics once a second.
 func (b *bubble) quiet(d time.Duration) {
 	b.t.Helper()
 	time.Sleep(2 * time.Second)
 	b.within(d, "no hint left", func() bool { return b.hints() == 0 })
 }
 
-// alone reads what the node itself holds: it is cut off meanwhile.
+// alone isolates the node and reads its own copy.
 func (n *bubbleNode) alone(f func()) {
 	n.b.t.Helper()
 	n.b.split(n)
@@ -365,7 +363,7 @@ func (b *bubble) split(minority ...*bubbleNode) {
 	b.net.cut(in, out, true)
 }
 
-// united waits until everybody sees everybody.
+// united waits until all nodes see each other.
 func (b *bubble) united(d time.Duration) {
 	b.t.Helper()
 	b.within(d, "everybody sees everybody", func() bool {
@@ -380,7 +378,7 @@ func (b *bubble) united(d time.Duration) {
 	})
 }
 
-// owns tells whether the node is an owner of a key of the default bucket.
+// owns reports whether the node is an owner of a key of the default bucket.
 func (n *bubbleNode) owns(key string) bool {
 	ring := n.node.ring.Load()
 	p := ring.PartitionOf(hashring.Hash("default", []byte(key)))

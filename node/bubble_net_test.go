@@ -56,8 +56,8 @@ func (n *memNet) plug(ip string) *memHost {
 	return h
 }
 
-// unplug is what the others see of a kill: resets, then nothing. The process itself
-// goes on at an IP that nothing leads to.
+// unplug shows peers a killed process: resets and then silence. The process continues at an unreachable
+// IP.
 func (h *memHost) unplug() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -72,7 +72,7 @@ func (h *memHost) unplug() {
 	}
 }
 
-// cut loses what goes from any of a to any of b, and back with both.
+// cut drops traffic from a to b and, with both, from b to a.
 func (n *memNet) cut(a, b []string, both bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -99,7 +99,7 @@ func (n *memNet) heal() {
 // isCut is called under the mutex.
 func (n *memNet) isCut(from, to string) bool { return n.cuts[[2]string{from, to}] }
 
-// delay is drawn anew for everything that is sent; called under the mutex.
+// delay returns a random latency for each send. It requires the mutex.
 func (n *memNet) delay() time.Duration {
 	if n.slow == 0 {
 		return 0
@@ -188,7 +188,7 @@ func (l *memListener) close() {
 	l.wake.Broadcast()
 }
 
-// dial waits while the link is cut either way, as a SYN that is sent again.
+// dial blocks while either direction is cut, like a retransmitted SYN.
 func (h *memHost) dial(ctx context.Context, addr string) (net.Conn, error) {
 	for {
 		c, isCut, err := h.tryDial(addr)
@@ -229,7 +229,7 @@ func (h *memHost) tryDial(addr string) (_ net.Conn, isCut bool, _ error) {
 	return near, false, nil
 }
 
-// offer gives a connection to whoever listens; called under the mutex.
+// offer passes a connection to the listener. It requires the mutex.
 func (h *memHost) offer(addr string, c net.Conn) bool {
 	if l := h.listeners[addr]; l != nil && len(l.backlog) < backlogMost {
 		l.backlog = append(l.backlog, c)
@@ -326,5 +326,5 @@ func (g *memGossip) Shutdown() error {
 	}
 }
 
-// settle lets everything come to rest at this moment of virtual time.
+// settle waits until all goroutines are blocked, without advancing virtual time.
 func settle() { synctest.Wait() }

@@ -39,7 +39,7 @@ func TestBubbleInterruptedBootstrap(t *testing.T) {
 	}
 }
 
-// Gossip that loses every fifth packet calls nobody dead.
+// Gossip declares no node dead when it loses every fifth packet.
 func TestBubbleLossyGossip(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.net.loss = 0.2
@@ -55,8 +55,7 @@ func TestBubbleLossyGossip(t *testing.T) {
 	})
 }
 
-// A link that is dead one way only, whichever way, keeps no write of a majority from
-// its end, and all is well afterwards.
+// Majority writes complete despite a one-way link failure in either direction, and the cluster recovers.
 func TestBubbleOneWayCut(t *testing.T) {
 	for _, back := range []bool{false, true} {
 		t.Run(fmt.Sprintf("back=%v", back), func(t *testing.T) {
@@ -84,8 +83,7 @@ func TestBubbleOneWayCut(t *testing.T) {
 	}
 }
 
-// A stop during requests and behind a cut link ends in time, and what was
-// acknowledged is there.
+// A node stops in time despite requests in flight and a cut link, and keeps acknowledged writes.
 func TestBubbleStopUnderLoad(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -134,8 +132,7 @@ func TestBubbleStopUnderLoad(t *testing.T) {
 
 var bubbleRuns = flag.Int("bubble-runs", 2, "rough runs in virtual time")
 
-// Whatever happens to the nodes for minutes, afterwards they are one cluster that
-// holds what it acknowledged to a majority.
+// After minutes of random faults the nodes form one cluster that holds all majority-acknowledged writes.
 func TestBubbleRough(t *testing.T) {
 	for range *bubbleRuns {
 		seed := rand.Uint64()

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// One node comes back with what it held, and leaves nothing behind.
+// A single node keeps its data across a restart and leaks nothing.
 func TestBubbleOneNode(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		n := b.nodes[0]
@@ -26,7 +26,7 @@ func TestBubbleOneNode(t *testing.T) {
 	})
 }
 
-// Three nodes make one ring; what one takes, all give.
+// Three nodes form one ring, and a write to one can be read from all.
 func TestBubbleThreeNodes(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -41,8 +41,8 @@ func TestBubbleThreeNodes(t *testing.T) {
 	})
 }
 
-// A killed node misses writes. When it is back it holds what it had acknowledged, and
-// gets the rest: of stores beside the owners by hints, else by reads.
+// A killed node returns with the writes it acknowledged. It gets the missed ones from hints if there are
+// fallback stores, and otherwise from read repair.
 func TestBubbleKill(t *testing.T) {
 	for _, nodes := range []int{3, 4} {
 		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) {
@@ -84,7 +84,7 @@ func kill(b *bubble, hints bool) {
 	})
 }
 
-// deadSeen tells that the node holds somebody for dead.
+// deadSeen reports whether the node considers any member dead.
 func deadSeen(n *bubbleNode) bool {
 	for _, st := range n.node.ring.Load().Stores {
 		if n.node.seenDead(st.SID) {
@@ -94,8 +94,8 @@ func deadSeen(n *bubbleNode) bool {
 	return false
 }
 
-// Of a cluster in two parts only the majority takes strict writes. However long it
-// lasted, the parts find each other afterwards and hold the same.
+// In a split cluster only the majority accepts strict writes. The sides rejoin and converge however long
+// the split lasted.
 func TestBubblePartition(t *testing.T) {
 	for _, lasts := range []time.Duration{time.Second, time.Minute, 10 * time.Minute} {
 		t.Run(lasts.String(), func(t *testing.T) {
@@ -107,8 +107,7 @@ func TestBubblePartition(t *testing.T) {
 	}
 }
 
-// The same where nobody has --join addresses to try again: only the addresses of the
-// ring lead the parts to each other.
+// The same without --join addresses: the sides find each other through the ring's addresses alone.
 func TestBubblePartitionWithoutJoin(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -158,8 +157,7 @@ func partition(b *bubble, lasts time.Duration) {
 	n3.put("strict", "v", "?w=3&sloppy=false")
 }
 
-// Three parts of one node each for a long time become one cluster again, although
-// every memberlist has forgotten the others; a restart on the way changes nothing.
+// Three long-isolated nodes rejoin although memberlist has forgotten their peers, even after a restart.
 func TestBubbleAllApart(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -184,7 +182,7 @@ func TestBubbleAllApart(t *testing.T) {
 	})
 }
 
-// The data path never asks Raft: without its quorum, requests, stops and starts go on.
+// The data path does not need Raft: requests, stops and starts work without its quorum.
 func TestBubbleWithoutRaft(t *testing.T) {
 	switches := filepath.Join(t.TempDir(), "switches")
 	pause := func(t *testing.T, on bool) {

@@ -44,8 +44,8 @@ func TestOneWrongClockChangesNoExpiry(t *testing.T) {
 	})
 }
 
-// E8: a node that has just started goes by its own clock until it knows others. It must not
-// write before that: what it stamps a year ahead stays.
+// E8: a starting node must not write before it has sampled other clocks, because a timestamp a year ahead
+// is permanent.
 func TestAWrongClockAtTheStart(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// slowDisk is a store whose writes end when they are told to.
+// slowDisk is a store whose writes block until released.
 type slowDisk struct {
 	backing
 	turns  chan []store.Staged // each write as it begins
@@ -27,7 +27,7 @@ func (d *slowDisk) CommitAll(turn []store.Staged) error {
 	return <-d.result
 }
 
-// heard collects what a committer lets go.
+// heard collects the messages that a committer releases.
 type heard struct {
 	mu      sync.Mutex
 	replies []int
@@ -68,7 +68,7 @@ func startCommitter(t *testing.T, shards int) *committing {
 	return c
 }
 
-// await gives what comes within the patience of a test.
+// await receives a value or times out.
 func await[T any](t *testing.T, from <-chan T) (x T) {
 	t.Helper()
 	select {
@@ -92,8 +92,8 @@ func seqs(turn []store.Staged) (out []uint64) {
 	return out
 }
 
-// One write takes what all shards have staged while the last one synced, and only
-// when it has ended does anything leave that waits for it (D1).
+// One write carries everything that the shards staged during the last sync, and dependent messages are
+// sent only after it (D1).
 func TestCommitterJoinsShards(t *testing.T) {
 	c := startCommitter(t, 2)
 	c.add(0, &core.Batch{Seq: 1}, waitFor(1, 1))
@@ -135,7 +135,7 @@ func TestCommitterJoinsShards(t *testing.T) {
 	}
 }
 
-// After a failed write nothing that waits for it, or for a later one, ever leaves (D2).
+// After a failed write, no message that depends on it or on a later write is sent (D2).
 func TestCommitterStopsAtTheFirstError(t *testing.T) {
 	c := startCommitter(t, 2)
 	c.add(0, &core.Batch{Seq: 1}, waitFor(1, 1))
@@ -158,7 +158,7 @@ func TestCommitterStopsAtTheFirstError(t *testing.T) {
 	}
 }
 
-// What is handed over before the end is written before the end.
+// Batches queued before a stop are still written.
 func TestCommitterDrains(t *testing.T) {
 	c := startCommitter(t, 1)
 	c.add(0, &core.Batch{Seq: 1}, nil)

@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// A queue is late when for a whole interval nothing waited less than the target,
-// and no longer once something does, or when nothing is left to measure.
+// A queue becomes late when all waits exceed the target for an interval. It recovers after a short wait,
+// or when it is idle.
 func TestStandingQueueIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue[int]()
@@ -48,7 +48,7 @@ func TestStandingQueueIsLate(t *testing.T) {
 	})
 }
 
-// A late shard takes no more requests: they are refused before they did anything.
+// A late shard refuses requests before they have any effect.
 func TestLateShardRefuses(t *testing.T) {
 	late, fine := &shard{mailbox: newQueue[core.Event]()}, &shard{mailbox: newQueue[core.Event]()}
 	late.mailbox.until.Store(int64(time.Hour))

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Two clusters that meet go on serving, and each says so wherever a person may look,
-// until they meet no more.
+// Two clusters that meet keep serving, and both report it to operators while it lasts.
 func TestBubbleForeignCluster(t *testing.T) {
 	inBubble(t, 2, func(b *bubble) {
 		one, two := b.nodes[0], b.nodes[1]

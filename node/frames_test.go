@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/node/frames"
 )
 
-// A port that others could reach is not served without a token, and says so.
+// A non-loopback port without a token is refused with an explanation.
 func TestFramesPort(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("0123456789abcdef\n"), 0o600); err != nil {
@@ -44,8 +44,8 @@ type answered []core.Code
 
 func (a *answered) Reply(r *core.Reply) { *a = append(*a, r.Code) }
 
-// What comes together goes into a shard's mailbox together, as much as there is room
-// for; the rest, and everything for a shard that does not keep up, is refused.
+// Requests submitted together enter the mailbox together, as far as they fit. The rest are refused, as are
+// all requests for a late shard.
 func TestSubmitTogether(t *testing.T) {
 	r := &router{}
 	for range 2 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Names are held to account by default only where nobody but this machine reaches the API.
+// By default, host names are checked only if the API listens on loopback.
 func TestAllowedHosts(t *testing.T) {
 	for _, c := range []struct {
 		api, listens string

@@ -18,7 +18,7 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
-// cluster is what a node shows of its cluster.
+// cluster returns the node's cluster status.
 func (n *bubbleNode) cluster() (nodes map[string]httpapi.NodeStatus, health httpapi.PartitionHealth) {
 	n.b.t.Helper()
 	status, body := n.ask("GET", "/v1/cluster", "")
@@ -33,12 +33,11 @@ func (n *bubbleNode) cluster() (nodes map[string]httpapi.NodeStatus, health http
 	return nodes, doc.Partitions
 }
 
-// A node that does not run is down, or stopped, since when; whoever is asked, and whether
-// that one has seen it or not.
+// Every node reports a dead node as down or stopped, with the time, even if it did not see it go.
 func TestBubbleDownSince(t *testing.T) {
 	inBubble(t, 4, func(b *bubble) {
 		b.startAll()
-		// One of the two that go has no vote: the Raft group must live on to register a start.
+		// One of the two is a non-voter, because the Raft group must survive to register a start.
 		standing, _ := b.nodes[0].cluster()
 		slices.SortFunc(b.nodes, func(x, y *bubbleNode) int {
 			return cmp.Compare(fmt.Sprint(!standing[x.name].Voter), fmt.Sprint(!standing[y.name].Voter))
@@ -71,8 +70,8 @@ func TestBubbleDownSince(t *testing.T) {
 	})
 }
 
-// A node that the others refuse serves nothing: it is not ready, is called refused by
-// everybody, and the partitions lack it.
+// A node that its peers refuse serves nothing, is not ready, is shown as refused, and degrades its
+// partitions.
 func TestBubbleRefused(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -107,7 +106,7 @@ func TestBubbleRefused(t *testing.T) {
 	})
 }
 
-// A wiped node is building until it is full, and so long its partitions are not ok.
+// A wiped node is building, and its partitions are degraded, until it is full.
 func TestBubbleBuildingIsNotOK(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		for _, nd := range b.nodes {
@@ -137,7 +136,7 @@ func TestBubbleBuildingIsNotOK(t *testing.T) {
 	})
 }
 
-// The newest absence of each store is remembered, and no more than there is room for.
+// The latest absence of each store is kept, up to the limit.
 func TestAbsences(t *testing.T) {
 	var a absences
 	began := time.Now().Add(-time.Hour)
@@ -160,8 +159,8 @@ func TestAbsences(t *testing.T) {
 	}
 }
 
-// What a dead node misses is shown where there is nobody to keep it as hints: by three nodes
-// with three replicas, which is what most clusters are.
+// Missed writes are shown even without a fallback store to keep hints, as in the common cluster of three
+// nodes.
 func TestBubbleMissedIsShown(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()
@@ -187,8 +186,7 @@ func TestBubbleMissedIsShown(t *testing.T) {
 	})
 }
 
-// A node that tells the others a wrong address is connected to them, by its own connections,
-// and whoever looks at the cluster is told.
+// A node that advertises a wrong address still connects outwards, and the cluster status reports it.
 func TestBubbleWrongAddressIsShown(t *testing.T) {
 	inBubble(t, 3, func(b *bubble) {
 		b.startAll()

@@ -8,8 +8,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// Every figure of a shard reaches the sum over all shards, and followers are added up
-// by store.
+// Every shard statistic is included in the total, and follower lags are summed by store.
 func TestStrongStatsAddUp(t *testing.T) {
 	a, b := hashring.SID{1}, hashring.SID{2}
 	one := core.StrongStats{Lags: map[hashring.SID]core.StrongLag{a: {Partitions: 1, Entries: 10, Snapshots: 1}}}

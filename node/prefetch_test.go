@@ -156,7 +156,7 @@ func TestColdKeysKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// A false alarm must end although nothing misses the cache any more.
+// A false alarm must end even if there are no more cache misses.
 func TestColdEndsWhenAllIsCached(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
 		for range coldScore / -hitWeight {

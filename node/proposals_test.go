@@ -24,15 +24,15 @@ func purge(token uint64, p uint32, epoch uint64, actors int) core.Proposal {
 	return core.Proposal{Token: token, Purge: r}
 }
 
-// council is a Raft group that refuses a command when it has one of the stale partitions.
-type council struct {
+// fakeRaft is a fake Raft group that refuses commands containing a stale partition.
+type fakeRaft struct {
 	stale map[uint32]bool
 	err   error
 	taken []hashring.Command
 	asked int
 }
 
-func (c *council) propose(_ context.Context, cmd hashring.Command) (*hashring.State, error) {
+func (c *fakeRaft) propose(_ context.Context, cmd hashring.Command) (*hashring.State, error) {
 	c.asked++
 	if c.err != nil {
 		return nil, c.err
@@ -51,8 +51,8 @@ func (c *council) propose(_ context.Context, cmd hashring.Command) (*hashring.St
 	return nil, nil
 }
 
-// proposeAll lets one proposer settle them all, and gives what the shards hear.
-func proposeAll(c *council, ring *hashring.Ring, todo []core.Proposal) map[uint64]bool {
+// proposeAll runs a proposer on the proposals and returns the outcomes.
+func proposeAll(c *fakeRaft, ring *hashring.Ring, todo []core.Proposal) map[uint64]bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	heard, left := map[uint64]bool{}, len(todo)
@@ -69,11 +69,11 @@ func proposeAll(c *council, ring *hashring.Ring, todo []core.Proposal) map[uint6
 	return heard
 }
 
-// What ends together goes together; one place in the way holds nobody up.
+// Concurrent proposals share a command, and a refused one does not block the others.
 func TestProposalsGoTogether(t *testing.T) {
 	ring := hashring.NewRing(&hashring.State{Version: 3, Partitions: make([]hashring.Partition, 1200)})
 	ring.Partitions[7].Epoch = 5
-	c := &council{stale: map[uint32]bool{400: true}}
+	c := &fakeRaft{stale: map[uint32]bool{400: true}}
 	var todo []core.Proposal
 	for i := range uint64(1200) {
 		todo = append(todo, fill(i, uint32(1199-i), 4))
@@ -101,7 +101,7 @@ func TestProposalsGoTogether(t *testing.T) {
 }
 
 func TestPurgeRoundsFitACommand(t *testing.T) {
-	c := &council{}
+	c := &fakeRaft{}
 	var todo []core.Proposal
 	for i := range uint64(40) {
 		todo = append(todo, purge(i, uint32(i), 1, 1000)) // 15 KiB each
@@ -116,10 +116,9 @@ func TestPurgeRoundsFitACommand(t *testing.T) {
 	}
 }
 
-// An outcome that nobody knows is told as one that may be asked for again, not tried
-// again here in smaller pieces.
+// After an unknown outcome the shards are told to retry. The batch is not bisected.
 func TestProposalsOfUnknownOutcome(t *testing.T) {
-	c := &council{err: fmt.Errorf("%w: lost", ringraft.ErrUnknown)}
+	c := &fakeRaft{err: fmt.Errorf("%w: lost", ringraft.ErrUnknown)}
 	for token, applied := range proposeAll(c, nil, []core.Proposal{fill(1, 1, 1), fill(2, 2, 1)}) {
 		if applied {
 			t.Errorf("%d was applied", token)

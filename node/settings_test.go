@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
-// What a cluster was created with stays, and who asks for something else is told so.
+// Settings fixed at cluster creation stay, and a different value causes a warning.
 func TestIgnoredSettingsAreNamed(t *testing.T) {
 	leaktest.Check(t)
 	dir := t.TempDir()

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// A node that has started has its bytes for a full disk, and gives them up when told to. Below
-// the reserve it says so.
+// A started node holds its spare file, releases it on demand, and reports when it is below the reserve.
 func TestSpareBytesAreKept(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		n := b.nodes[0]

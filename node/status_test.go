@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// What the shards keep is added up by target, of all partitions or of one.
+// Hints are summed by target, for all partitions or for one.
 func TestHintsReport(t *testing.T) {
 	a, b := hashring.SID{1}, hashring.SID{2}
 	n := &Node{cfg: Config{Name: "n1"}, router: &router{}}
@@ -44,7 +44,7 @@ func TestHintsReport(t *testing.T) {
 	}
 }
 
-// A partition is in sync when all its pairs are, and owes what the worst of them does.
+// A partition is in sync when all its pairs are. Its debt is that of its worst pair.
 func TestRepairReport(t *testing.T) {
 	n := &Node{}
 	var out httpapi.NodeRepair
@@ -67,7 +67,7 @@ func TestRepairReport(t *testing.T) {
 	}
 }
 
-// A node asks its own shards, between two steps of theirs.
+// A node queries its shards between their steps.
 func TestStatusOfARunningNode(t *testing.T) {
 	leaktest.Check(t)
 	n := startNode(t, t.TempDir())

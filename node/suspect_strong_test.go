@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// spoil flips a bit in each row of a kind, behind the store's back: the tables stay whole.
+// spoil flips a bit in each row of a kind, bypassing the store. The tables stay intact.
 func (w *whole) spoil(kind store.Kind) {
 	w.t.Helper()
 	s, err := store.Open(w.cfg.Data, store.Options{}) // copies the rows of the log to goleveldb
@@ -37,8 +37,8 @@ func (w *whole) spoil(kind store.Kind) {
 	must(w.t, errors.Join(it.Error(), db.Write(batch, nil), db.Close()))
 }
 
-// A store whose promises or logs of strong partitions cannot be read is replaced, however
-// whole its tables are; what was acked is there all the while.
+// A store with unreadable strong hard rows or logs is replaced even if its tables are intact. Acknowledged
+// writes stay available.
 func TestUnreadableStrongRows(t *testing.T) {
 	nodes := wholeClusterAt(t, 3, hashring.FeatureStrong)
 	a, c := nodes[0], nodes[2]

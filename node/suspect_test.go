@@ -21,7 +21,7 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// whole is one node with everything, of a cluster that can rebuild stores.
+// whole is a complete node in a cluster that can rebuild stores.
 type whole struct {
 	t    *testing.T
 	cfg  Config
@@ -35,8 +35,7 @@ func wholeCluster(t *testing.T, count int) []*whole {
 	return wholeClusterAt(t, count, hashring.FeatureBuilding)
 }
 
-// wholeClusterAt is one at that feature level at least; above that of building, at the
-// newest.
+// wholeClusterAt returns a cluster at FeatureBuilding or, for a higher level, at the newest one.
 func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 	t.Helper()
 	leaktest.Check(t)
@@ -103,7 +102,7 @@ func (w *whole) stop() {
 	}
 }
 
-// flip damages one of the files: where it holds what, or the largest in the middle.
+// flip corrupts a file where it contains what, or else the middle of the largest file.
 func (w *whole) flip(pattern, what string) {
 	w.t.Helper()
 	files, err := filepath.Glob(filepath.Join(w.cfg.Data, pattern))
@@ -129,7 +128,7 @@ func (w *whole) flip(pattern, what string) {
 	must(w.t, os.WriteFile(name, in, 0o600))
 }
 
-// secret is a value that no compression changes much, of more than a block of a table.
+// secret returns an incompressible value larger than a table block.
 func secret(i int) string {
 	var b []byte
 	for part := range 48 {
@@ -139,7 +138,7 @@ func secret(i int) string {
 	return string(b)
 }
 
-// again starts the node anew after what has ended it, as the process does.
+// again restarts the node after a fatal error, as `quorate serve` does.
 func (w *whole) again(want any) {
 	w.t.Helper()
 	select {
@@ -178,8 +177,8 @@ func (w *whole) replaced(old hashring.SID, seenBy *whole) {
 	}
 }
 
-// Stores with a damaged table, a damaged Raft log, and one that was rolled back are
-// replaced by themselves; that of the last full owner keeps its data and waits.
+// A store with a damaged table, a damaged Raft log or a rollback is replaced automatically. The last full
+// owner keeps its data and waits.
 func TestStoresThatMustNotServe(t *testing.T) {
 	nodes := wholeCluster(t, 3)
 	a, b, c := nodes[0], nodes[1], nodes[2]

@@ -34,7 +34,7 @@ func TestDetours(t *testing.T) {
 	}
 }
 
-// A node takes its switches over while it runs, shows them, and drops them again.
+// A running node applies, shows and clears its testing switches.
 func TestSwitches(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "switches")
 	cfg := Config{Name: "n1", Data: t.TempDir(), API: "127.0.0.1:0", Gossip: freeAddr(t), Peer: freeAddr(t), Partitions: 8, Replicas: 3,

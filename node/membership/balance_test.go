@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// moving lets a cluster without a data path move places; pass stands for that path.
+// moving enables moves in a cluster without a data path. pass simulates that path.
 func moving(c *Config) {
 	rebuilding(c)
 	c.Feature = hashring.FeatureMoves
@@ -61,8 +61,8 @@ func passed(t *testing.T, n *lifeNode, c hashring.Command) {
 	}
 }
 
-// setState has the ring take over a store's state. A leader that has just gone leaves its fate
-// open: then it is said again, and that it is so already is right too.
+// setState commits a store's state. It retries after an unknown outcome, and accepts that the state may
+// already be set.
 func setState(t *testing.T, by *lifeNode, sid hashring.SID, state hashring.StoreState) (err error) {
 	t.Helper()
 	unknown := false
@@ -78,7 +78,7 @@ func setState(t *testing.T, by *lifeNode, sid hashring.SID, state hashring.Store
 	return err
 }
 
-// places are those that each node has, while the others are settled.
+// settledPlaces returns each node's number of places, and whether all moves are done.
 func settledPlaces(r *hashring.Ring, nodes []*lifeNode) (out []int, settled bool) {
 	for _, n := range nodes {
 		_, owned := r.Owned(n.sid)
@@ -110,8 +110,8 @@ func fourNodes(t *testing.T, change func(*Config)) []*lifeNode {
 	return nodes
 }
 
-// A node joins and takes its share; another one is drained, gives it up with its vote, and
-// ends once it is removed. Nobody runs a command at the right moment.
+// A node joins and takes its share. Another is drained, gives up its share and its vote, and stops once
+// removed. No step depends on an operator's timing.
 func TestLifeGrowAndShrink(t *testing.T) {
 	nodes := fourNodes(t, moving)
 	lead := 0
@@ -154,7 +154,7 @@ func TestLifeGrowAndShrink(t *testing.T) {
 	}
 }
 
-// A node that is silent for --replace-after has its places rebuilt by the others, and its vote.
+// A node that is silent for --replace-after loses its places and its vote to the others.
 func TestLifeASilentNodeIsReplaced(t *testing.T) {
 	nodes := fourNodes(t, func(c *Config) {
 		moving(c)
@@ -185,8 +185,8 @@ func TestLifeASilentNodeIsReplaced(t *testing.T) {
 	})
 }
 
-// Nothing moves for the sake of the load where an operator has not accepted it, or has
-// paused all moves; a drain needs no further word.
+// Rebalancing waits for an operator's approval and stops while moves are paused. A drain needs no
+// approval.
 func TestBeginTakesWhatItMay(t *testing.T) {
 	a, b, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
 	st := &hashring.State{Stores: []hashring.Store{{SID: a, State: hashring.StoreUp}, {SID: b, State: hashring.StoreDraining}, {SID: c, State: hashring.StoreUp}},

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// However many ask for the newest ring state, the Raft group gets few barriers, and each
-// is answered after one that began when it had asked.
+// Many readers cause few barriers, and each reader waits for one that began after its call.
 func TestBarriersAreSharedAndSpaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes, length = 3 * time.Millisecond, 2 * time.Second
@@ -53,7 +52,7 @@ func TestBarriersAreSharedAndSpaced(t *testing.T) {
 	})
 }
 
-// One that fails serves nobody else, and a caller who gives up leaves its turn.
+// A failed barrier is not shared, and a cancelled caller releases its turn.
 func TestABarrierThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, count := newBarriers(), 0

@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
-// tappedPeer keeps what is said to whom.
+// tappedPeer records outgoing calls.
 type tappedPeer struct {
 	transport
 	mu   sync.Mutex
@@ -30,7 +30,7 @@ func (p *tappedPeer) Call(ctx context.Context, addr, method string, payload []by
 	return b, err
 }
 
-// changeLives are nodes a, b and c of one cluster; c is of the last release.
+// changeLives returns nodes a, b and c of one cluster. c runs the previous release.
 func changeLives(t *testing.T) (all []*Lifecycle, tap *tappedPeer, st *hashring.State) {
 	all = fakeLives(3)
 	st = &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureMoves, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
@@ -58,7 +58,7 @@ func changeLives(t *testing.T) (all []*Lifecycle, tap *tappedPeer, st *hashring.
 	return all, tap, st
 }
 
-// next is a state with one partition changed.
+// nextRing returns st with one partition changed.
 func nextRing(st *hashring.State) *hashring.State {
 	next := *st
 	next.Version++
@@ -93,7 +93,7 @@ func TestRingTravelsAsChanges(t *testing.T) {
 			t.Fatalf("an older node is sent what it does not read: %s", c)
 		}
 	}
-	// One whose ring is another than its version says gets the whole.
+	// A node whose ring does not match its version gets the full state.
 	other := nextRing(st)
 	other.Partitions[50].Epoch = 99
 	all[1].learn(other)
@@ -125,7 +125,7 @@ func TestRingIsFetchedAsChanges(t *testing.T) {
 			t.Fatalf("protocol %d: %s, %v", protocol, b, err)
 		}
 	}
-	// A ring that went another way is fetched whole.
+	// A node with a diverged ring fetches the full state.
 	other := nextRing(st)
 	other.Partitions[50].Epoch = 99
 	all[0].learn(other)
@@ -139,7 +139,7 @@ func TestRingIsFetchedAsChanges(t *testing.T) {
 	}
 }
 
-// soleRaft is a group of one, or of another one.
+// soleRaft is a Raft group with a single member, this node or another.
 type soleRaft struct {
 	fakeRaft
 	st     *hashring.State
@@ -189,12 +189,12 @@ func TestProposalIsAnsweredByChanges(t *testing.T) {
 			t.Fatalf("the leader is to bring it around, not %s", tap.said["c"])
 		}
 	}
-	// A bucket is shown as it was made.
+	// Creating a bucket returns the exact resulting state.
 	got, err := all[0].Propose(context.Background(), hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "new"}})
 	if err != nil || got.Buckets["new"].ID == 0 {
 		t.Fatal(got, err)
 	}
-	// The proposer's ring went another way.
+	// The proposer's ring has diverged.
 	other := nextRing(all[0].Ring().State)
 	other.Partitions[50].Epoch = 99
 	leader := all[1].parts.Load().raft.(*soleRaft)

@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/leaktest"
 )
 
-// imageOf is a stopped node that was alone, as a machine image has it.
+// imageOf returns a stopped single node, as found in a machine image.
 func imageOf(t *testing.T) *lifeNode {
 	t.Helper()
 	leaktest.Check(t)
@@ -49,8 +49,8 @@ func awaitCopyEnds(t *testing.T, n *lifeNode) {
 	}
 }
 
-// Three machines are made from one image: one goes on, the others say what to do, and do
-// as they are told join it.
+// Of three machines cloned from one image, one continues. The others exit with instructions, and join it
+// after following them.
 func TestLifeClonedImages(t *testing.T) {
 	nodes := clones(t, imageOf(t), 3)
 	startAll(nodes)
@@ -101,8 +101,7 @@ func TestLifeACopyBesideItsOriginal(t *testing.T) {
 	}
 }
 
-// The original is a member of a cluster and runs: a start of the copy, which remembers all
-// that the original does, would be registered as its next one.
+// A copy of a running member remembers all its nonces, so it could otherwise register as the next start.
 func TestLifeACopyOfARunningMember(t *testing.T) {
 	nodes := modernCluster(t)
 	victim := nodes[2]
@@ -165,8 +164,7 @@ func TestOneOfTwoProcessesYields(t *testing.T) {
 	}
 }
 
-// An image was made before there was a cluster: its copies are one store to each other,
-// and would wait for each other for ever.
+// Clones of an image without a cluster share a store id, and could otherwise wait for each other forever.
 func TestLifeClonedEmptyImages(t *testing.T) {
 	leaktest.Check(t)
 	image := newLifeNode(t, "image", 3)
@@ -187,8 +185,8 @@ func TestLifeClonedEmptyImages(t *testing.T) {
 	}
 }
 
-// Copies of one member whose cluster is out of reach cannot be registered, and would say
-// no more than that they wait for a leader.
+// Clones of a member whose cluster is unreachable cannot register, and would otherwise only report waiting
+// for a leader.
 func TestLifeClonedMemberWithoutItsCluster(t *testing.T) {
 	nodes := modernCluster(t)
 	for _, n := range nodes {
@@ -204,8 +202,7 @@ func TestLifeClonedMemberWithoutItsCluster(t *testing.T) {
 	awaitCopyEnds(t, twins[i])
 }
 
-// D6b: a start asks where its store is registered before anybody hears of it, and has no vote
-// until then.
+// D6b: a start checks its store's registered address before it contacts peers or votes.
 func TestACopyIsFoundBeforeItIsHeardOf(t *testing.T) {
 	original := fakeLives(1)[0]
 	must(t, original.cfg.Store.SetCluster(hashring.ClusterID{7}))

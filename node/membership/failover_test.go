@@ -12,8 +12,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongLives are nodes that know strong mode, with as many partitions, and a stand-in
-// for their shards: whoever is named primary says that it is active.
+// strongLives returns nodes with strong mode and fake shards, which report every new primary as active.
 func strongLives(t *testing.T, count, partitions int) []*lifeNode {
 	t.Helper()
 	nodes := lifeCluster(t, count, count)
@@ -60,8 +59,7 @@ func inactivePartitions(n *lifeNode) (count int) {
 	return count
 }
 
-// TestLifeActivatesAllPartitionsOfANewStrongBucket: within 5 s of its creation, and far
-// below that where nothing else goes on.
+// All partitions are active within 5 s of the bucket's creation, and much sooner on an idle machine.
 func TestLifeActivatesAllPartitionsOfANewStrongBucket(t *testing.T) {
 	nodes := strongLives(t, 3, 64)
 	leads := func() (out []*failoverSession) {
@@ -109,8 +107,7 @@ func TestLifePushWaitsForNobody(t *testing.T) {
 	}
 }
 
-// A node that leads the group with a store that must not serve does not take it for
-// alive, whatever gossip, which knows the node under a guise, says.
+// A Raft leader does not count its own unfit store as alive, although gossip sees the node under an alias.
 func TestLifeUnfitStoreIsNotNamed(t *testing.T) {
 	l := fakeLives(2)[0]
 	if !l.aliveOrSelf(l.self) || !l.aliveOrSelf(hashring.SID{2}) || l.aliveOrSelf(hashring.SID{9}) {
@@ -133,8 +130,7 @@ func (s *stubborn) Changes(time.Duration, *hashring.State, func(hashring.SID) bo
 	return []hashring.StrongChange{{Partition: 0, Epoch: 99, Kind: hashring.StrongActivate}}
 }
 
-// What the ring state refuses, because somebody was faster or the judge is wrong, costs
-// a pause and nothing else: no busy loop, no end of the leadership.
+// A refused change costs only a pause. It causes neither a busy loop nor a loss of leadership.
 func TestLifeControllerThatIsRefusedGoesOn(t *testing.T) {
 	nodes := lifeCluster(t, 1, 0)
 	var ctrl stubborn

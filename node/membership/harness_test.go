@@ -62,8 +62,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// tail is the last lines but those of level DEBUG: a report of a failure is read in
-// places that cut it.
+// tail returns the last lines above level DEBUG, because long failure reports get truncated.
 func (l *lockedBuffer) tail(lines int) string {
 	all := slices.DeleteFunc(strings.SplitAfter(l.String(), "\n"), func(s string) bool { return strings.Contains(s, "level=DEBUG") })
 	return strings.Join(all[max(0, len(all)-lines):], "")
@@ -116,9 +115,8 @@ func newLifeNode(t *testing.T, name string, k int) *lifeNode {
 	return nd
 }
 
-// start runs a new process. The one before may not have given all its ports back: a
-// probe that memberlist is just sending holds its socket, and other test binaries try
-// ports out. So a port in use is tried again for a while.
+// start starts the node, retrying while a port is in use. A memberlist probe of the previous process, or
+// another test binary, may hold it briefly.
 func (n *lifeNode) start() {
 	n.t.Helper()
 	deadline := time.After(10 * time.Second)
@@ -184,7 +182,7 @@ func (n *lifeNode) tryStart() (err error) {
 	return n.life.Start(n.gossip)
 }
 
-// stop is a kill: nobody is told.
+// stop stops the node without notifying its peers.
 func (n *lifeNode) stop() {
 	if n.store == nil {
 		return

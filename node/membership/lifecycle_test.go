@@ -173,7 +173,7 @@ func TestLifeForeignClusterStaysApart(t *testing.T) {
 		l := b.logs.String()
 		return strings.Contains(l, a.life.cluster().String()) && strings.Contains(l, b.life.cluster().String()) && strings.Contains(l, "another cluster")
 	})
-	// A node with neither is told about both and joins neither.
+	// An empty node that sees both clusters joins neither.
 	c := newLifeNode(t, "c", 1)
 	c.join = []string{a.gossipAddr, b.gossipAddr}
 	c.start()
@@ -291,7 +291,7 @@ func TestLifeConfirmedByPeersWithoutRaft(t *testing.T) {
 	if _, err := again.life.Propose(ctx, makeBucket("x")); err == nil || errors.Is(err, hashring.ErrSame) {
 		t.Fatalf("committed without a quorum: %v", err)
 	}
-	// A copy of the store at the boot its peers have seen is not taken.
+	// A copy of the store is refused at a boot count that its peers have already seen.
 	again.stop()
 	again.change = func(c *Config) { c.Store = rolledBack{c.Store, 1} }
 	again.start()

@@ -24,7 +24,7 @@ func copyOf(t *testing.T, n *lifeNode) string {
 	return dir
 }
 
-// ends starts the node, which must find out that it is a copy, and then never again.
+// ends starts the node and checks that it detects being a copy and cannot start again.
 func (n *lifeNode) ends() {
 	n.t.Helper()
 	n.start()
@@ -47,7 +47,7 @@ func (n *lifeNode) ends() {
 	}
 }
 
-// bootTimes starts the store alone, out of everybody's reach.
+// bootTimes opens the store repeatedly without a network.
 func bootTimes(t *testing.T, dir string, times int) (id store.Identity) {
 	t.Helper()
 	for range times {
@@ -78,8 +78,7 @@ func modernCluster(t *testing.T) []*lifeNode {
 	return nodes
 }
 
-// A copy of a store is never let in, however often it is restarted: before it reaches
-// the cluster, which brings its boot count above the registered one, and after.
+// A copy of a store is never admitted, even if restarts raise its boot count above the registered one.
 func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 	nodes := modernCluster(t)
 	victim := nodes[2]
@@ -107,8 +106,8 @@ func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 	}
 }
 
-// A store that was set back by several starts is refused wherever it turns, and has to learn why
-// all the same: its node replaces it only then.
+// A store rolled back by several starts is refused everywhere. It must still learn why, or its node would
+// not replace it.
 func TestLifeAnOldCopyLearnsThatItIsOne(t *testing.T) {
 	nodes := modernCluster(t)
 	victim := nodes[2]
@@ -122,7 +121,7 @@ func TestLifeAnOldCopyLearnsThatItIsOne(t *testing.T) {
 	victim.ends()
 }
 
-// Below the level of nonces the boot count alone tells, and what it told once stays.
+// Below FeatureNonce only the boot count detects a copy, and the quarantine is permanent.
 func TestLifeARefusedCopyStaysRefused(t *testing.T) {
 	nodes := lifeCluster(t, 3, 3)
 	startAll(nodes)
@@ -141,7 +140,7 @@ func TestLifeARefusedCopyStaysRefused(t *testing.T) {
 	victim.ends()
 }
 
-// A start that the ring took, and that ended before it heard of it, locks nobody out.
+// A start that was registered but crashed before learning of it does not lock the store out.
 func TestLifeARegistrationNobodyHeardOf(t *testing.T) {
 	nodes := modernCluster(t)
 	victim := nodes[2]
@@ -240,8 +239,7 @@ func TestPeersCompareLineages(t *testing.T) {
 	}
 }
 
-// A start that was seen, but not registered, is remembered too, and the ring has the
-// last word.
+// Peers also remember unregistered starts, but the ring overrides them.
 func TestPeersCompareWithWhatTheySaw(t *testing.T) {
 	peers, start := lineages(t)
 	a := peers[0]
@@ -301,7 +299,7 @@ func TestACopyIsNotConfirmedByItsPeers(t *testing.T) {
 	}
 }
 
-// Too many starts, or empty ones, are no introduction.
+// An introduction with too many nonces, or a zero one, is refused.
 func TestIntroductionsAreBounded(t *testing.T) {
 	peers, start := lineages(t)
 	for _, starts := range [][]uint64{make([]uint64, 1), make([]uint64, store.MaxStarts+1)} {
@@ -315,8 +313,7 @@ func TestIntroductionsAreBounded(t *testing.T) {
 	}
 }
 
-// The peer port lets control calls of a store through that it refuses, so that the store learns
-// why (D6). It can change nothing by them.
+// A refused store may make control calls to learn why (D6), but cannot change anything.
 func TestARefusedStoreMayOnlyAsk(t *testing.T) {
 	peers, start := lineages(t)
 	old := start(2, 9, 22).Hello(1, protocolChanges)
@@ -332,8 +329,7 @@ func TestARefusedStoreMayOnlyAsk(t *testing.T) {
 	}
 }
 
-// Which of several backups is the newest is told by the ring in each (D7). A store that was set
-// back must not save the ring that says so.
+// The saved ring shows a backup's age (D7), so a rolled-back store must not save a newer one.
 func TestAStoreThatWasSetBackKeepsItsRing(t *testing.T) {
 	peers, start := lineages(t)
 	newest := peers[0].Ring().State

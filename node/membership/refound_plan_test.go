@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-// surveyed is what three nodes say whose stores were set back to backups of different age:
-// n3 alone knows of no later start of its own.
+// surveyed returns the responses of three nodes restored from backups of different ages. Only n3 knows of
+// no later start of its store.
 func surveyed(t *testing.T) []*surveyResponse {
 	t.Helper()
 	st := &hashring.State{}

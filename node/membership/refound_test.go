@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// ledRaft hears a leader; zero: none.
+// ledRaft reports the given leader, which may be zero.
 type ledRaft struct {
 	fakeRaft
 	leader hashring.SID
@@ -17,8 +17,8 @@ type ledRaft struct {
 
 func (r ledRaft) Leader() (hashring.SID, string) { return r.leader, "" }
 
-// D7: a plan rests on what was there when it was made. If the ring or the Raft group has changed
-// since, its founder refuses, and nothing has happened.
+// D7: the founder refuses a plan, without side effects, if the ring or the Raft group has changed since it
+// was made.
 func TestOnlyAPlanThatStillHoldsFoundsAGroup(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -136,7 +136,7 @@ func TestLifeWipedNodeTakesItsStoresPlace(t *testing.T) {
 	}
 }
 
-// A twin under a live name is sent away as before, and takes nothing.
+// A new store with a live node's name is refused and replaces nothing.
 func TestLifeALiveStoreIsNotReplaced(t *testing.T) {
 	nodes := lifeCluster(t, 1, 1)
 	nodes[0].change = rebuilding

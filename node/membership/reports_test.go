@@ -67,7 +67,7 @@ func TestReportsAreBoundedAndLeaveOutWhatTheRingHasAnswered(t *testing.T) {
 	}
 }
 
-// recorder is a judge that only listens.
+// recorder is a controller that only records reports.
 type recorder struct {
 	mu    sync.Mutex
 	heard []strong.Report
@@ -92,8 +92,7 @@ func (r *recorder) has(w strong.Report) bool {
 	return slices.Contains(r.heard, w)
 }
 
-// TestReportsReachWhoeverLeads: from the leader itself, from a follower, from nodes that
-// have no vote, and the next leader when the one that they were on their way to has gone.
+// Reports reach the leader from itself, from followers and from non-voters, also after a change of leader.
 func TestReportsReachWhoeverLeads(t *testing.T) {
 	nodes := lifeCluster(t, 5, 5)
 	var ctrl recorder

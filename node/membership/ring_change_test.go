@@ -70,8 +70,8 @@ func moved(st *hashring.State, places int) *hashring.State {
 	return &next
 }
 
-// BenchmarkRingChange is the processor time that a ring change takes of a node: one node has
-// it from its Raft group and sends it to the other, and both save and follow it.
+// BenchmarkRingChange measures a node's processor time per ring change. One node gets the change from Raft
+// and sends it to the other, and both save and apply it.
 func BenchmarkRingChange(b *testing.B) {
 	for _, size := range []struct{ partitions, stores int }{{64, 5}, {1024, 20}, {4096, 40}} {
 		b.Run(fmt.Sprintf("partitions=%d/stores=%d", size.partitions, size.stores), func(b *testing.B) {

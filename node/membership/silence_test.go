@@ -8,8 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A new leader goes on counting where the former one was, once it has missed the store for a
-// while itself.
+// A new leader uses the recorded silence once it has itself missed the store for a while.
 func TestSilenceOutlivesALeader(t *testing.T) {
 	const minute, hour = time.Minute, time.Hour
 	sid, now := hashring.SID{1}, time.Now()

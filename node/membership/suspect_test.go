@@ -6,8 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Of several damaged voters one goes after the other, and none that leaves the Raft group
-// without a majority.
+// Damaged voters leave one at a time, and only if the Raft group keeps a majority.
 func TestVoteSpared(t *testing.T) {
 	a, b, c, d := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}, hashring.SID{4}
 	voters := []hashring.SID{a, b, c}

@@ -58,7 +58,7 @@ func (f *fakePeer) Call(ctx context.Context, addr, method string, payload []byte
 	return to.Control(ctx, f.from.Hello(1, wire.ProtocolMax), method, payload)
 }
 
-// fakeRaft leads nothing.
+// fakeRaft is never the leader.
 type fakeRaft struct{ raftGroup }
 
 func (fakeRaft) Leader() (hashring.SID, string) { return hashring.SID{}, "" }
@@ -169,7 +169,7 @@ func TestOnlyTheLowestBeginsAndOnlyWithAllPromises(t *testing.T) {
 	if l[0].cluster() != set || set.IsZero() {
 		t.Fatal("the cluster's id must be the promised set's")
 	}
-	// Another node that took part only follows; its promise is not a beginning.
+	// A node that merely promised does not count as the cluster's creator.
 	must(t, l[1].joinCluster(set))
 	if p := promiseOf(l[1]); p.Initiator == l[1].self {
 		t.Fatal("a follower would bootstrap at its next start")
@@ -240,7 +240,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// An initiator of an older build counts promises alone (B8), and reads no founders.
+// An initiator running an older build only counts promises (B8) and cannot read Founders.
 func TestPromiseToAnOlderBuild(t *testing.T) {
 	ask := func(nodes, k int) (promiseResponse, []byte, error) {
 		l := fakeLives(nodes)

@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// A voter's disk was lost, and its node starts anew at the same address. Its new store knows
-// nothing of what the old one has voted for and acknowledged, and must not stand for it.
+// A voter restarts at the same address with an empty disk. The new store lacks the old one's votes and
+// log, and must not vote in its place.
 func TestLifeAWipedVoterDoesNotVote(t *testing.T) {
 	nodes := modernCluster(t)
 	awaitVoters(t, nodes, 3)
@@ -32,8 +32,8 @@ func TestLifeAWipedVoterDoesNotVote(t *testing.T) {
 	})
 }
 
-// D6c: two of three voters are set back to backups that are older than their last start. They
-// are a majority, and the Raft group must not go on from the past with their votes.
+// D6c: two of three voters are restored from backups older than their last start. Although they are a
+// majority, they must not revive the old Raft state.
 func TestLifeVotersThatWereSetBackElectNobody(t *testing.T) {
 	nodes := modernCluster(t)
 	for _, n := range nodes {

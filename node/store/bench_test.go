@@ -20,9 +20,8 @@ func load100(i int, value string) *core.Batch {
 
 var value100 = string(make([]byte, 100))
 
-// strongSteps gives the steps of primaries, one PUT of 100 bytes each, of 64 partitions in
-// turn: entry, value, hard row, and at every 256th the log is cut. A step is used again
-// after reuse others.
+// strongSteps generates primaries' steps for 64 partitions in turn, each a 100-byte PUT: entry, value and
+// hard row. Every 256th cuts the log. A step's memory is reused after reuse further steps.
 func strongSteps(reuse int) func() *core.Batch {
 	const partitions, stride = 64, 256
 	var ring []*core.Batch
@@ -48,12 +47,12 @@ func strongSteps(reuse int) func() *core.Batch {
 	}
 }
 
-// BenchmarkCommit is synced commits of one batch each, by writers at once.
+// BenchmarkCommit measures concurrent synced commits of one batch each.
 func BenchmarkCommit(b *testing.B) {
 	benchmarkCommits(b, func(i int) *core.Batch { return load100(i, value100) })
 }
 
-// BenchmarkStrongCommit is steps of strong partitions' primaries, so many in each write.
+// BenchmarkStrongCommit measures writes that each carry several steps of strong primaries.
 func BenchmarkStrongCommit(b *testing.B) {
 	for _, turn := range []int{1, 8, 24} {
 		b.Run(fmt.Sprint(turn), func(b *testing.B) {

@@ -22,8 +22,8 @@ func onSuspect(t *testing.T, dir string, f func(*Suspect)) {
 	}
 }
 
-// A rolled-back store comes back only by a ring in which an operator has taken it back: no
-// start of its own, and none of the store that went on where it was copied, lets it out.
+// Only a ring in which an operator has taken the store back ends a quarantine. No start of the copy or of
+// the original does.
 func TestTakeBack(t *testing.T) {
 	dir, id := inCluster(t)
 	s := openAt(t, dir)
@@ -68,7 +68,7 @@ func TestTakeBack(t *testing.T) {
 	shut(t, s)
 }
 
-// A damaged store has nothing that it could come back with.
+// A damaged store cannot be taken back.
 func TestADamagedStoreIsNotTakenBack(t *testing.T) {
 	dir, id := inCluster(t)
 	s := openAt(t, dir)

@@ -127,7 +127,7 @@ func (sp *strongModel) apply(w *strong.Write) {
 	}
 }
 
-// strongRows carries a write out in what the database must hold.
+// strongRows applies a write to the expected rows.
 func strongRows(rows map[string]string, w *core.StrongWrite) {
 	p := w.Partition
 	cut := func(kind Kind, g uint64, is func(Key) bool) {
@@ -197,8 +197,7 @@ func (m *shardModel) checkStrong(s *Store, k int) error {
 	return nil
 }
 
-// dropGarbage leaves out what may be there or be gone: generations that do not count,
-// and what has expired.
+// dropGarbage removes rows that may or may not be swept yet: obsolete generations and expired records.
 func (m *shardModel) dropGarbage(rows map[string]string) {
 	for key := range rows {
 		k, err := DecodeKey([]byte(key))
@@ -212,7 +211,7 @@ func (m *shardModel) dropGarbage(rows map[string]string) {
 	}
 }
 
-// checkSwept: of generations that do not count nothing is left in the end.
+// checkSwept checks that obsolete generations are eventually deleted.
 func (w *world) checkSwept(s *Store) error {
 	s.sweeper.done.Wait()
 	all, err := allRows(s)

@@ -162,7 +162,7 @@ func newWorld(seed uint64, skip crashfs.Sync) *world {
 	return w
 }
 
-// life opens the store, works, and loses power; the property is what check says.
+// life opens the store, verifies it with check, writes, and loses power.
 func (w *world) life() error {
 	switch mode := w.rng.IntN(5); {
 	case w.skip == crashfs.DirAfterManifest && mode < 3: // between CURRENT and the sync behind it
@@ -248,7 +248,7 @@ func ringState(v uint64) *hashring.State {
 	return &hashring.State{Version: v, Cluster: hashring.ClusterID{1}, Feature: 1, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
 }
 
-// wrongError is a broken promise, as opposed to a failed read.
+// wrongError is a violated guarantee, as opposed to a failed read.
 type wrongError struct{ what string }
 
 func (e *wrongError) Error() string { return e.what }
@@ -360,7 +360,7 @@ func checkLeaves(all map[string]string) error {
 	return nil
 }
 
-// run is the property over a number of cuts, and a last start with power.
+// run checks the property over several power cuts and a final clean start.
 func (w *world) run(cuts int) error {
 	for w.cuts < cuts {
 		if err := w.life(); err != nil {

@@ -74,7 +74,7 @@ func counters1() []byte {
 	return b
 }
 
-// A store of the first format opens: what the row did not say is counted once, or 0.
+// A store of the first format opens. Fields that its counters lack are computed once, or are 0.
 func TestCountersOfTheFirstFormat(t *testing.T) {
 	c, format, err := decodeCountersOf(counters1())
 	want := core.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40}}}
@@ -217,7 +217,7 @@ func FuzzValues(f *testing.F) {
 	f.Add(appendBound(nil, 77))
 	f.Add(endSeal([]byte{sealFormat, 0, 0, 0, 0xff, 0xff, 0xff, 0x7f}, 0))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// With a right seal too: the checksum keeps garbage from the decoders.
+		// Also try a valid seal, or the checksum would keep all garbage from the decoders.
 		for _, v := range [][]byte{b, endSeal(append([]byte{sealFormat}, b...), 0), endSeal(append([]byte{countersFormat}, b...), 0)} {
 			if c, err := decodeCounters(v); err == nil && len(c.Hints)*minHintLine > len(v) {
 				t.Fatalf("%d hint counts from %d bytes", len(c.Hints), len(v))

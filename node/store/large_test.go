@@ -16,8 +16,8 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// Summaries and listings of keys do not read the log. Whatever reads a damaged value there reports that
-// record, and the store as a whole stays sound.
+// Summaries and key listings do not read the log. A damaged value there affects only its record, not the
+// whole store.
 func TestLargeValueIsDamaged(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{})
@@ -50,7 +50,7 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	}
 }
 
-// Until every node is upgraded, the build before must be able to open the directory.
+// Until every node is upgraded, the previous build must be able to open the directory.
 func TestLogWaitsForTheFeatureLevel(t *testing.T) {
 	fs := crashfs.New(1)
 	s, err := OpenOn(memDisk{fs}, Options{})

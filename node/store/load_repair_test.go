@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Leaf rows come in the order of their places, for any choice of leaves, bounds and slices.
+// Leaf rows come in order for any choice of leaves, bounds and slices.
 func TestLoadLeafRows(t *testing.T) {
 	s := fresh(t)
 	batch := &core.Batch{}
@@ -83,7 +83,7 @@ func TestLoadLeafRows(t *testing.T) {
 	})
 }
 
-// Objects come in the order of the keys, absent ones without, damaged ones marked.
+// Rows come in key order. Absent keys have no object, and damaged ones are flagged.
 func TestLoadObjects(t *testing.T) {
 	s := fresh(t)
 	batch := &core.Batch{}
@@ -120,7 +120,7 @@ func TestLoadObjects(t *testing.T) {
 	}
 }
 
-// What a load has looked up the next read finds in memory, and that there is nothing too.
+// A load caches its lookups for the next read, including absent keys.
 func TestLoadObjectsWarms(t *testing.T) {
 	s := fresh(t)
 	key := []byte("k")

@@ -33,7 +33,7 @@ func pages(t *rapid.T, s *Store, l core.Load) (rows []core.Row) {
 	return nil
 }
 
-// TestLoads holds both kinds of load against a sorted list, for any slicing.
+// TestLoads compares both kinds of load with a sorted list, for any slicing.
 func TestLoads(t *testing.T) {
 	s := fresh(t)
 	var keys []string
@@ -117,7 +117,7 @@ func TestLoadBounds(t *testing.T) {
 	}
 }
 
-// A damaged hint is named and does not keep those behind it (D4).
+// A damaged hint is reported and does not block the following ones (D4).
 func TestADamagedHintIsARow(t *testing.T) {
 	s := fresh(t)
 	target := hashring.SID{4}

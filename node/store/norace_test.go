@@ -20,7 +20,7 @@ const powerCutsDefault = 560 // at least 500 of them after the upgrade to the lo
 
 var crashOptions = tiny
 
-// TestCompactionMeetsDamage: writing ends, with the file and the way out.
+// Damage found by a compaction stops writes, with an error that names the file and the remedy.
 func TestCompactionMeetsDamage(t *testing.T) {
 	o := Options{WriteBuffer: 64 << 10}
 	s, err := OpenOn(memDisk{damagedTables(t, 150, o)}, o)

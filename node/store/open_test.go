@@ -147,7 +147,7 @@ func TestRefused(t *testing.T) {
 					t.Fatalf("%v", err)
 				}
 			}
-			// Another's database is recovered before its owner row can be read.
+			// Another store's database is recovered before its owner row can be read.
 			if after := listing(t, dir); before != after && c.want != ErrMismatch {
 				t.Fatalf("a refused open changed the directory from\n%s\nto\n%s", before, after)
 			}
@@ -171,8 +171,7 @@ func listing(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// TestOlderFormat: a directory of before becomes one of now at its first start, so that the
-// program that wrote it refuses it from then on.
+// An older directory is upgraded at its first start, after which the older program refuses it.
 func TestOlderFormat(t *testing.T) {
 	dir := filled(t)
 	path := filepath.Join(dir, identityName)
@@ -255,7 +254,7 @@ func TestTooFewFiles(t *testing.T) {
 	}
 }
 
-// TestInterruptedFormat: a format that a crash cut short anywhere is begun again.
+// Formatting starts over after a crash at any point.
 func TestInterruptedFormat(t *testing.T) {
 	dir := t.TempDir()
 	b, err := EncodeIdentity(Identity{SID: hashring.SID{1}, formatting: true})

@@ -115,7 +115,7 @@ func (w *packWorld) commit(t *rapid.T) bool {
 	return w.s.Commit(0, turn) == nil
 }
 
-// holds tells in what the store differs from the plain logs.
+// holds compares the store with the model logs.
 func holds(s *Store, logs map[uint32]*plainLog) error {
 	for p, l := range logs {
 		saved, err := s.StrongSaved(p)
@@ -141,7 +141,7 @@ func holds(s *Store, logs map[uint32]*plainLog) error {
 	return nil
 }
 
-// tidy holds the packs in memory against their rows.
+// tidy compares the packs in memory with their rows.
 func (w *packWorld) tidy(t *rapid.T) {
 	rows, err := allRows(w.s)
 	if err != nil {
@@ -166,8 +166,7 @@ func (w *packWorld) tidy(t *rapid.T) {
 	}
 }
 
-// TestPacksProperty: whatever partitions do, through restarts and power cuts, their logs
-// are what plain maps say, and packs do not hold much more.
+// Across restarts and power cuts the logs match a simple model, and packs waste little space.
 func TestPacksProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &packWorld{fs: crashfs.New(rapid.Uint64().Draw(t, "seed")), logs: map[uint32]*plainLog{}, slack: rapid.SampledFrom([]int{0, 500, 5000, packSlack}).Draw(t, "slack")}

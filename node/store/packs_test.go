@@ -20,7 +20,7 @@ func barrier(index uint64) *strong.Entry {
 	return &strong.Entry{Epoch: 1, Index: index, Kind: strong.Barrier, TimeMS: 5}
 }
 
-// TestGoldenPack: what a pack looks like is on disk for ever.
+// The encoding of a pack is on disk and must never change.
 func TestGoldenPack(t *testing.T) {
 	s := fresh(t)
 	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1}), putEntry(barrier(1))), strongBatch(0x102, putHard(strong.Hard{Promised: 1}), putEntry(barrier(300))))
@@ -88,7 +88,7 @@ func packsOnDisk(t testing.TB, s *Store) (n, size int) {
 	return n, size
 }
 
-// One row for a write, and none once nothing in it counts; a large write has several.
+// A write creates one pack, or several if it is large. A pack without live entries is deleted.
 func TestPacks(t *testing.T) {
 	s := fresh(t)
 	var all []*core.Batch
@@ -119,14 +119,14 @@ func TestPacks(t *testing.T) {
 	if n, _ := packsOnDisk(t, s); n != 0 || s.logs.bytes != 0 || s.logs.live != 0 || s.logs.oldest != nil || s.logs.newest != nil {
 		t.Fatalf("%d packs of nothing, %+v", n, s.logs.oldest)
 	}
-	// What is cut off in the very write that brings it is not written at all.
+	// An entry that is added and cut in the same write is never written.
 	commitAll(t, s, 0, strongBatch(1, putEntry(strongEntry(1, entries+1, "k", ""))), cut(1, entries+1))
 	if n, _ := packsOnDisk(t, s); n != 0 || s.logs.oldest != nil {
 		t.Fatalf("%d packs", n)
 	}
 }
 
-// A partition that is idle keeps its few entries and not all that was written beside them.
+// An idle partition's few entries do not keep whole packs alive.
 func TestPacksStayFew(t *testing.T) {
 	s := fresh(t)
 	s.logs.slack = 20_000
@@ -162,8 +162,8 @@ func twoPacks(t *testing.T) (*crashfs.FS, *Store) {
 	return fs, s
 }
 
-// TestPackDamage: an unreadable pack is every log's damage, since nobody can tell whose
-// entries were in it. One that fits its checksum and not the logs is that of those.
+// An unreadable pack breaks every log, since it could hold any partition's entries. A pack with a valid
+// checksum breaks only the logs it contradicts.
 func TestPackDamage(t *testing.T) {
 	pack := func(number uint64, frames ...[]byte) []byte {
 		return endSeal(append(beginPack(nil, number), slices.Concat(frames...)...), 0)
@@ -221,7 +221,7 @@ func TestPackDamage(t *testing.T) {
 				_ = s.Close()
 				return
 			}
-			// The logs of others go on. Packs are moved, and what cannot be trusted stays that.
+			// The other logs continue. A broken log stays broken when its packs are moved.
 			s.logs.slack = -1 << 20
 			next := s.logs.next
 			for i := range uint64(5) {
@@ -241,8 +241,8 @@ func TestPackDamage(t *testing.T) {
 	}
 }
 
-// A pack that turns out unreadable when it is to be moved: to save space, the store tells
-// and goes on; to cut a log, it must not go on.
+// An unreadable pack is only reported if it was to be moved to save space, but is fatal if a log was to be
+// cut.
 func TestPackCannotBeMoved(t *testing.T) {
 	_, s := twoPacks(t)
 	if err := s.put(appendPackKey(nil, 1), []byte("rot")); err != nil {
@@ -276,7 +276,7 @@ func TestPackCannotBeMoved(t *testing.T) {
 	_ = s.Close()
 }
 
-// Whoever reads an entry finds it, however often its pack is moved meanwhile.
+// A reader finds an entry however often its pack is moved concurrently.
 func TestReadWhilePacksMove(t *testing.T) {
 	s := fresh(t)
 	s.logs.slack = -1 << 20 // every write moves

@@ -17,7 +17,7 @@ func ringWith(sid hashring.SID, version uint64, at Start) *hashring.State {
 		SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMoves}}}
 }
 
-// ringAt changes in one store from version to version, and has much that does not.
+// ringAt returns a large ring in which one store changes with each version.
 func ringAt(v uint64, level uint16) *hashring.State {
 	st := ringWith(hashring.SID{1}, v, Start{Boot: v, Nonce: 1})
 	st.Feature, st.Stores[0].FeatureMax, st.Buckets = level, level, map[string]hashring.Bucket{}
@@ -28,8 +28,8 @@ func ringAt(v uint64, level uint16) *hashring.State {
 	return st
 }
 
-// From FeatureMoves on the ring is saved by changes, and whole before they take more than
-// that; a directory with changes in it is a newer one to older programs, and until then not.
+// From FeatureMoves on, the ring is saved incrementally and rewritten before the changes outgrow it. Only
+// then do older programs refuse the directory.
 func TestRingIsSavedByChanges(t *testing.T) {
 	dir := t.TempDir()
 	s := openAt(t, dir)
@@ -70,7 +70,7 @@ func TestRingIsSavedByChanges(t *testing.T) {
 	if most == 0 || format() != fmt.Sprint(identityHead, FormatMoves) {
 		t.Fatalf("at most %d changes, %q", most, format())
 	}
-	// A change that does not follow what is saved comes as a whole.
+	// If a change does not follow the saved version, the full state is saved.
 	if err := s.SaveRingChange(ringAt(160, hashring.FeatureMoves), 155, []byte("a change")); err != nil || s.ring.changes != 0 {
 		t.Fatal(err, s.ring.changes)
 	}

@@ -88,7 +88,7 @@ func TestStartsAreBounded(t *testing.T) {
 			t.Fatalf("after start %+v: %+v", s, next.Starts)
 		}
 	}
-	// Registered by a binary without nonces: what is older can be registered no more.
+	// After a registration without a nonce, earlier starts can no longer be registered.
 	next := id
 	next.count(&hashring.Store{Boot: id.Boot})
 	if len(next.Starts) != 1 || !next.Drew() {
@@ -143,7 +143,7 @@ func TestQuarantineIsForEver(t *testing.T) {
 	refusesForGood(t, dir, 2, 7)
 }
 
-// A ring state that shows a foreign start may have been saved without the mark, by an older build.
+// An older build may have saved a ring with a foreign start without recording the quarantine.
 func TestAStoreThatEndedBeforeItsMarkIsMarked(t *testing.T) {
 	for name, reg := range map[string]hashring.Store{"a nonce": {Boot: 1, Nonce: 99}, "a boot count": {Boot: 3}} {
 		t.Run(name, func(t *testing.T) {

@@ -200,7 +200,7 @@ func TestCorruptRow(t *testing.T) {
 	}
 }
 
-// A row that is kept must not keep the block of the table that it was read from.
+// A retained row must not pin the table block that it was read from.
 func TestRowsKeepNoBlocks(t *testing.T) {
 	s := fresh(t)
 	for i := range 200 {

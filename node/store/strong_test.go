@@ -118,8 +118,7 @@ func TestStrongEngine(t *testing.T) {
 	}
 }
 
-// TestStrongLogCuts: whatever is cut off is not found again, neither in packs nor in rows,
-// also by a store that was not asked for the partition before.
+// Cut entries never reappear, from packs or rows, even if the partition was not loaded before the cut.
 func TestStrongLogCuts(t *testing.T) {
 	for name, c := range map[string]struct {
 		writes []strong.Write
@@ -182,8 +181,7 @@ func TestStrongLogCuts(t *testing.T) {
 // largeValue makes an entry too large for a pack.
 var largeValue = strings.Repeat("v", packedMax)
 
-// TestStrongDamage: a row that cannot be trusted, or is missing where there must be
-// one, is an error and never absent (D4). Nothing is swept up by what such a store says.
+// A corrupt or missing required row is an error, never "absent" (D4), and must not trigger a sweep.
 func TestStrongDamage(t *testing.T) {
 	id := completion(700).ID
 	saved := func(s *Store) error { _, err := s.StrongSaved(1); return err }
@@ -336,8 +334,7 @@ func strongPages(t *rapid.T, s *Store, l core.Load) (all []strong.Row) {
 	}
 }
 
-// TestSweep: a dropped generation goes in slices beside the commits; one that a crash
-// left behind goes after the next start; what expires goes; all else stays.
+// The sweeper deletes dropped generations, even after a crash, and expired records, but nothing else.
 func TestSweep(t *testing.T) {
 	const rows = 3 * sweepRows
 	fs := crashfs.New(1)

@@ -99,7 +99,7 @@ func TestSetAside(t *testing.T) {
 	}
 }
 
-// Wherever it was interrupted, the store is refused as before and set aside whole.
+// After an interruption at any point the store is still refused, and is then set aside completely.
 func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 	for _, moved := range [][]string{nil, {databaseName}, {databaseName, raftName}} {
 		t.Run(strings.Join(moved, " "), func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 	}
 }
 
-// A store that is in no cluster, or whose identity is unreadable, is nobody's to replace.
+// A store without a cluster or a readable identity cannot be replaced.
 func TestWrecksOfClustersOnly(t *testing.T) {
 	if w, err := OpenSuspect(filled(t)); err == nil {
 		t.Fatalf("%+v", w.Identity())
