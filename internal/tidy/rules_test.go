@@ -97,7 +97,7 @@ func TestRulesAreExplained(t *testing.T) {
 			t.Error(found)
 		}
 	}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/design/*.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
 		names, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no documents match %s: %v", pattern, err)
