@@ -82,7 +82,7 @@ func (n *node) registration() hashring.Store {
 // must applies a setup command that cannot fail.
 func (a *authority) must(c hashring.Command) {
 	if err := a.apply(c); err != nil {
-		a.w.violate(Violation{Check: "authority", Kind: "SETUP", Detail: err.Error()})
+		a.w.violate(Violation{Check: "authority", Kind: "SETUP", Detail: "a setup command failed: " + err.Error()})
 	}
 }
 
@@ -251,7 +251,7 @@ func (n *node) register(st *hashring.Store) {
 		n.markSuspect("rolled back")
 	default:
 		if err := a.apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration(), Expects: st.Boot, ExpectsNonce: st.Nonce}}); err != nil {
-			w.violate(Violation{Check: "authority", Kind: "REGISTER", Detail: n.name + ": " + err.Error()})
+			w.violate(Violation{Check: "authority", Kind: "REGISTER", Detail: n.name + " cannot register: " + err.Error()})
 		}
 		if w.ctlRand.IntN(10) == 0 { // the reply is lost
 			n.later(evBoot, bootPoll)

@@ -120,7 +120,7 @@ func (p *page) checks() {
 		_, meaning, _ := strings.Cut(c.comment, ": ")
 		p.row(backticks(c.value), meaning)
 	}
-	p.table("## Ground truth", "Only `quorate sim` makes these checks. A kind such as E6 or 2.1 is a rule or section of [PROTOCOLS.md](../PROTOCOLS.md).\n"+
+	p.table("## Ground truth", "Only `quorate sim` makes these checks. A kind such as E6 is a rule of [PROTOCOLS.md](../PROTOCOLS.md); 2.1 stands for purge rounds and 2.3 for joins.\n"+
 		"A failed assertion in production code is also reported under its rule.", "Kind", "Message", "File in `sim`")
 	var rows [][]string
 	for _, file := range p.sources(".") {

@@ -107,7 +107,7 @@ func (a *authority) movePrimary(r *rand.Rand, p uint32) {
 	to := members[r.IntN(len(members))]
 	if l := a.leaders.now; l != nil && r.IntN(2) == 0 {
 		a.w.probe.hit(pHandOver)
-		l.judge.Move(a.w.now-l.began, p, to)
+		l.controller.Move(a.w.now-l.began, p, to)
 		return
 	}
 	a.change([]hashring.StrongChange{{Partition: p, Epoch: c.Epoch, Kind: hashring.StrongPrimary, Primary: to}})

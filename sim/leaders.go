@@ -13,12 +13,12 @@ import (
 // leadership is one node's term as Raft leader, with its failover controller. A deposed leader keeps
 // running for a while, so two can exist at once.
 type leadership struct {
-	n      *node
-	inc    uint32
-	judge  *failover.Controller
-	began  time.Duration
-	frozen *hashring.State // its state when it was deposed; nil: still the leader
-	turn   bool            // an evaluation is scheduled
+	n          *node
+	inc        uint32
+	controller *failover.Controller
+	began      time.Duration
+	frozen     *hashring.State // its state when it was deposed; nil: still the leader
+	turn       bool            // an evaluation is scheduled
 }
 
 // leaders holds the current and the deposed Raft leader.
@@ -57,7 +57,7 @@ func (a *authority) elect() {
 	}
 	for _, i := range w.ctlRand.Perm(len(w.nodes)) {
 		if n := w.nodes[i]; n.running() && n.confirmed && a.reachable(n) {
-			a.leaders.now = &leadership{n: n, inc: n.inc, judge: failover.New(failover.Options{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
+			a.leaders.now = &leadership{n: n, inc: n.inc, controller: failover.New(failover.Options{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
 			w.note("%s becomes the Raft leader", n.name)
 			return
 		}
@@ -83,18 +83,18 @@ func (a *authority) depose() {
 }
 
 // sendReports delivers a shard's reports to the node that n believes is the leader.
-func (n *node) sendReports(words []strong.Report) {
+func (n *node) sendReports(reports []strong.Report) {
 	w, a := n.w, &n.w.auth
-	if len(words) == 0 {
+	if len(reports) == 0 {
 		return
 	}
 	if w.logging() {
-		for i := range words {
-			word := &words[i]
-			w.note("%s reports on p%d: %v in epoch %d, log ends at %v", n.name, word.Partition, word.Kind, word.Epoch, word.Last)
+		for i := range reports {
+			report := &reports[i]
+			w.note("%s reports on p%d: %v in epoch %d, log ends at %v", n.name, report.Partition, report.Kind, report.Epoch, report.Last)
 		}
 	}
-	words = slices.Clone(words)
+	reports = slices.Clone(reports)
 	inc := n.inc
 	w.do(between(w.ctlRand, time.Millisecond, 15*time.Millisecond), func() {
 		a.elect()
@@ -105,8 +105,8 @@ func (n *node) sendReports(words []strong.Report) {
 		if l == nil || n.inc != inc || a.outage > 0 || l.n != n && !w.talks(n, l.n) || !l.n.running() || l.n.inc != l.inc {
 			return // stores repeat their reports
 		}
-		for _, word := range words {
-			l.judge.Take(w.now-l.began, word)
+		for _, report := range reports {
+			l.controller.Take(w.now-l.began, report)
 		}
 		if !l.turn {
 			l.turn = true
@@ -130,11 +130,11 @@ func (a *authority) evaluate(l *leadership) {
 		st = l.frozen
 	}
 	alive := func(sid hashring.SID) bool { return sid == l.n.sid || l.n.view.alive[sid] }
-	changes := l.judge.Changes(w.now-l.began, st, alive)
+	changes := l.controller.Changes(w.now-l.began, st, alive)
 	if a.activateOnly { // the scenario makes all other changes
 		changes = slices.DeleteFunc(changes, func(c hashring.StrongChange) bool { return c.Kind != hashring.StrongActivate })
 	}
-	if next := l.judge.Next(); next > 0 && !l.turn {
+	if next := l.controller.Next(); next > 0 && !l.turn {
 		l.turn = true
 		w.do(max(next-(w.now-l.began), evaluateDelay), func() { a.evaluate(l) })
 	}

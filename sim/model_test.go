@@ -137,8 +137,8 @@ func TestConnections(t *testing.T) {
 		cut  time.Duration
 		want string
 	}{{time.Second, "applied"}, {10 * time.Second, "applied"}} {
-		var scenario strings.Builder
-		s := newScript(quiet(), Options{Story: &scenario})
+		var eventLog strings.Builder
+		s := newScript(quiet(), Options{Story: &eventLog})
 		s.w.cutLink(s.a, s.b, 1)
 		call := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(core.All), within(30*time.Second))
 		s.run(c.cut)
@@ -148,8 +148,8 @@ func TestConnections(t *testing.T) {
 		if f := s.finding(); f != "" {
 			t.Errorf("cut for %v: %s", c.cut, f)
 		}
-		told := strings.Contains(scenario.String(), s.a.name+" loses its connection to "+s.b.name) &&
-			strings.Contains(scenario.String(), s.b.name+" loses its connection to "+s.a.name)
+		told := strings.Contains(eventLog.String(), s.a.name+" loses its connection to "+s.b.name) &&
+			strings.Contains(eventLog.String(), s.b.name+" loses its connection to "+s.a.name)
 		if want := c.cut > silentAfter; told != want {
 			t.Errorf("cut for %v: both ends told is %v", c.cut, told)
 		}
@@ -244,7 +244,7 @@ func TestShrink(t *testing.T) {
 
 // Porcupine detects that an eventual bucket is not linearizable, except on a single node.
 func TestEventualIsNotLinearizable(t *testing.T) {
-	judge := func(o Options) (n int) {
+	violations := func(o Options) (n int) {
 		o.Duration, o.Workloads, o.KeepHistory = 2*time.Minute, []string{"register"}, true
 		for o.Seed = 1; o.Seed <= 8; o.Seed++ {
 			r, err := Run(o)
@@ -261,10 +261,10 @@ func TestEventualIsNotLinearizable(t *testing.T) {
 		}
 		return n
 	}
-	if n := judge(Options{Nodes: 5, Faults: []string{"halves", "isolate"}}); n == 0 {
+	if n := violations(Options{Nodes: 5, Faults: []string{"halves", "isolate"}}); n == 0 {
 		t.Error("five nodes that fall apart look like one register")
 	}
-	if n := judge(Options{Nodes: 1, Faults: []string{none}}); n != 0 {
+	if n := violations(Options{Nodes: 1, Faults: []string{none}}); n != 0 {
 		t.Errorf("one node alone looks wrong %d times", n)
 	}
 }

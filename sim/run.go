@@ -129,7 +129,7 @@ func (w *World) readAll(times int) {
 // verify checks the final state against the ground truth and the history.
 func (w *World) verify() {
 	if p := w.pending(); p != "" {
-		w.violate(Violation{Check: "liveness", Kind: "NOT_AT_REST", Detail: p})
+		w.violate(Violation{Check: "liveness", Kind: "NOT_AT_REST", Detail: "still pending: " + p})
 	}
 	ring := w.auth.ringAt(w.auth.state.Version)
 	left := map[check.KeyRef]*version.Object{}
@@ -148,7 +148,7 @@ func (w *World) verify() {
 			w.watch(s)
 		}
 		if err := n.eng.recount(); err != nil {
-			w.violate(Violation{Check: "counters", Kind: "D5", Detail: n.name + ": " + err.Error()})
+			w.violate(Violation{Check: "counters", Kind: "D5", Detail: n.name + " has wrong counters: " + err.Error()})
 		}
 	}
 	w.verifyStrong()

@@ -111,7 +111,7 @@ var strongScenarios = []scenario{
 			s.run(2 * time.Second)
 			s.name(ms[0])
 			epoch := s.epoch()
-			s.strongEdited(func(a, _ *node, m *strong.Message) *strong.Message { // b gets v1 anew, and nothing of the new epoch
+			s.strongEdited(func(a, _ *node, m *strong.Message) *strong.Message { // b gets v1 again, and nothing of the new epoch
 				c := *m
 				if a == ms[0] && m.Kind == strong.MsgAppend {
 					c.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e *strong.Entry) bool { return e.Epoch == epoch })
@@ -196,7 +196,7 @@ var strongScenarios = []scenario{
 				s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: epoch, Kind: hashring.StrongPrimary, Primary: n.sid}})
 			}
 			if s.lead() != ms[0] {
-				s.fail("the second judge's primary was taken too")
+				s.fail("the second controller's primary was taken too")
 			}
 			s.served()
 			s.made(s.away(), "v2")

@@ -89,7 +89,7 @@ func TestOneSeedOneTrace(t *testing.T) {
 		}
 		seen[silent.TraceHash] = seed
 		if eventLog.Len() < 10_000 {
-			t.Errorf("seed %d: a story of %d bytes", seed, eventLog.Len())
+			t.Errorf("seed %d: an event log of %d bytes", seed, eventLog.Len())
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (n *node) takePlace() {
 		w.probe.hit(pLastFull)
 		again()
 	default:
-		w.violate(Violation{Check: "authority", Kind: "REPLACE", Detail: n.name + ": " + err.Error()})
+		w.violate(Violation{Check: "authority", Kind: "REPLACE", Detail: n.name + " cannot replace its store: " + err.Error()})
 	}
 }
 

@@ -166,7 +166,7 @@ func (w *World) guard(where string, f func()) {
 		case assert.Violation:
 			w.violate(Violation{Check: "assert", Kind: p.Rule, Detail: where + ": " + p.Detail})
 		default:
-			w.violate(Violation{Check: "panic", Kind: "PANIC", Detail: fmt.Sprintf("%s: %v\n%s", where, p, debug.Stack())})
+			w.violate(Violation{Check: "panic", Kind: "PANIC", Detail: fmt.Sprintf("%s panicked: %v\n%s", where, p, debug.Stack())})
 		}
 	}()
 	f()

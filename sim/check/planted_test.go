@@ -113,7 +113,7 @@ var planted = []struct {
 
 	{"a power cut, all there", "", durableLeaving("x", "y"), []Op{put(0, 1, "x"), put(0, 1, "y")}},
 	{"a power cut took one", Lost, durableLeaving("y"), []Op{put(0, 1, "x").over(), put(0, 1, "y").over()}},
-	{"durability does not judge what is back", "", durableLeaving("x", "y"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x")}},
+	{"durability ignores resurrected values", "", durableLeaving("x", "y"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x")}},
 
 	{"strict", "", StrictReads, []Op{put(0, 1, "x").on(Strict), get(2, 3, "x").on(Strict)}},
 	{"strict, stale", Stale, StrictReads, []Op{put(0, 1, "x").on(Strict), get(2, 3).on(Strict)}},

@@ -222,6 +222,6 @@ func TestMayBeResent(t *testing.T) {
 
 func TestAFormerOwnerMayHaveResent(t *testing.T) {
 	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{outcome: check.OK, servedBy: "n1", fallbacksOnly: true}) {
-		t.Error("a write that only stand-ins acknowledged counts as coordinated by an owner")
+		t.Error("a write that only fallbacks acknowledged counts as coordinated by an owner")
 	}
 }
