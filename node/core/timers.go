@@ -38,13 +38,20 @@ func (t *timer) before(o *timer) bool {
 type timers struct {
 	lanes [timerKinds]fifo[timer]
 	heap  []timer
+	lane  int // 1-based index of the lane with the earliest timer; 0: it is in the heap, or there is none
 }
 
 func (t *timers) add(at time.Duration, op uint64, kind timerKind) {
 	x := timer{at, op, kind}
 	if lane := &t.lanes[kind]; lane.len() == 0 || lane.last().before(&x) {
+		if t.precedesAll(&x) {
+			t.lane = int(kind) + 1
+		}
 		lane.push(x)
 		return
+	}
+	if t.precedesAll(&x) {
+		t.lane = 0
 	}
 	t.heap = append(t.heap, x)
 	for i := len(t.heap) - 1; i > 0; {
@@ -57,37 +64,46 @@ func (t *timers) add(at time.Duration, op uint64, kind timerKind) {
 	}
 }
 
-// first returns the earliest timer, or nil, and its lane (-1 for the heap).
-func (t *timers) first() (x *timer, lane int) {
-	lane = -1
-	if len(t.heap) > 0 {
-		x = &t.heap[0]
+// first returns the earliest timer, or nil.
+func (t *timers) first() *timer {
+	switch {
+	case t.lane > 0:
+		return t.lanes[t.lane-1].first()
+	case len(t.heap) > 0:
+		return &t.heap[0]
 	}
-	for i := range t.lanes {
-		if l := &t.lanes[i]; l.len() > 0 && (x == nil || l.first().before(x)) {
-			x, lane = l.first(), i
-		}
-	}
-	return x, lane
+	return nil
 }
 
 func (t *timers) next() time.Duration {
-	if x, _ := t.first(); x != nil {
+	if x := t.first(); x != nil {
 		return x.at
 	}
 	return 0
 }
 
 // due removes and returns the earliest timer if it is due.
-func (t *timers) due(now time.Duration) (timer, bool) {
-	x, lane := t.first()
-	if x == nil || x.at > now {
-		return timer{}, false
+func (t *timers) due(now time.Duration) (x timer, ok bool) {
+	switch first := t.first(); {
+	case first == nil || first.at > now:
+		return x, false
+	case t.lane > 0:
+		x = t.lanes[t.lane-1].pop()
+	default:
+		x = t.popHeap()
 	}
-	if lane >= 0 {
-		return t.lanes[lane].pop(), true
+	t.lane = 0
+	for i := range t.lanes {
+		if l := &t.lanes[i]; l.len() > 0 && t.precedesAll(l.first()) {
+			t.lane = i + 1
+		}
 	}
-	return t.popHeap(), true
+	return x, true
+}
+
+func (t *timers) precedesAll(x *timer) bool {
+	first := t.first()
+	return first == nil || x.before(first)
 }
 
 func (t *timers) popHeap() timer {
