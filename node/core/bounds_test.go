@@ -196,8 +196,8 @@ type recorder struct {
 	name  string
 }
 
-func (r recorder) onTimer(_ *Core, k timerKind) { *r.order = append(*r.order, fmt.Sprint(r.name, k)) }
+func (r recorder) onTimer(k timerKind) { *r.order = append(*r.order, fmt.Sprint(r.name, k)) }
 
-func (recorder) onMessage(*Core, *Message)  {}
-func (recorder) onDurable(*Core)            {}
-func (recorder) onDown(*Core, hashring.SID) {}
+func (recorder) onMessage(*Message)  {}
+func (recorder) onDurable()          {}
+func (recorder) onDown(hashring.SID) {}

@@ -1,48 +1,39 @@
 package core
 
 import (
-	"fmt"
-
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// onClient handles a request from one of this node's front ends.
-func (c *Core) onClient(r *Request) {
-	to := origin{waiter: r.Waiter}
-	if r.Op == OpGet || r.Op == OpPut || r.Op == OpDelete {
-		to.began = c.now.Mono
-	}
-	switch {
-	case c.draining:
-		c.refuse(to, r, 0, Draining, "this node is stopping")
-	case c.ring == nil || !c.ring.HasRing():
-		c.refuse(to, r, 0, Starting, "this node has just started and does not serve yet")
-	case len(c.ops)+c.strong.running >= MaxOps:
-		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
-	case c.takeTurn(&to, r):
-		c.begin(to, r)
-	}
+// requests serves eventual buckets, both as coordinator and as replica, and coordinates all listings.
+type requests struct {
+	*kernel
+	route      func(origin, *Request) // restarts a request, whose bucket may have another mode by now
+	overBudget func()                 // called when the hints exceed their budget
+
+	standIns       *hashring.FallbackCache // derived from the ring
+	echoes         map[hashring.SID]Echo   // the last clock reading from each store
+	hedger         pace
+	stalled        []stalled      // at most one per op
+	order, waiting []hashring.SID // scratch for readOrder and getOp.waiting
 }
 
-// onForward handles a request that another node could not coordinate itself.
-func (c *Core) onForward(m *Message) {
+// resetPeers refreshes the per-store state after a ring change.
+func (c *requests) resetPeers() {
+	c.standIns = c.ring.FallbackCache()
+	clear(c.echoes)
+	c.hedger.forget(c.ring)
+}
+
+// onForward coordinates a forwarded write. bucket is nil if it does not exist.
+func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // a client is waiting, so its latency counts
 	r := m.Request
-	bucket, ok := c.ring.Bucket(r.Bucket)
-	if ok && former(m, bucket.ID) { // the earlier bucket may have had another mode
-		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
-		return
-	}
-	if ok && bucket.Mode == hashring.Strong {
-		c.onStrongForward(m, bucket)
-		return
-	}
 	switch {
 	case r.Op == OpDelete && !r.HasContext: // the forwarder must first read what it deletes
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
-	case !ok || c.stale(m):
+	case bucket == nil || c.stale(m):
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case c.late(m):
 		c.decline(to, m.Partition, quorum.ReasonLate)
@@ -60,7 +51,7 @@ func (c *Core) onForward(m *Message) {
 }
 
 // notLeading returns the reason why this store cannot coordinate writes of a key.
-func (c *Core) notLeading(pl *plan) quorum.Reason {
+func (c *requests) notLeading(pl *plan) quorum.Reason {
 	switch {
 	case c.out:
 		return quorum.ReasonSuspect
@@ -71,22 +62,9 @@ func (c *Core) notLeading(pl *plan) quorum.Reason {
 }
 
 // begin plans a client's request and dispatches it by kind.
-func (c *Core) begin(to origin, r *Request) {
-	bucket, ok := c.ring.Bucket(r.Bucket)
-	if !ok {
-		c.refuse(to, r, 0, BucketNotFound, "there is no such bucket")
-		return
-	}
-	if bucket.Mode == hashring.Strong {
-		c.beginStrong(to, r, bucket)
-		return
-	}
+func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 	if r.Op == OpIncrement {
 		c.refuse(to, r, 0, NotSupported, "counters are for strong buckets")
-		return
-	}
-	if r.Op == OpList {
-		c.startList(to, r, bucket)
 		return
 	}
 	pl := c.plan(bucket, r.Key)
@@ -110,7 +88,7 @@ func (c *Core) begin(to origin, r *Request) {
 }
 
 // beginWrite coordinates a write if this store is a full owner, and forwards it otherwise.
-func (c *Core) beginWrite(to origin, r *Request, pl plan) {
+func (c *requests) beginWrite(to origin, r *Request, pl plan) {
 	if pl.leads(c.cfg.Self) {
 		c.coordinateWrite(to, r, pl, true)
 		return
@@ -123,22 +101,23 @@ func fits(bucket, hash uint64, pl *plan) bool {
 }
 
 // stale reports whether m was planned under an older epoch of its partition.
-func (c *Core) stale(m *Message) bool {
+func (c *requests) stale(m *Message) bool {
 	return m.Epoch < c.ring.Partitions[m.Partition].PlanEpoch() && !plant.Is(plant.OldEpoch)
 }
 
-// ahead reports whether m was planned with ring state that this shard does not have yet.
-func (c *Core) ahead(m *Message) bool {
-	if m.RingVersion <= c.ring.Version {
-		return false
+// nextTurns starts the queued reads that fit the budget.
+func (c *requests) nextTurns() {
+	for q := &c.turns.waiting; q.len() > 0; q.pop() {
+		t := *q.first()
+		if c.ops[t.id] == nil {
+			continue // its deadline has passed
+		}
+		p, ok := c.turns.take(t.keys)
+		if !ok {
+			return
+		}
+		delete(c.ops, t.id)
+		t.origin.place = p
+		c.anew(t.origin, t.req, t.deadline)
 	}
-	if int(m.Partition) < len(c.ring.Partitions) && m.Epoch > c.ring.Partitions[m.Partition].PlanEpoch() {
-		return true
-	}
-	if m.Kind == MsgForward {
-		_, ok := c.ring.Bucket(m.Request.Bucket)
-		return !ok
-	}
-	_, ok := c.ring.BucketByID(m.Bucket)
-	return !ok && m.Bucket != 0
 }

@@ -29,10 +29,10 @@ type lead struct {
 }
 
 // leadNext starts the exchanges that are due.
-func (c *Core) leadNext() {
-	r := &c.repair
+func (c *repair) leadNext() {
+	c.due = false
 	for {
-		due, ok := r.sched.Next(c.now.Mono)
+		due, ok := c.sched.Next(c.now.Mono)
 		if !ok {
 			return
 		}
@@ -40,18 +40,16 @@ func (c *Core) leadNext() {
 	}
 }
 
-func (c *Core) lead(due antientropy.Due) {
-	r := &c.repair
+func (c *repair) lead(due antientropy.Due) {
 	tree := c.part(due.Partition).treeOf(due.N)
 	if tree == nil || !tree.Known() {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
 		return
 	}
-	if r.sched.SkipRoutine(c.now.Mono, due.Pair, min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
+	if c.sched.SkipRoutine(c.now.Mono, due.Pair, min(len(c.ring.Partitions)/idlePartitions, maxIdleTurns)) {
 		return
 	}
-	c.lastOp++
-	l := &lead{id: uint64(c.cfg.Shard)<<56 | c.lastOp, pair: due.Pair, tree: tree, class: antientropy.ClassExchange}
+	l := &lead{id: c.nextID(), pair: due.Pair, tree: tree, class: antientropy.ClassExchange}
 	if _, building := c.ring.Building(due.Partition, due.Peer); building {
 		l.class = antientropy.ClassRefill
 	}
@@ -59,13 +57,13 @@ func (c *Core) lead(due antientropy.Due) {
 	cfg := antientropy.Config{Exchange: l.id, Epoch: at.PlanEpoch(), Generation: c.ring.Purge(due.Partition).Generation, Thorough: due.Thorough, Resume: due.Resume}
 	x, do := antientropy.Start(cfg, tree, c.now.Mono)
 	l.x = x
-	r.leads = append(r.leads, l)
-	r.stats.Led++
+	c.leads = append(c.leads, l)
+	c.stats.Repair.Led++
 	c.carry(l, do)
 }
 
 // carry performs the action that an exchange asks for.
-func (c *Core) carry(l *lead, do antientropy.Do) {
+func (c *repair) carry(l *lead, do antientropy.Do) {
 	if l.over {
 		return
 	}
@@ -101,10 +99,9 @@ func shipCost(m *antientropy.Message) int64 {
 
 // endLead ends an exchange. Its result counts once everything it covers is durable here, as it already is
 // at the peer.
-func (c *Core) endLead(l *lead, do antientropy.Do) {
-	r := &c.repair
+func (c *repair) endLead(l *lead, do antientropy.Do) {
 	l.over = true
-	r.leads = slices.DeleteFunc(r.leads, func(o *lead) bool { return o == l })
+	c.leads = slices.DeleteFunc(c.leads, func(o *lead) bool { return o == l })
 	if do.Send != nil {
 		c.sendExchange(l.pair, do.Send)
 	}
@@ -112,18 +109,18 @@ func (c *Core) endLead(l *lead, do antientropy.Do) {
 	if plant.Is(plant.ExchangeCutCounts) {
 		result.Reason, result.Complete = antientropy.ReasonNone, true
 	}
-	r.stats.count(&result)
+	c.stats.Repair.count(&result)
 	c.whenDurable(c.lastSeq, func() { c.ended(l.pair, result) })
 }
 
-func (c *Core) ended(pair antientropy.Pair, result antientropy.Result) {
-	c.repair.sched.End(c.now.Mono, pair, result)
-	c.repair.due = true
-	c.exchangesEnded(pair.Partition)
+func (c *repair) ended(pair antientropy.Pair, result antientropy.Result) {
+	c.sched.End(c.now.Mono, pair, result)
+	c.due = true
+	c.onEnded(pair.Partition)
 }
 
 // leadChanged stops an exchange whose epoch, purge generation or tree is out of date.
-func (c *Core) leadChanged(l *lead) {
+func (c *repair) leadChanged(l *lead) {
 	switch {
 	case int(l.pair.Partition) >= len(c.ring.Partitions):
 	case c.part(l.pair.Partition).treeOf(l.pair.N) != l.tree:
@@ -135,8 +132,8 @@ func (c *Core) leadChanged(l *lead) {
 
 // sendExchange sends m once everything it reveals, including digests, is durable. Otherwise two replicas
 // could agree on data that one of them then loses.
-func (c *Core) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
-	c.repair.stats.OutBytes += m.Size()
+func (c *repair) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
+	c.stats.Repair.OutBytes += m.Size()
 	seq := c.lastSeq
 	if plant.Is(plant.ExchangeBeforeSync) {
 		seq = 0
@@ -145,16 +142,16 @@ func (c *Core) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 }
 
 // onExchange handles an exchange message, whichever side leads.
-func (c *Core) onExchange(m *Message) {
+func (c *repair) onExchange(m *Message) {
 	x := m.Exchange
 	pair := antientropy.Pair{Partition: m.Partition, N: int(m.N), Peer: m.From}
-	c.repair.stats.InBytes += x.Size()
+	c.stats.Repair.InBytes += x.Size()
 	known, sound := c.nameRows(pair, x.Rows)
 	if !x.Kind.IsReply() {
 		c.serveRequest(pair, x, known, sound)
 		return
 	}
-	for _, l := range c.repair.leads {
+	for _, l := range c.leads {
 		if l.id != x.Exchange || l.pair != pair {
 			continue
 		}
@@ -165,7 +162,7 @@ func (c *Core) onExchange(m *Message) {
 			c.carry(l, l.x.Stop(antientropy.ReasonEpoch))
 		default:
 			c.carry(l, l.x.Receive(c.now.Mono, x))
-			c.repair.sched.Progress(pair, l.x.Estimate())
+			c.sched.Progress(pair, l.x.Estimate())
 		}
 		return
 	}
@@ -173,7 +170,7 @@ func (c *Core) onExchange(m *Message) {
 
 // nameRows fills in the rows' placement hashes. It reports whether all their buckets are known, and
 // whether the rows belong to the pair's tree.
-func (c *Core) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known, sound bool) {
+func (c *repair) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known, sound bool) {
 	known, sound = true, true
 	for i := range rows {
 		r := &rows[i]

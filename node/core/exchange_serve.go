@@ -18,17 +18,16 @@ type serving struct {
 }
 
 // serveRequest handles a request or MsgEnd. It ignores duplicates of a request in progress.
-func (c *Core) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, sound bool) {
-	r := &c.repair
-	if !r.on {
+func (c *repair) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, sound bool) {
+	if !c.on {
 		return
 	}
 	if m.Kind == antientropy.MsgEnd {
 		c.dropServing(pair)
-		r.sched.Served(pair)
+		c.sched.Served(pair)
 		return
 	}
-	for _, v := range r.serve {
+	for _, v := range c.serve {
 		if v.pair == pair && v.req.Exchange == m.Exchange && v.req.Step == m.Step {
 			return
 		}
@@ -45,7 +44,7 @@ func (c *Core) serveRequest(pair antientropy.Pair, m *antientropy.Message, known
 	case view.Refuse != antientropy.ReasonNone:
 	case m.Kind == antientropy.MsgOpen:
 		view.Refuse = c.admitExchange(pair)
-	case !r.sched.Serves(c.now.Mono, pair):
+	case !c.sched.Serves(c.now.Mono, pair):
 		view.Refuse = antientropy.ReasonStopped
 	}
 	c.dropServing(pair)
@@ -55,16 +54,16 @@ func (c *Core) serveRequest(pair antientropy.Pair, m *antientropy.Message, known
 	}
 	s, do := antientropy.Serve(view, m)
 	v.s = s
-	r.serve = append(r.serve, v)
-	r.stats.Served++
+	c.serve = append(c.serve, v)
+	c.stats.Repair.Served++
 	c.carryServing(v, do)
 }
 
 // admitExchange decides whether a peer may lead. If both sides have started, this one may have to yield.
-func (c *Core) admitExchange(pair antientropy.Pair) antientropy.Reason {
-	why, yield := c.repair.sched.Admit(c.now.Mono, pair)
+func (c *repair) admitExchange(pair antientropy.Pair) antientropy.Reason {
+	why, yield := c.sched.Admit(c.now.Mono, pair)
 	if yield {
-		for _, l := range slices.Clone(c.repair.leads) {
+		for _, l := range slices.Clone(c.leads) {
 			if l.pair == pair {
 				c.carry(l, l.x.Stop(antientropy.ReasonYielded))
 			}
@@ -74,7 +73,7 @@ func (c *Core) admitExchange(pair antientropy.Pair) antientropy.Reason {
 }
 
 // exchangeView returns this store's current view of the partition.
-func (c *Core) exchangeView(pair antientropy.Pair) antientropy.View {
+func (c *repair) exchangeView(pair antientropy.Pair) antientropy.View {
 	v := antientropy.View{Epoch: c.ring.Partitions[pair.Partition].PlanEpoch(), Generation: c.ring.Purge(pair.Partition).Generation,
 		Tree: c.part(pair.Partition).treeOf(pair.N)}
 	role, owns := c.place(pair.Partition, pair.N)
@@ -88,15 +87,15 @@ func (c *Core) exchangeView(pair antientropy.Pair) antientropy.View {
 	return v
 }
 
-func (c *Core) dropServing(pair antientropy.Pair) {
-	c.repair.serve = slices.DeleteFunc(c.repair.serve, func(v *serving) bool {
+func (c *repair) dropServing(pair antientropy.Pair) {
+	c.serve = slices.DeleteFunc(c.serve, func(v *serving) bool {
 		gone := v.pair == pair
 		v.over = v.over || gone
 		return gone
 	})
 }
 
-func (c *Core) carryServing(v *serving, do antientropy.Do) {
+func (c *repair) carryServing(v *serving, do antientropy.Do) {
 	if v.over {
 		return
 	}
@@ -115,15 +114,15 @@ func (c *Core) carryServing(v *serving, do antientropy.Do) {
 
 // sendServed sends the reply. If the open was refused or found no difference, this also ends the exchange
 // on this side.
-func (c *Core) sendServed(v *serving, m *antientropy.Message) {
+func (c *repair) sendServed(v *serving, m *antientropy.Message) {
 	if v.over {
 		return
 	}
-	c.repair.stats.ReadBytes += v.s.Read
+	c.stats.Repair.ReadBytes += v.s.Read
 	v.over = true
-	c.repair.serve = slices.DeleteFunc(c.repair.serve, func(o *serving) bool { return o == v })
+	c.serve = slices.DeleteFunc(c.serve, func(o *serving) bool { return o == v })
 	if m.Kind == antientropy.MsgOpenReply && (m.Reason != antientropy.ReasonNone || len(m.Digests) == 1) {
-		c.repair.sched.Served(v.pair)
+		c.sched.Served(v.pair)
 	}
 	c.sendExchange(v.pair, m)
 }

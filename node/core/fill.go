@@ -37,6 +37,9 @@ const (
 
 // fills runs the fills whose source is this store.
 type fills struct {
+	*kernel
+	repair *repair
+
 	todo    []uint32 // partitions where this store is full and another needs a fill
 	at      int      // next index in todo
 	running map[uint32]*fill
@@ -69,66 +72,64 @@ type wish struct {
 	gap     time.Duration
 }
 
-// fillRing finds the partitions that need a fill under the new ring.
-func (c *Core) fillRing() {
-	f := &c.fill
-	f.todo = f.todo[:0]
+// onRing finds the partitions that need a fill under the new ring.
+func (c *fills) onRing() {
+	c.todo = c.todo[:0]
 	for p := range c.ring.Partitions {
 		part := &c.ring.Partitions[p]
 		if p%c.cfg.Shards != c.cfg.Shard || len(part.Building)+len(part.Absent) == 0 && part.Moving == nil && !part.Leaving && !part.Resize.Compares() {
 			continue
 		}
 		if role, ok := c.ring.Role(uint32(p), c.cfg.Self); ok && role == hashring.Full {
-			f.todo = append(f.todo, uint32(p))
+			c.todo = append(c.todo, uint32(p))
 		}
 	}
-	if len(f.todo) == 0 {
-		f.running = nil
+	if len(c.todo) == 0 {
+		c.running = nil
 		return
 	}
-	if !f.ticking {
-		f.ticking = true
+	if !c.ticking {
+		c.ticking = true
 		c.timers.add(c.now.Mono, 0, timerFill)
 	}
 }
 
-// fillTick advances the running fills and starts new ones, up to maxFills.
-func (c *Core) fillTick() {
-	f := &c.fill
-	if f.ticking = len(f.todo) > 0; !f.ticking {
+// tick advances the running fills and starts new ones, up to maxFills.
+func (c *fills) tick() {
+	if c.ticking = len(c.todo) > 0; !c.ticking {
 		return
 	}
 	c.timers.add(c.now.Mono+fillEvery, 0, timerFill)
-	for _, p := range sortedKeys(f.running) {
-		r := f.running[p]
-		late := c.now.Mono >= r.began+fillTurn && len(f.todo) > len(f.running)
+	for _, p := range sortedKeys(c.running) {
+		r := c.running[p]
+		late := c.now.Mono >= r.began+fillTurn && len(c.todo) > len(c.running)
 		if late && r.token == 0 || !c.confirmed || !c.mayFill(r.place) {
-			delete(f.running, p)
+			delete(c.running, p)
 			continue
 		}
-		c.fillOn(r)
+		c.advance(r)
 	}
 	if !c.confirmed {
 		return
 	}
-	for range f.todo {
-		if len(f.running) >= maxFills {
+	for range c.todo {
+		if len(c.running) >= maxFills {
 			return
 		}
-		p := f.todo[f.at%len(f.todo)]
-		f.at = (f.at + 1) % len(f.todo)
-		if f.running[p] == nil {
-			c.fillBegin(p)
+		p := c.todo[c.at%len(c.todo)]
+		c.at = (c.at + 1) % len(c.todo)
+		if c.running[p] == nil {
+			c.startNext(p)
 		}
 	}
 }
 
-// fillBegin starts the first fill in p that this store can run now.
-func (c *Core) fillBegin(p uint32) {
+// startNext starts the first fill in p that this store can run now.
+func (c *fills) startNext(p uint32) {
 	part := &c.ring.Partitions[p]
 	place := hashring.Place{Partition: p, Epoch: part.PlanEpoch(), Session: part.Session}
 	for _, sid := range part.Building {
-		if place.SID = sid; c.fillOne(place, "") {
+		if place.SID = sid; c.start(place, "") {
 			return
 		}
 	}
@@ -137,95 +138,53 @@ func (c *Core) fillBegin(p uint32) {
 		if m.Joint {
 			kind = hashring.PlaceGone
 		}
-		if place.SID = m.To; c.fillOne(place, kind) {
+		if place.SID = m.To; c.start(place, kind) {
 			return
 		}
 	}
 	if part.Leaving {
-		if place.SID = part.Replicas[len(part.Replicas)-1]; c.fillOne(place, hashring.PlaceShorter) {
+		if place.SID = part.Replicas[len(part.Replicas)-1]; c.start(place, hashring.PlaceShorter) {
 			return
 		}
 	}
-	if place.SID = part.ResizeStore(); part.Resize.Compares() && c.fillOne(place, hashring.PlaceResized) {
+	if place.SID = part.ResizeStore(); part.Resize.Compares() && c.start(place, hashring.PlaceResized) {
 		return
 	}
 	for _, sid := range part.Absent {
-		if place.SID = sid; !plant.Is(plant.AbsentForgotten) && c.fillOne(place, hashring.PlaceReturned) {
+		if place.SID = sid; !plant.Is(plant.AbsentForgotten) && c.start(place, hashring.PlaceReturned) {
 			return
 		}
 	}
 }
 
-func (c *Core) fillOne(place hashring.Place, kind hashring.PlaceKind) bool {
+func (c *fills) start(place hashring.Place, kind hashring.PlaceKind) bool {
 	if !c.mayFill(place) {
 		return false
 	}
-	if c.fill.running == nil {
-		c.fill.running = map[uint32]*fill{}
+	if c.running == nil {
+		c.running = map[uint32]*fill{}
 	}
 	r := &fill{place: place, kind: kind, began: c.now.Mono}
 	r.agreed = kind != "" && !r.amongAll()
-	c.fill.running[place.Partition] = r
-	c.fillOn(r)
+	c.running[place.Partition] = r
+	c.advance(r)
 	return true
 }
 
 // mayFill reports whether place matches the current ring and this store is its source.
-func (c *Core) mayFill(place hashring.Place) bool {
+func (c *fills) mayFill(place hashring.Place) bool {
 	part := &c.ring.Partitions[place.Partition]
-	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.lost(place)) && c.sourceOf(place.Partition, place.SID) == c.cfg.Self
-}
-
-// sourceOf returns the store that fills builder, or zero if none can or no fill is needed. A moving place
-// is filled by the store that gives it up. Single-owner buckets are ignored for a building store, since
-// they have no other copy. An absent store may hold that only copy, so its source must be an owner for
-// every bucket.
-func (c *Core) sourceOf(p uint32, builder hashring.SID) hashring.SID {
-	part := &c.ring.Partitions[p]
-	if m := part.Moving; m != nil && m.To == builder {
-		if c.alive(m.From) {
-			return m.From
-		}
-		return hashring.SID{}
-	}
-	if part.Resize.Compares() && part.ResizeStore() == builder {
-		return part.Replicas[0]
-	}
-	last := part.Leaving && part.Replicas[len(part.Replicas)-1] == builder
-	least, away := len(part.Replicas), isIn(part.Absent, builder)
-	if !away && !isIn(part.Building, builder) && !last {
-		return hashring.SID{}
-	}
-	for _, n := range c.ring.Widths(p) {
-		if n < least && (away || n > 1 && c.ring.Owns(p, n, builder)) {
-			least = n
-		}
-	}
-	for _, s := range c.ring.Full(p, least) {
-		if c.alive(s) {
-			return s
-		}
-	}
-	return hashring.SID{}
+	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.lost(place)) && c.repair.sourceOf(place.Partition, place.SID) == c.cfg.Self
 }
 
 // lost reports whether the store giving up the place is retired, so that nothing waits for it.
-func (c *Core) lost(place hashring.Place) bool {
+func (c *fills) lost(place hashring.Place) bool {
 	st, ok := c.ring.Store(place.SID)
 	return ok && st.State == hashring.StoreRetired && c.ring.Partitions[place.Partition].Leaving
 }
 
-// alive reports gossip's view of s. It ignores suspicions, which must not change a fill's source.
-func (c *Core) alive(s hashring.SID) bool {
-	if s == c.cfg.Self || c.view == nil {
-		return true
-	}
-	up, known := c.view.Alive[s]
-	return up || !known
-}
-
-// fillOn advances a fill.
-func (c *Core) fillOn(r *fill) {
+// advance advances a fill.
+func (c *fills) advance(r *fill) {
 	p := r.place.Partition
 	if r.token != 0 {
 		if c.now.Mono < r.rest {
@@ -241,19 +200,18 @@ func (c *Core) fillOn(r *fill) {
 	if r.amongAll() && !c.spread(r) {
 		return
 	}
-	if r.amongAll() && c.leavesOneCopy(p) && !c.verified(c.part(p)) { // exchanges compare hashes and cannot see damage
+	if r.amongAll() && c.leavesOneCopy(p) && !c.repair.verified(c.part(p)) { // exchanges compare hashes and cannot see damage
 		return
 	}
 	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
 		return
 	}
-	c.lastOp++
-	r.token, r.rest = uint64(c.cfg.Shard)<<56|c.lastOp, c.now.Mono+fillLost
+	r.token, r.rest = c.nextID(), c.now.Mono+fillLost
 	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
 }
 
 // leavesOneCopy reports whether keys of p have a single owner after the current stage.
-func (c *Core) leavesOneCopy(p uint32) bool {
+func (c *fills) leavesOneCopy(p uint32) bool {
 	part := &c.ring.Partitions[p]
 	return part.Leaving && len(part.Replicas) == 2 || part.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
 }
@@ -284,7 +242,7 @@ func (r *fill) proposal(self hashring.SID) Proposal {
 }
 
 // agreed reports whether this store holds every write that the full owners have acked.
-func (c *Core) agreed(r *fill) bool {
+func (c *fills) agreed(r *fill) bool {
 	p := r.place.Partition
 	all, everybody, had := true, true, []hashring.SID{c.cfg.Self}
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
@@ -314,7 +272,7 @@ func (c *Core) agreed(r *fill) bool {
 
 // spread reports whether every peer has completed a second exchange, after this store collected all their
 // data. The remaining owners then hold every write that a leaving store acked.
-func (c *Core) spread(r *fill) bool {
+func (c *fills) spread(r *fill) bool {
 	if plant.Is(plant.LeavingUnproven) {
 		return true
 	}
@@ -327,13 +285,13 @@ func (c *Core) spread(r *fill) bool {
 }
 
 // shares reports whether this store and s have a tree of p in common.
-func (c *Core) shares(p uint32, s hashring.SID) bool { return len(c.sharedWith(p, s)) > 0 }
+func (c *fills) shares(p uint32, s hashring.SID) bool { return len(c.repair.sharedWith(p, s)) > 0 }
 
 // readQuorums reports whether the given stores form a read quorum of full owners for every n at which the
 // building store is an owner.
-func (c *Core) readQuorums(r *fill, some []hashring.SID) bool {
+func (c *fills) readQuorums(r *fill, some []hashring.SID) bool {
 	p := r.place.Partition
-	for _, n := range c.sharedWith(p, r.place.SID) {
+	for _, n := range c.repair.sharedWith(p, r.place.SID) {
 		count := 0
 		for _, s := range c.ring.Full(p, n) {
 			if isIn(some, s) {
@@ -348,29 +306,29 @@ func (c *Core) readQuorums(r *fill, some []hashring.SID) bool {
 }
 
 // had reports whether the exchange is complete. It requests it on the first call, and again with backoff.
-func (c *Core) had(w *wish, p uint32, peer hashring.SID) bool {
+func (c *fills) had(w *wish, p uint32, peer hashring.SID) bool {
 	if w.met {
 		return true
 	}
-	if c.lapsed(w.tickets) {
+	if c.repair.lapsed(w.tickets) {
 		w.again, w.gap = c.now.Mono, 0
 	}
 	if c.now.Mono >= w.again {
 		w.gap = min(max(2*w.gap, wishAgain), wishLongest)
 		w.again = c.now.Mono + w.gap
-		w.tickets = c.wantExchange(p, peer)
+		w.tickets = c.repair.wantExchange(p, peer)
 		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.wish == never }) {
 			w.again, w.gap = c.now.Mono+fillAgain, 0 // the pair is not scheduled yet
 		}
 	}
-	w.met = c.exchangesMet(w.tickets)
+	w.met = c.repair.exchangesMet(w.tickets)
 	return w.met
 }
 
-// filled handles a proposal's result and reports whether it belonged to a fill. An applied proposal
+// onDecided handles a proposal's result and reports whether it belonged to a fill. An applied proposal
 // arrives as a new ring. Any other is repeated, because its exchanges remain valid.
-func (c *Core) filled(d *Decided) bool {
-	for _, r := range c.fill.running { // order-free: tokens are unique
+func (c *fills) onDecided(d *Decided) bool {
+	for _, r := range c.running { // order-free: tokens are unique
 		if r.token != d.Token {
 			continue
 		}

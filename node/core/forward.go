@@ -17,6 +17,7 @@ const forwardAfter = 800 * time.Millisecond
 // forwardOp offers a write to each owner in turn. If none accepts it and the quorum is sloppy, this store
 // coordinates it as a fallback.
 type forwardOp struct {
+	c        *requests
 	id       uint64
 	origin   origin
 	req      *Request
@@ -32,9 +33,9 @@ type forwardOp struct {
 	stalled bool // waiting for a newer ring; no copy is outstanding
 }
 
-func (c *Core) startForward(to origin, r *Request, pl plan) {
+func (c *requests) startForward(to origin, r *Request, pl plan) {
 	c.stats.Forwards++
-	o := &forwardOp{origin: to, maybe: to.maybe, req: r, plan: pl, deadline: c.deadlineOf(r)}
+	o := &forwardOp{c: c, origin: to, maybe: to.maybe, req: r, plan: pl, deadline: c.deadlineOf(r)}
 	for _, s := range pl.full {
 		if s != c.cfg.Self {
 			o.left = append(o.left, s)
@@ -42,13 +43,13 @@ func (c *Core) startForward(to origin, r *Request, pl plan) {
 	}
 	o.id = c.addOp(o)
 	c.timers.add(o.deadline, o.id, timerDeadline)
-	o.next(c)
+	o.next()
 }
 
 // next tries the next owner.
-func (o *forwardOp) next(c *Core) {
-	assert.That(o.over(c), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
-	if i := c.next(o.left); i >= 0 {
+func (o *forwardOp) next() {
+	assert.That(o.over(), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
+	if i := o.c.next(o.left); i >= 0 {
 		s := o.left[i]
 		o.left = slices.Delete(o.left, i, i+1)
 		f := o.copyTo(s)
@@ -56,28 +57,28 @@ func (o *forwardOp) next(c *Core) {
 			o.copies = append(o.copies, forwardCopy{to: s})
 			f = &o.copies[len(o.copies)-1]
 		}
-		o.send(c, f)
+		o.send(f)
 		return
 	}
 	for _, s := range o.left {
 		o.why = append(o.why, quorum.Failure{Store: s, Reason: quorum.ReasonUnreachable})
 	}
 	o.left = nil
-	o.exhausted(c)
+	o.exhausted()
 }
 
-func (o *forwardOp) send(c *Core, f *forwardCopy) {
-	o.to, f.sent, f.echo, f.done, f.lost = f.to, c.now.Mono, c.echoes[f.to], false, false
+func (o *forwardOp) send(f *forwardCopy) {
+	o.to, f.sent, f.echo, f.done, f.lost = f.to, o.c.now.Mono, o.c.echoes[f.to], false, false
 	r := *o.req
 	r.Hops++
-	c.send(&Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - c.now.Mono, Echo: f.echo})
-	c.timers.add(c.now.Mono+forwardAfter, o.id, timerLate)
+	o.c.send(&Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo})
+	o.c.timers.add(o.c.now.Mono+forwardAfter, o.id, timerLate)
 }
 
 // over reports whether no copy can still be minted.
-func (o *forwardOp) over(c *Core) bool {
+func (o *forwardOp) over() bool {
 	for i := range o.copies {
-		if !o.copies[i].over(c.now.Mono) {
+		if !o.copies[i].over(o.c.now.Mono) {
 			return false
 		}
 	}
@@ -87,35 +88,35 @@ func (o *forwardOp) over(c *Core) bool {
 const noOwner = "no owner of the key can be reached"
 
 // exhausted handles a write that no owner accepted.
-func (o *forwardOp) exhausted(c *Core) {
+func (o *forwardOp) exhausted() {
 	if o.stalled {
 		return
 	}
-	if refusedAsOld(o.why) || c.outdated(&o.plan) {
+	if refusedAsOld(o.why) || o.c.outdated(&o.plan) {
 		o.stalled = true
-		c.stall(o, o.id, &o.plan)
+		o.c.stall(o, o.id, &o.plan)
 		return
 	}
-	policy, err := c.writePolicy(&o.plan, o.req)
+	policy, err := o.c.writePolicy(&o.plan, o.req)
 	if err != nil {
-		delete(c.ops, o.id)
+		delete(o.c.ops, o.id)
 		o.origin.maybe = o.maybe
-		c.impossible(o.origin, o.req, &o.plan, err)
+		o.c.impossible(o.origin, o.req, &o.plan, err)
 		return
 	}
-	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(c.cfg.Self) || c.out {
-		o.insist(c)
+	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out {
+		o.insist()
 		return
 	}
-	delete(c.ops, o.id)
+	delete(o.c.ops, o.id)
 	r := *o.req
-	r.Timeout = max(o.deadline-c.now.Mono, time.Millisecond)
+	r.Timeout = max(o.deadline-o.c.now.Mono, time.Millisecond)
 	o.origin.maybe = o.maybe
-	c.coordinateWrite(o.origin, &r, o.plan, false)
+	o.c.coordinateWrite(o.origin, &r, o.plan, false)
 }
 
 // insist keeps trying when no fallback is allowed: a slow owner may still answer by the deadline.
-func (o *forwardOp) insist(c *Core) {
+func (o *forwardOp) insist() {
 	waits := false
 	for i := range o.copies {
 		f := &o.copies[i]
@@ -127,39 +128,39 @@ func (o *forwardOp) insist(c *Core) {
 	}
 	switch {
 	case plant.Is(plant.LateIsGone):
-		o.fail(c, QuorumUnavailable, noOwner)
+		o.fail(QuorumUnavailable, noOwner)
 	case len(o.left) > 0:
-		o.next(c)
+		o.next()
 	case !waits:
-		o.fail(c, QuorumUnavailable, noOwner)
+		o.fail(QuorumUnavailable, noOwner)
 	}
 }
 
-func (o *forwardOp) onMessage(c *Core, m *Message) {
+func (o *forwardOp) onMessage(m *Message) {
 	if m.Kind != MsgForwarded {
 		return
 	}
-	c.echoes[m.From] = m.Echo
+	o.c.echoes[m.From] = m.Echo
 	f := o.copyTo(m.From)
 	switch {
 	case f == nil:
 	case m.Reply != nil && former(m, o.plan.bucket.ID):
 		f.done = true
-		o.giveUp(c, f.to, quorum.ReasonStaleEpoch)
+		o.giveUp(f.to, quorum.ReasonStaleEpoch)
 	case m.Reply != nil: // any owner's reply counts, even after giving up on it
 		f.done = true
 		if o.reply == nil || m.Reply.Outcome == Applied {
 			o.reply = m.Reply
 			o.reply.ServedBy = m.From
 		}
-		o.finish(c)
+		o.finish()
 	case f.done, f.before(m.Echo):
 	case m.Reason == quorum.ReasonLate && !f.again && o.to == f.to:
 		f.again = true
-		o.send(c, f)
+		o.send(f)
 	default:
 		f.done, f.tardy = true, m.Reason == quorum.ReasonLate
-		o.giveUp(c, f.to, m.Reason)
+		o.giveUp(f.to, m.Reason)
 	}
 }
 
@@ -173,63 +174,63 @@ func (o *forwardOp) copyTo(s hashring.SID) *forwardCopy {
 }
 
 // giveUp stops waiting for owner s.
-func (o *forwardOp) giveUp(c *Core, s hashring.SID, why quorum.Reason) {
+func (o *forwardOp) giveUp(s hashring.SID, why quorum.Reason) {
 	if s == o.to && o.reply == nil {
 		o.why = append(o.why, quorum.Failure{Store: s, Reason: why})
 		o.to = hashring.SID{}
 	}
-	o.finish(c)
+	o.finish()
 }
 
 // finish answers the client or tries the next owner, once no copy can still be minted.
-func (o *forwardOp) finish(c *Core) {
+func (o *forwardOp) finish() {
 	switch {
-	case !o.over(c):
+	case !o.over():
 		for i := range o.copies {
-			if f := &o.copies[i]; !f.over(c.now.Mono) {
-				c.timers.add(f.sent+forwardOver, o.id, timerOver)
+			if f := &o.copies[i]; !f.over(o.c.now.Mono) {
+				o.c.timers.add(f.sent+forwardOver, o.id, timerOver)
 			}
 		}
 	case o.reply != nil:
-		delete(c.ops, o.id)
+		delete(o.c.ops, o.id)
 		o.origin.maybe = o.maybe
-		c.answer(o.origin, o.reply)
+		o.c.answer(o.origin, o.reply)
 	case o.to.IsZero():
-		o.next(c)
+		o.next()
 	}
 }
 
-func (o *forwardOp) onDown(c *Core, store hashring.SID) {
+func (o *forwardOp) onDown(store hashring.SID) {
 	if f := o.copyTo(store); f != nil && !f.done {
 		o.maybe, f.lost = true, true
-		o.giveUp(c, store, quorum.ReasonUnreachable)
+		o.giveUp(store, quorum.ReasonUnreachable)
 	}
 }
 
-func (o *forwardOp) onTimer(c *Core, k timerKind) {
+func (o *forwardOp) onTimer(k timerKind) {
 	switch {
 	case k == timerDeadline && o.reply != nil: // copies expire before the request does
 		o.copies = nil
-		o.finish(c)
+		o.finish()
 	case k == timerDeadline && o.stalled:
-		o.fail(c, QuorumUnavailable, noOwner)
+		o.fail(QuorumUnavailable, noOwner)
 	case k == timerDeadline:
 		o.maybe = true
-		o.fail(c, WriteTimeout, "the owner had not answered by the deadline")
+		o.fail(WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
-		o.finish(c)
-	case o.reply == nil && !o.to.IsZero() && len(o.left) > 0 && c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
+		o.finish()
+	case o.reply == nil && !o.to.IsZero() && len(o.left) > 0 && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
 		o.maybe = true
-		c.suspect(o.to)
-		o.giveUp(c, o.to, quorum.ReasonTimeout)
+		o.c.suspect(o.to)
+		o.giveUp(o.to, quorum.ReasonTimeout)
 	}
 }
 
-func (o *forwardOp) fail(c *Core, code Code, detail string) {
-	delete(c.ops, o.id)
+func (o *forwardOp) fail(code Code, detail string) {
+	delete(o.c.ops, o.id)
 	o.origin.maybe = o.maybe
-	c.answer(o.origin, &Reply{Code: code, Outcome: NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
+	o.c.answer(o.origin, &Reply{Code: code, Outcome: NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
 		Receipt: quorum.Receipt{N: len(o.plan.full)}, RetryAfter: retryAfter})
 }
 
-func (o *forwardOp) onDurable(*Core) {}
+func (o *forwardOp) onDurable() {}

@@ -349,7 +349,7 @@ func (w *world) heard(name string) {
 	at := w.node(name)
 	for _, n := range w.nodes {
 		if n != at {
-			at.core.echoes[n.sid] = Echo{n.core.cfg.Boot, w.now}
+			at.core.requests.echoes[n.sid] = Echo{n.core.cfg.Boot, w.now}
 		}
 	}
 }
@@ -393,7 +393,7 @@ func TestEchoesAreBoundByTheRing(t *testing.T) {
 	next := *w.ring.State
 	next.Version++
 	w.step(w.node("d"), Event{Ring: hashring.NewRing(&next)})
-	if n := len(w.node("d").core.echoes); n != 0 {
+	if n := len(w.node("d").core.requests.echoes); n != 0 {
 		t.Errorf("%d clocks are remembered", n)
 	}
 }

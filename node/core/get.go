@@ -13,6 +13,7 @@ import (
 // getOp is a read in progress. It joins R replies and repairs stale replicas; a strict read repairs them
 // before it answers (E11).
 type getOp struct {
+	c        *requests
 	id       uint64
 	origin   origin
 	plan     plan
@@ -33,10 +34,10 @@ type getOp struct {
 	repair   *quorum.Put  // E11: the write-back that the answer waits for
 	repairAt uint64       // the batch that holds the local write-back
 	object   *version.Object
-	done     func(c *Core, g *getOp, code Code)
+	done     func(g *getOp, code Code)
 }
 
-func (c *Core) startGet(to origin, r *Request, pl plan) {
+func (c *requests) startGet(to origin, r *Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err != nil {
 		c.impossible(to, r, &pl, err)
@@ -50,7 +51,7 @@ func (c *Core) startGet(to origin, r *Request, pl plan) {
 }
 
 // readHere is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
-func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
+func (c *requests) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
 	if !c.confirmed || len(pl.missing) > 0 || !pl.leads(c.cfg.Self) || pl.joint.From == c.cfg.Self && !plant.Is(plant.JointHalfAnswers) {
 		return false
 	}
@@ -67,46 +68,46 @@ func (c *Core) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) b
 
 // read starts a quorum read. It calls done once, with an error code or with OK and the joined object in
 // the op. If done is nil, it answers the client instead.
-func (c *Core) read(to origin, r *Request, pl plan, policy quorum.Policy, done func(*Core, *getOp, Code)) {
-	g := &getOp{origin: to, plan: pl, req: r, key: r.Key, policy: policy, deadline: c.deadlineOf(r), done: done}
+func (c *requests) read(to origin, r *Request, pl plan, policy quorum.Policy, done func(*getOp, Code)) {
+	g := &getOp{c: c, origin: to, plan: pl, req: r, key: r.Key, policy: policy, deadline: c.deadlineOf(r), done: done}
 	w := pl.bucket.W
 	if w == 0 {
 		w = pl.write
 	}
 	g.strict = !policy.Sloppy && policy.Need+w > policy.N
-	c.pace.began()
-	g.gather(c)
+	c.hedger.began()
+	g.gather()
 }
 
 // gather sends the read to the replicas.
-func (g *getOp) gather(c *Core) {
+func (g *getOp) gather() {
 	pl, r := &g.plan, g.req
 	g.own = nil
-	g.started, g.round = c.now.Mono, c.ring.Purge(pl.partition).Generation
+	g.started, g.round = g.c.now.Mono, g.c.ring.Purge(pl.partition).Generation
 	var after version.Vector
 	if r.HasAfter {
 		after = r.After.Seen
 	}
-	purged := c.purgeClock(pl.partition)
+	purged := g.c.purgeClock(pl.partition)
 	if plant.Is(plant.NoReadGuard) {
 		purged = nil
 	}
-	g.tally = quorum.NewGet(g.policy, c.readOrder(pl), c.fallbacks(pl, g.patient), c.askable(g.patient), after, purged)
-	g.id = c.addOp(g)
-	c.timers.add(g.deadline, g.id, timerDeadline)
+	g.tally = quorum.NewGet(g.policy, g.c.readOrder(pl), g.c.fallbacks(pl, g.patient), g.c.askable(g.patient), after, purged)
+	g.id = g.c.addOp(g)
+	g.c.timers.add(g.deadline, g.id, timerDeadline)
 	if len(pl.full) > g.policy.Need {
-		c.timers.add(c.now.Mono+c.pace.hedgeAfter(g.waiting(c)), g.id, timerHedge)
-		c.timers.add(c.now.Mono+lateAfter, g.id, timerLate)
+		g.c.timers.add(g.c.now.Mono+g.c.hedger.hedgeAfter(g.waiting()), g.id, timerHedge)
+		g.c.timers.add(g.c.now.Mono+lateAfter, g.id, timerLate)
 	} else {
-		c.timers.add(c.now.Mono+lateAfter, g.id, timerRetry)
+		g.c.timers.add(g.c.now.Mono+lateAfter, g.id, timerRetry)
 	}
-	g.pump(c)
+	g.pump()
 }
 
 // readOrder returns the full owners in the order to ask them. The list is rotated to start at this store,
 // which spreads different coordinators' reads over the replicas. A slow store moves back, and a joint
 // place, which costs two messages, goes last. The result is valid until the next call.
-func (c *Core) readOrder(pl *plan) []hashring.SID {
+func (c *requests) readOrder(pl *plan) []hashring.SID {
 	n := len(pl.full)
 	at := int(c.lastOp) % n
 	for i, s := range pl.full {
@@ -115,7 +116,7 @@ func (c *Core) readOrder(pl *plan) []hashring.SID {
 		}
 	}
 	c.order = append(append(c.order[:0], pl.full[at:]...), pl.full[:at]...)
-	c.pace.shun(c.order)
+	c.hedger.shun(c.order)
 	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
 			c.order = append(slices.Delete(c.order, i, i+1), from)
@@ -124,68 +125,68 @@ func (c *Core) readOrder(pl *plan) []hashring.SID {
 	return c.order
 }
 
-func (g *getOp) pump(c *Core) {
+func (g *getOp) pump() {
 	for {
 		asks := g.tally.Take()
 		if len(asks) == 0 {
 			break
 		}
 		for _, a := range asks {
-			g.ask(c, a)
+			g.ask(a)
 		}
 	}
-	g.settle(c)
+	g.settle()
 }
 
-func (g *getOp) ask(c *Core, a quorum.Ask) {
+func (g *getOp) ask(a quorum.Ask) {
 	fallback := !a.Target.IsZero()
 	if g.hedged && g.spare.IsZero() {
 		g.spare = a.To
 	}
 	switch {
-	case a.To == c.cfg.Self:
-		g.readOwn(c, fallback)
-	case !c.mayAsk(a.To, g.patient):
+	case a.To == g.c.cfg.Self:
+		g.readOwn(fallback)
+	case !g.c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
 	default:
-		c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback, Unless: g.unless(c, fallback)})
+		g.c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback, Unless: g.unless(fallback)})
 	}
 }
 
 // unless returns the hash of the version that other owners need not send, or 0 (E17).
-func (g *getOp) unless(c *Core, fallback bool) uint64 {
-	if fallback || c.ring.Feature < hashring.FeatureLog {
+func (g *getOp) unless(fallback bool) uint64 {
+	if fallback || g.c.ring.Feature < hashring.FeatureLog {
 		return 0
 	}
 	return g.own.Hash()
 }
 
 // readOwn reads this store's copy, which counts only once it is durable.
-func (g *getOp) readOwn(c *Core, fallback bool) {
-	o, seq, why := c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
+func (g *getOp) readOwn(fallback bool) {
+	o, seq, why := g.c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
 	g.own = o
-	c.turns.saw(o.Size()) // record the size before more reads are admitted
+	g.c.turns.saw(o.Size()) // record the size before more reads are admitted
 	switch {
 	case why != quorum.ReasonNone:
-		g.tally.Fail(c.cfg.Self, why)
-	case seq > c.durable && !plant.Is(plant.OwnReadBeforeSync):
-		c.awaitSync(seq, g.id)
+		g.tally.Fail(g.c.cfg.Self, why)
+	case seq > g.c.durable && !plant.Is(plant.OwnReadBeforeSync):
+		g.c.awaitSync(seq, g.id)
 	default:
-		g.tally.Reply(c.cfg.Self, o)
+		g.tally.Reply(g.c.cfg.Self, o)
 	}
 }
 
-func (g *getOp) onDurable(c *Core) {
+func (g *getOp) onDurable() {
 	switch {
 	case g.repair == nil:
-		g.tally.Reply(c.cfg.Self, g.own)
-	case g.repairAt != 0 && g.repairAt <= c.durable: // the write-back is durable, not just the copy read earlier
-		g.repair.Ack(c.cfg.Self, hashring.SID{})
+		g.tally.Reply(g.c.cfg.Self, g.own)
+	case g.repairAt != 0 && g.repairAt <= g.c.durable: // the write-back is durable, not just the copy read earlier
+		g.repair.Ack(g.c.cfg.Self, hashring.SID{})
 	}
-	g.pump(c)
+	g.pump()
 }
 
-func (g *getOp) onMessage(c *Core, m *Message) {
+func (g *getOp) onMessage(m *Message) {
 	switch {
 	case m.Kind == MsgWriteAck && g.repair != nil:
 		if m.Reason == quorum.ReasonNone {
@@ -200,7 +201,7 @@ func (g *getOp) onMessage(c *Core, m *Message) {
 	default:
 		g.heard = max(g.heard, m.RingVersion)
 		if m.From != g.spare { // the spare was asked later, so its latency is unknown
-			c.pace.took(m.From, c.now.Mono-g.started)
+			g.c.hedger.took(m.From, g.c.now.Mono-g.started)
 		}
 		if m.Same {
 			g.tally.Reply(m.From, g.own)
@@ -208,40 +209,40 @@ func (g *getOp) onMessage(c *Core, m *Message) {
 			g.tally.Reply(m.From, m.Object)
 		}
 	}
-	g.pump(c)
+	g.pump()
 }
 
-func (g *getOp) onDown(c *Core, store hashring.SID) {
+func (g *getOp) onDown(store hashring.SID) {
 	g.tally.Fail(store, quorum.ReasonUnreachable)
 	if g.repair != nil {
 		g.repair.Fail(store, hashring.SID{}, quorum.ReasonUnreachable)
 	}
-	g.pump(c)
+	g.pump()
 }
 
-func (g *getOp) onTimer(c *Core, k timerKind) {
+func (g *getOp) onTimer(k timerKind) {
 	switch k {
 	case timerHedge:
 		if g.repair == nil {
-			g.hedge(c)
+			g.hedge()
 		}
 	case timerLate:
 		if g.repair != nil {
 			return
 		}
 		for _, s := range g.tally.Waiting() {
-			if s != c.cfg.Self {
-				c.suspect(s)
+			if s != g.c.cfg.Self {
+				g.c.suspect(s)
 				g.tally.More()
 			}
 		}
-		c.timers.add(c.now.Mono+lateAfter, g.id, timerRetry)
-		g.pump(c)
+		g.c.timers.add(g.c.now.Mono+lateAfter, g.id, timerRetry)
+		g.pump()
 	case timerRetry: // a large reply is dropped when its outbox is full
 		if g.repair == nil && !g.stalled {
-			c.timers.add(2*c.now.Mono-g.started, g.id, timerRetry)
-			g.tally.Again(c.cfg.Self)
-			g.pump(c)
+			g.c.timers.add(2*g.c.now.Mono-g.started, g.id, timerRetry)
+			g.tally.Again(g.c.cfg.Self)
+			g.pump()
 		}
 	case timerDeadline:
 		if plant.Is(plant.DeadlineForgotten) {
@@ -254,169 +255,169 @@ func (g *getOp) onTimer(c *Core, k timerKind) {
 		if g.tally.Stale() {
 			code = StaleReplica
 		}
-		g.finish(c, code)
+		g.finish(code)
 	}
 }
 
 // hedge asks one more store because a reply is slow.
-func (g *getOp) hedge(c *Core) {
-	waiting := g.waiting(c)
+func (g *getOp) hedge() {
+	waiting := g.waiting()
 	for _, s := range waiting {
-		if s != c.cfg.Self {
-			c.pace.took(s, c.now.Mono-g.started+1) // a lower bound: the read may end before s replies
+		if s != g.c.cfg.Self {
+			g.c.hedger.took(s, g.c.now.Mono-g.started+1) // a lower bound: the read may end before s replies
 		}
 	}
-	if len(waiting) == 0 || !c.pace.spend() {
+	if len(waiting) == 0 || !g.c.hedger.spend() {
 		return
 	}
 	g.hedged = true
 	if g.tally.More() {
-		c.stats.Hedges++
+		g.c.stats.Hedges++
 	}
-	g.pump(c)
+	g.pump()
 }
 
 // waiting lists the stores that this read waits for; valid until the next call.
-func (g *getOp) waiting(c *Core) []hashring.SID {
-	c.waiting = g.tally.AppendWaiting(c.waiting[:0])
-	return c.waiting
+func (g *getOp) waiting() []hashring.SID {
+	g.c.waiting = g.tally.AppendWaiting(g.c.waiting[:0])
+	return g.c.waiting
 }
 
-func (g *getOp) settle(c *Core) {
-	if c.ops[g.id] == nil {
+func (g *getOp) settle() {
+	if g.c.ops[g.id] == nil {
 		return // already answered during pump
 	}
 	if g.repair != nil {
 		switch g.repair.Verdict() {
 		case quorum.Won:
-			g.finish(c, OK)
+			g.finish(OK)
 		case quorum.Lost:
-			g.lost(c, QuorumUnavailable, g.repair.Failures())
+			g.lost(QuorumUnavailable, g.repair.Failures())
 		}
 		return
 	}
 	switch g.tally.Verdict() {
 	case quorum.Won:
-		g.won(c)
+		g.won()
 	case quorum.Lost:
 		code := QuorumUnavailable
 		if g.tally.Stale() {
 			code = StaleReplica
 		}
-		g.lost(c, code, g.tally.Failures())
+		g.lost(code, g.tally.Failures())
 	}
 }
 
 // lost handles a read that cannot reach its quorum. If its plan was refused as stale, it is planned again.
 // If late stores could complete the quorum, all stores are asked again.
-func (g *getOp) lost(c *Core, code Code, failed []quorum.Failure) {
+func (g *getOp) lost(code Code, failed []quorum.Failure) {
 	switch {
 	case g.stalled:
 	case refusedAsOld(failed):
 		g.stalled = true
-		c.stall(g, g.id, &g.plan)
-	case !g.patient && c.patienceHelps(&g.plan, failed):
-		delete(c.ops, g.id)
+		g.c.stall(g, g.id, &g.plan)
+	case !g.patient && g.c.patienceHelps(&g.plan, failed):
+		delete(g.c.ops, g.id)
 		g.patient, g.hedged, g.spare, g.repair = true, false, hashring.SID{}, nil
-		g.gather(c)
+		g.gather()
 	default:
-		g.finish(c, code)
+		g.finish(code)
 	}
 }
 
 // won joins the replies and sends the result to stale replicas. A strict read waits until a write quorum
 // has it.
-func (g *getOp) won(c *Core) {
-	if c.ring.Purge(g.plan.partition).Generation != g.round {
+func (g *getOp) won() {
+	if g.c.ring.Purge(g.plan.partition).Generation != g.round {
 		// A reply from before the purge may hold a deleted value, and a reply from after it no longer has
 		// the tombstone (E6).
-		c.stats.Replans++
-		g.replan(c)
+		g.c.stats.Replans++
+		g.replan()
 		return
 	}
-	if g.strict && g.heard > c.ring.Version { // the newer ring may contain such a purge
+	if g.strict && g.heard > g.c.ring.Version { // the newer ring may contain such a purge
 		if !g.stalled {
 			g.stalled = true
-			c.wait(stalled{g.id, &g.plan, g.heard})
+			g.c.wait(stalled{g.id, &g.plan, g.heard})
 		}
 		return
 	}
 	g.object = g.tally.Object()
 	if g.plan.bucket.Conflict == hashring.LWW {
-		g.object = c.reduce(g.object)
+		g.object = g.c.reduce(g.object)
 	}
 	behind := g.tally.Behind(g.object)
 	if len(behind) == 0 {
-		g.finish(c, OK)
+		g.finish(OK)
 		return
 	}
-	c.stats.ReadRepairs += uint64(len(behind))
+	g.c.stats.ReadRepairs += uint64(len(behind))
 	if !g.strict || plant.Is(plant.NoWriteBack) {
 		for _, s := range behind {
-			g.repairOne(c, s, 0)
+			g.repairOne(s, 0)
 		}
 		for i, role := range g.plan.roles { // stores being filled get every repair too
-			if (role == hashring.Building || role == hashring.Joining) && c.reachable(g.plan.owners[i]) {
-				g.repairOne(c, g.plan.owners[i], 0)
+			if (role == hashring.Building || role == hashring.Joining) && g.c.reachable(g.plan.owners[i]) {
+				g.repairOne(g.plan.owners[i], 0)
 			}
 		}
-		g.finish(c, OK)
+		g.finish(OK)
 		return
 	}
 	n := len(g.plan.full)
 	policy := quorum.Policy{N: n, Need: min(n, max(g.plan.write, g.plan.bucket.W)), Joint: g.plan.joint, Leaving: g.plan.leaving}
-	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, c.askable(g.patient))
+	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, g.c.askable(g.patient))
 	for _, s := range g.tally.UpToDate(g.object) {
 		g.repair.Ack(s, hashring.SID{})
 	}
 	for _, s := range g.repair.Waiting() {
-		g.repairOne(c, s, g.id)
+		g.repairOne(s, g.id)
 	}
-	g.settle(c)
+	g.settle()
 }
 
 // repairOne sends the joined object to one owner. An id of 0 requests no ack.
-func (g *getOp) repairOne(c *Core, s hashring.SID, id uint64) {
-	if s != c.cfg.Self {
-		c.send(&Message{Kind: MsgWrite, To: s, ID: id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Object: g.object})
+func (g *getOp) repairOne(s hashring.SID, id uint64) {
+	if s != g.c.cfg.Self {
+		g.c.send(&Message{Kind: MsgWrite, To: s, ID: id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Object: g.object})
 		return
 	}
-	seq, why := c.mergeRecord(g.plan.partition, g.plan.bucket, g.key, g.plan.hash, g.object)
+	seq, why := g.c.mergeRecord(g.plan.partition, g.plan.bucket, g.key, g.plan.hash, g.object)
 	switch {
 	case id == 0:
 	case why != quorum.ReasonNone:
 		g.repair.Fail(s, hashring.SID{}, why)
-	case seq <= c.durable:
+	case seq <= g.c.durable:
 		g.repair.Ack(s, hashring.SID{})
 	default:
 		g.repairAt = seq
-		c.awaitSync(seq, g.id)
+		g.c.awaitSync(seq, g.id)
 	}
 }
 
-func (g *getOp) finish(c *Core, code Code) {
-	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(c.now.ClusterMS) {
+func (g *getOp) finish(code Code) {
+	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(g.c.now.ClusterMS) {
 		code = QuorumUnavailable // the absent store may still hold the key
 	}
-	delete(c.ops, g.id)
+	delete(g.c.ops, g.id)
 	if g.done == nil {
-		c.answer(g.origin, g.reply(c, code))
+		g.c.answer(g.origin, g.reply(code))
 		return
 	}
-	g.done(c, g, code)
+	g.done(g, code)
 }
 
 // reply builds the answer to a client's read.
-func (g *getOp) reply(c *Core, code Code) *Reply {
+func (g *getOp) reply(code Code) *Reply {
 	if code == OK {
-		r := c.readReply(&g.plan, g.object)
+		r := g.c.readReply(&g.plan, g.object)
 		r.Receipt, r.Failed = g.tally.Receipt(), g.tally.Failures()
 		return r
 	}
 	r := &Reply{Code: code, Partition: g.plan.partition, Receipt: g.tally.Receipt(), Failed: g.tally.Failures(), RetryAfter: retryAfter}
 	switch {
 	case len(g.plan.missing) > 0:
-		r.Detail = c.missing(&g.plan).Error()
+		r.Detail = g.c.missing(&g.plan).Error()
 	case code == ReadTimeout:
 		r.Detail = "not enough replicas had answered by the deadline"
 	case code == StaleReplica:
@@ -428,7 +429,7 @@ func (g *getOp) reply(c *Core, code Code) *Reply {
 }
 
 // readReply builds the reply for object o at the current time.
-func (c *Core) readReply(pl *plan, o *version.Object) *Reply {
+func (c *requests) readReply(pl *plan, o *version.Object) *Reply {
 	r := &Reply{Code: OK, Object: o, Partition: pl.partition}
 	if !o.IsLive(c.now.ClusterMS) {
 		r.Code, r.Detail = KeyNotFound, "the key does not exist"
@@ -448,7 +449,7 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 // readThenDelete handles a delete without a context. It deletes what R owners hold, and writes nothing if
 // they hold nothing. The client's node does the read, so that a forwarded write can always be minted
 // immediately (late.go).
-func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
+func (c *requests) readThenDelete(to origin, r *Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err == nil {
 		_, err = c.writePolicy(&pl, r)
@@ -458,17 +459,17 @@ func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
 		return
 	}
 	deadline := c.deadlineOf(r)
-	c.read(to, r, pl, policy, func(c *Core, g *getOp, code Code) {
+	c.read(to, r, pl, policy, func(g *getOp, code Code) {
 		switch {
 		case code != OK:
-			reply := g.reply(c, code)
+			reply := g.reply(code)
 			reply.Outcome = NotApplied
 			if code == ReadTimeout {
 				reply.Code = QuorumUnavailable
 			}
 			c.answer(to, reply)
 		case g.object == nil:
-			reply := g.reply(c, OK)
+			reply := g.reply(OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
 			c.answer(to, reply)
 		default:
@@ -477,7 +478,7 @@ func (c *Core) readThenDelete(to origin, r *Request, pl plan) {
 			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)
 			if c.outdated(&pl) { // this store may no longer be an owner
-				c.begin(to, &rest)
+				c.route(to, &rest)
 				return
 			}
 			c.beginWrite(to, &rest, pl)

@@ -10,12 +10,12 @@ import (
 
 // purgeClock returns a partition's purge clock, or nil before its first purge round. The conversion is
 // cached by pointer, since ring states share their unchanged parts.
-func (c *Core) purgeClock(p uint32) version.Vector {
-	is := c.ring.Partitions[p].Purge
+func (k *kernel) purgeClock(p uint32) version.Vector {
+	is := k.ring.Partitions[p].Purge
 	if is == nil || len(is.Clock) == 0 {
 		return nil
 	}
-	part := c.part(p)
+	part := k.part(p)
 	if part.purge != is {
 		part.purge, part.clock = is, vectorOf(is.Clock)
 	}
@@ -38,8 +38,8 @@ func vectorOf(clock hashring.Clock) version.Vector {
 // context would cover that sibling, so the source's copy would be dropped as overwritten, first here and
 // after the next exchange everywhere. Such a store refuses the whole object, and the coordinator keeps a
 // hint until the store is full. This loses nothing, because its acks do not count (E6b).
-func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*version.Object, quorum.Reason) {
-	clock := c.purgeClock(p)
+func (k *kernel) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*version.Object, quorum.Reason) {
+	clock := k.purgeClock(p)
 	if len(clock) == 0 || plant.Is(plant.NoGuard) {
 		return in, quorum.ReasonNone
 	}
@@ -47,8 +47,8 @@ func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*
 	if out == in {
 		return in, quorum.ReasonNone
 	}
-	c.stats.Guarded++
-	if c.lacks(p, b) && !plant.Is(plant.BuilderStrips) {
+	k.stats.Guarded++
+	if k.lacks(p, b) && !plant.Is(plant.BuilderStrips) {
 		return nil, quorum.ReasonBuilding
 	}
 	return out, quorum.ReasonNone
@@ -56,7 +56,7 @@ func (c *Core) guard(p uint32, b *hashring.Bucket, in, local *version.Object) (*
 
 // lacks reports whether this store may be missing live values of b: it is building, is being filled with
 // b, or is absent.
-func (c *Core) lacks(p uint32, b *hashring.Bucket) bool {
-	_, building := c.ring.Building(p, c.cfg.Self)
-	return building || c.ring.Filling(b, p, c.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
+func (k *kernel) lacks(p uint32, b *hashring.Bucket) bool {
+	_, building := k.ring.Building(p, k.cfg.Self)
+	return building || k.ring.Filling(b, p, k.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(k.ring.Partitions[p].Absent, k.cfg.Self)
 }

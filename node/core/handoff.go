@@ -13,7 +13,6 @@ import (
 // Hinted hand-off (E3). The holder notifies a reachable target that it has hints. The target pulls slices
 // at its own pace, merges and syncs them, and only then tells the holder which generations to drop.
 const (
-	tickEvery   = time.Second
 	maxPulls    = 4    // concurrent pulls per shard
 	maxNoticed  = 1024 // queued pulls; the holder repeats notices that do not fit
 	pullRows    = 128  // hints per slice
@@ -21,25 +20,29 @@ const (
 	pullCost    = 16 << 10 // estimated bytes per slice, corrected when it arrives
 )
 
-// tick runs the shard's periodic work, once per tickEvery.
-func (c *Core) tick() {
-	c.timers.add((c.now.Mono/tickEvery+1)*tickEvery, 0, 0)
-	c.expireParked()
-	c.strongYield()
-	c.repairTick()
+// handoff delivers the hints and marks that this store holds, and fetches those held for it.
+type handoff struct {
+	*kernel
+	repair *repair
+
+	pulls      int                // pulls in progress
+	noticed    []pullKey          // queued pulls
+	moving     *moveOp            // the running walk over hints
+	moveAfter  time.Duration      // earliest retry after a failed walk
+	sweepAfter time.Duration      // earliest retry after finding nothing to sweep
+	owing      map[pullKey]*owing // the marks whose target is this store
+}
+
+func (c *handoff) offerAll() {
 	for _, id := range c.book.Partitions() {
 		for _, l := range c.book.Lines(id) {
 			c.offer(id, &l)
 		}
 	}
-	c.purgeTick()
-	c.reclaimTick()
-	c.sweep()
-	c.makeUp()
 }
 
 // offer notifies a line's target, or its successor, of the hints and the mark.
-func (c *Core) offer(p uint32, l *antientropy.HintLine) {
+func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
 	heir, ok := c.heir(p, l.Target)
 	switch {
 	case !ok:
@@ -58,7 +61,7 @@ func (c *Core) offer(p uint32, l *antientropy.HintLine) {
 // mayDrop reports whether s is gaining or giving up a place of p, so that the next stage may make it drop
 // its data (V8). Such a store gets no hints: a delivered hint is deleted, and it may be the only copy of a
 // write.
-func (c *Core) mayDrop(p uint32, s hashring.SID) bool {
+func (c *handoff) mayDrop(p uint32, s hashring.SID) bool {
 	part := &c.ring.Partitions[p]
 	m := part.Moving
 	moves := m != nil && (s == m.To || s == m.From && m.Joint)
@@ -68,7 +71,7 @@ func (c *Core) mayDrop(p uint32, s hashring.SID) bool {
 
 // heir returns the owner that should receive target's hints: target itself or its successor. It returns
 // false if neither owns the partition.
-func (c *Core) heir(p uint32, target hashring.SID) (hashring.SID, bool) {
+func (c *handoff) heir(p uint32, target hashring.SID) (hashring.SID, bool) {
 	heir, ok := c.targetNow(target)
 	if !ok {
 		return hashring.SID{}, false
@@ -86,12 +89,13 @@ type pullKey struct {
 // pullOp fetches one partition's hints from one holder.
 type pullOp struct {
 	pullKey
+	c     *handoff
 	id    uint64
 	since time.Duration
 	waits bool // for the pacer, or for the disk
 }
 
-func (c *Core) onHintNotice(m *Message) {
+func (c *handoff) onHintNotice(m *Message) {
 	if !c.confirmed || c.lowSpace || plant.Is(plant.HintsNeverOffered) {
 		return // the holder asks again
 	}
@@ -111,43 +115,43 @@ func (c *Core) onHintNotice(m *Message) {
 }
 
 // nextPull starts queued pulls, oldest first.
-func (c *Core) nextPull() {
+func (c *handoff) nextPull() {
 	for c.pulls < maxPulls && len(c.noticed) > 0 {
 		key := c.noticed[0]
 		c.noticed = slices.Delete(c.noticed, 0, 1)
 		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) || c.mayDrop(key.partition, c.cfg.Self) {
 			continue
 		}
-		p := &pullOp{pullKey: key}
+		p := &pullOp{c: c, pullKey: key}
 		p.id = c.addOp(p)
 		c.pulls++
-		p.pull(c, nil)
+		p.pull(nil)
 	}
 }
 
 // pull requests the next slice when the pacer allows it.
-func (p *pullOp) pull(c *Core, cursor []byte) {
+func (p *pullOp) pull(cursor []byte) {
 	p.waits = true
-	c.pay(antientropy.ClassHandOff, pullCost, func() {
-		if c.ops[p.id] == nil {
+	p.c.pay(antientropy.ClassHandOff, pullCost, func() {
+		if p.c.ops[p.id] == nil {
 			return
 		}
-		p.waits, p.since = false, c.now.Mono
-		c.timers.add(c.now.Mono+pullTimeout, p.id, timerDeadline)
-		c.send(&Message{Kind: MsgHintPull, To: p.holder, ID: p.id, Partition: p.partition, Cursor: cursor, Limit: pullRows})
+		p.waits, p.since = false, p.c.now.Mono
+		p.c.timers.add(p.c.now.Mono+pullTimeout, p.id, timerDeadline)
+		p.c.send(&Message{Kind: MsgHintPull, To: p.holder, ID: p.id, Partition: p.partition, Cursor: cursor, Limit: pullRows})
 	})
 }
 
-func (p *pullOp) end(c *Core) {
-	delete(c.ops, p.id)
-	c.pulls--
-	c.nextPull()
+func (p *pullOp) end() {
+	delete(p.c.ops, p.id)
+	p.c.pulls--
+	p.c.nextPull()
 }
 
 // onHintPull sends a slice of durable hints to their target. The cursor holds the line's target and a
 // position in the line. The holder paces this too, because a target that has just returned may have no
 // client load to slow its own pacer.
-func (c *Core) onHintPull(m *Message) {
+func (c *handoff) onHintPull(m *Message) {
 	var target hashring.SID
 	var after []byte
 	if n := copy(target[:], m.Cursor); n == len(target) {
@@ -156,7 +160,7 @@ func (c *Core) onHintPull(m *Message) {
 	c.pay(antientropy.ClassHandOff, pullCost, func() { c.sendHints(m, target, after) })
 }
 
-func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
+func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
 	if len(c.loads) >= MaxLoads {
 		return // the target asks again
 	}
@@ -186,7 +190,7 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 			if n > 0 {
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
 			}
-			c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*RowCost-pullCost)
+			c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*RowCost-pullCost)
 			c.send(&Message{Kind: MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
 			if plant.Is(plant.HintDroppedOnSend) {
 				c.onHintDone(&Message{From: from, Partition: p, Rows: l.Rows})
@@ -197,7 +201,7 @@ func (c *Core) sendHints(m *Message, target hashring.SID, after []byte) {
 
 // ownHints returns the hints whose keys the pulling store owns. It may now hold a place that some buckets
 // do not use. Hints of those buckets are pushed to the current owners, like orphaned hints.
-func (c *Core) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
+func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
 	var strays []Row
 	own := rows[:0]
 	for i := range rows {
@@ -208,17 +212,17 @@ func (c *Core) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
 		}
 	}
 	if len(strays) > 0 && c.moving == nil && c.now.Mono >= c.moveAfter {
-		o := &moveOp{Place: antientropy.Place{Partition: p, Target: line}, rows: strays}
+		o := &moveOp{c: c, Place: antientropy.Place{Partition: p, Target: line}, rows: strays}
 		o.id = c.addOp(o)
 		c.moving = o
-		o.push(c)
+		o.push()
 	}
 	return own
 }
 
 // lineFor returns the first target, at or after from, whose hints store may pull, and whether another
 // follows.
-func (c *Core) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, more bool) {
+func (c *handoff) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, more bool) {
 	for _, l := range c.book.Lines(p) {
 		if heir, ok := c.heir(p, l.Target); l.Hints == 0 || !ok || heir != store || slices.Compare(l.Target[:], from[:]) < 0 {
 			continue
@@ -242,35 +246,35 @@ func following(s hashring.SID) hashring.SID {
 }
 
 // onMessage merges a slice of hints. The holder may drop them once they are synced.
-func (p *pullOp) onMessage(c *Core, m *Message) {
+func (p *pullOp) onMessage(m *Message) {
 	if m.Kind != MsgHintPage || m.From != p.holder || p.waits {
 		return
 	}
-	c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*RowCost-pullCost)
+	p.c.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*RowCost-pullCost)
 	p.waits = true
-	c.warm(p.partition, m.Rows, func() {
-		if c.ops[p.id] != nil {
-			p.merge(c, m)
+	p.c.warm(p.partition, m.Rows, func() {
+		if p.c.ops[p.id] != nil {
+			p.merge(m)
 		}
 	})
 }
 
-func (p *pullOp) merge(c *Core, m *Message) {
-	if c.mayDrop(p.partition, c.cfg.Self) {
-		p.end(c)
+func (p *pullOp) merge(m *Message) {
+	if p.c.mayDrop(p.partition, p.c.cfg.Self) {
+		p.end()
 		return
 	}
 	var seq uint64
 	done := make([]Row, 0, len(m.Rows))
 	for i := range m.Rows {
 		r := &m.Rows[i]
-		bucket, gone := c.bucketOf(r)
+		bucket, gone := p.c.bucketOf(r)
 		if bucket == nil && !gone {
 			continue // the bucket is newer than this store's ring
 		}
 		if bucket != nil { // hints of a deleted bucket are dropped
 			hash := hashring.Hash(bucket.Name, r.Key)
-			s, why := c.mergeRecord(p.partition, bucket, r.Key, hash, r.Object)
+			s, why := p.c.mergeRecord(p.partition, bucket, r.Key, hash, r.Object)
 			if why != quorum.ReasonNone {
 				continue
 			}
@@ -278,35 +282,27 @@ func (p *pullOp) merge(c *Core, m *Message) {
 		}
 		target := r.Target
 		if target.IsZero() {
-			target = c.cfg.Self
+			target = p.c.cfg.Self
 		}
 		done = append(done, Row{Bucket: r.Bucket, Key: r.Key, Target: target, Gen: r.Gen})
 	}
-	c.stats.HintsDelivered += uint64(len(done))
+	p.c.stats.HintsDelivered += uint64(len(done))
 	if plant.Is(plant.HintDoneBeforeSync) {
 		seq = 0
 	}
 	if len(done) > 0 {
-		c.sendAfter(seq, &Message{Kind: MsgHintDone, To: p.holder, Partition: p.partition, Rows: done})
+		p.c.sendAfter(seq, &Message{Kind: MsgHintDone, To: p.holder, Partition: p.partition, Rows: done})
 	}
 	if m.More && len(m.Rows) > 0 {
-		p.pull(c, m.Rows[len(m.Rows)-1].Cursor)
+		p.pull(m.Rows[len(m.Rows)-1].Cursor)
 		return
 	}
-	p.end(c)
-}
-
-// sizeOf returns the approximate size of rows in bytes.
-func sizeOf(rows []Row) (n int64) {
-	for i := range rows {
-		n += int64(len(rows[i].Key) + rows[i].Object.Size())
-	}
-	return n
+	p.end()
 }
 
 // bucketOf returns a hint's bucket, or nil if the ring lacks it. In that case gone distinguishes a deleted
 // bucket from one that is newer than the ring.
-func (c *Core) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
+func (c *handoff) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
 	if b, ok := c.ring.BucketByID(r.Bucket); ok {
 		return b, false
 	}
@@ -314,7 +310,7 @@ func (c *Core) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
 }
 
 // onHintDone drops the hints that the target or its successor has synced, unless they were rewritten.
-func (c *Core) onHintDone(m *Message) {
+func (c *handoff) onHintDone(m *Message) {
 	p := c.part(m.Partition)
 	for i := range m.Rows {
 		r := &m.Rows[i]
@@ -324,31 +320,67 @@ func (c *Core) onHintDone(m *Message) {
 	}
 }
 
-func (p *pullOp) onTimer(c *Core, _ timerKind) {
-	if !p.waits && c.now.Mono >= p.since+pullTimeout {
-		p.end(c)
+func (p *pullOp) onTimer(_ timerKind) {
+	if !p.waits && p.c.now.Mono >= p.since+pullTimeout {
+		p.end()
 	}
 }
 
-func (p *pullOp) onDown(c *Core, store hashring.SID) {
+func (p *pullOp) onDown(store hashring.SID) {
 	if store == p.holder {
-		p.end(c)
+		p.end()
 	}
 }
 
-func (p *pullOp) onDurable(*Core) {}
+func (p *pullOp) onDurable() {}
 
-// load asks the driver to run a read in the background, and calls then with the result.
-func (c *Core) load(l Load, then func(*Loaded)) {
-	c.lastOp++
-	l.Token = uint64(c.cfg.Shard)<<56 | c.lastOp
-	c.loads[l.Token] = then
-	c.ready.Loads = append(c.ready.Loads, l)
+// dropHint removes a hint unless it was rewritten after generation r.Gen, which other stores have synced.
+// If lost is set, the target is not one of them and gets a mark (E3).
+func (c *handoff) dropHint(p *part, r *Row, lost bool) bool {
+	old, gen, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target)
+	if err != nil || old == nil || gen != r.Gen && !plant.Is(plant.HintGeneration) {
+		return false
+	}
+	var mark uint64
+	if lost {
+		mark = c.markGen(p.id, r.Target)
+		c.stats.HintsDropped++
+	}
+	c.stageDrop(p, HintWrite{p.id, r.Bucket, r.Key, r.Target, gen, nil}, old, mark)
+	if p.stoodIn && !plant.Is(plant.FallbackKeepsActor) {
+		p.forgetActors() // E1b: in the batch that drops what they may have minted
+	}
+	return true
 }
 
-func (c *Core) onLoaded(l *Loaded) {
-	if then := c.loads[l.Token]; then != nil {
-		delete(c.loads, l.Token)
-		then(l)
+// soundHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
+// they can never be delivered and their line would never empty (D4, E3).
+func (c *handoff) soundHints(p *part, rows []Row) (sound []Row) {
+	sound = rows[:0]
+	for i := range rows {
+		r := &rows[i]
+		if !r.Damaged {
+			sound = append(sound, *r)
+			continue
+		}
+		if _, _, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target); err == nil {
+			continue // already dropped
+		}
+		c.stats.Corrupt++
+		c.stageDamaged(p, HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
+		p.forgetActors() // E1: their dots for the key are lost
 	}
+	return sound
+}
+
+// targetNow returns the store that receives the hints for sid: sid itself or its successor. If there is
+// none, it returns false and the hints go to the current owners. Hints for a suspect store wait for its
+// replacement.
+func (c *handoff) targetNow(sid hashring.SID) (hashring.SID, bool) {
+	now, ok := c.ring.Successor(sid)
+	if !ok {
+		return hashring.SID{}, false
+	}
+	st, ok := c.ring.Store(now)
+	return now, ok && st.State != hashring.StoreRetired
 }

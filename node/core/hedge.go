@@ -92,3 +92,17 @@ func (p *pace) shun(order []hashring.SID) {
 		}
 	}
 }
+
+// quantile estimates a stream's 95th percentile by small steps (Robbins-Monro). It is deterministic and
+// stores no samples.
+type quantile struct{ estimate time.Duration }
+
+func (q *quantile) add(d time.Duration) {
+	step := max(q.estimate/32, 10*time.Microsecond)
+	if d > q.estimate {
+		q.estimate += step * 19 / 20
+	} else {
+		q.estimate -= step / 20
+	}
+	q.estimate = max(q.estimate, 0)
+}

@@ -16,7 +16,7 @@ func TestHedgeFollowsTheStoreThatIsAsked(t *testing.T) {
 		w.get("a", "strict", "k")
 	}
 	c := w.node("a").core
-	if p := c.pace.of(sidOf("b")); p < 9*time.Millisecond || p > 14*time.Millisecond {
+	if p := c.requests.hedger.of(sidOf("b")); p < 9*time.Millisecond || p > 14*time.Millisecond {
 		t.Fatalf("b's answers took 10 ms, the estimate is %v", p)
 	}
 	w.run(time.Second)
@@ -36,12 +36,12 @@ func TestLateAnswersAreLearnt(t *testing.T) {
 		w.get("a", "strict", "k")
 	}
 	c := w.node("a").core
-	before := c.pace.of(sidOf("b"))
+	before := c.requests.hedger.of(sidOf("b"))
 	w.fate = cut(drop, "b", "a", MsgReadReply)
 	for range hedgeBurst {
 		w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
 	}
-	if after := c.pace.of(sidOf("b")); after < before+before/20 {
+	if after := c.requests.hedger.of(sidOf("b")); after < before+before/20 {
 		t.Errorf("the estimate was %v and is %v", before, after)
 	}
 }

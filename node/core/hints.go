@@ -9,7 +9,7 @@ import (
 )
 
 // onHint keeps an object for an owner that cannot be reached, and acks once it is synced.
-func (c *Core) onHint(m *Message) {
+func (c *requests) onHint(m *Message) {
 	bucket, why := c.admit(m)
 	var seq uint64
 	if why == quorum.ReasonNone {
@@ -20,9 +20,9 @@ func (c *Core) onHint(m *Message) {
 
 // mergeHint joins an object into the hint kept for target. The generation changes
 // with every rewrite, so that a hand-off drops only what it delivered (E3).
-func (c *Core) mergeHint(p uint32, b *hashring.Bucket, key []byte, target hashring.SID, in *version.Object) (uint64, quorum.Reason) {
+func (c *requests) mergeHint(p uint32, b *hashring.Bucket, key []byte, target hashring.SID, in *version.Object) (uint64, quorum.Reason) {
 	if b.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
-		c.strong.stats.Refused++ // S15
+		c.stats.Strong.Refused++ // S15
 		return 0, quorum.ReasonNotOwner
 	}
 	if why := c.room(in); why != quorum.ReasonNone {
@@ -34,7 +34,7 @@ func (c *Core) mergeHint(p uint32, b *hashring.Bucket, key []byte, target hashri
 		c.missed(c.part(p), target)
 		return 0, quorum.ReasonHintBudget
 	case antientropy.KeepAndSweep:
-		c.sweep()
+		c.overBudget()
 	}
 	old, _, seq, err := c.hint(p, b.ID, key, target)
 	if err != nil {
@@ -54,53 +54,8 @@ func (c *Core) mergeHint(p uint32, b *hashring.Bucket, key []byte, target hashri
 	return c.stageHint(c.part(p), HintWrite{p, b.ID, key, target, c.generation(), merged}, old), quorum.ReasonNone
 }
 
-// generation returns a number that this store has never used for a hint. A clock stamp serves, because the
-// clock's bound is durable.
-func (c *Core) generation() uint64 {
-	return uint64(c.stamp(0))
-}
-
-// dropHint removes a hint unless it was rewritten after generation r.Gen, which other stores have synced.
-// If lost is set, the target is not one of them and gets a mark (E3).
-func (c *Core) dropHint(p *part, r *Row, lost bool) bool {
-	old, gen, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target)
-	if err != nil || old == nil || gen != r.Gen && !plant.Is(plant.HintGeneration) {
-		return false
-	}
-	var mark uint64
-	if lost {
-		mark = c.markGen(p.id, r.Target)
-		c.stats.HintsDropped++
-	}
-	c.stageDrop(p, HintWrite{p.id, r.Bucket, r.Key, r.Target, gen, nil}, old, mark)
-	if p.stoodIn && !plant.Is(plant.FallbackKeepsActor) {
-		p.forgetActors() // E1b: in the batch that drops what they may have minted
-	}
-	return true
-}
-
-// soundHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
-// they can never be delivered and their line would never empty (D4, E3).
-func (c *Core) soundHints(p *part, rows []Row) (sound []Row) {
-	sound = rows[:0]
-	for i := range rows {
-		r := &rows[i]
-		if !r.Damaged {
-			sound = append(sound, *r)
-			continue
-		}
-		if _, _, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target); err == nil {
-			continue // already dropped
-		}
-		c.stats.Corrupt++
-		c.stageDamaged(p, HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
-		p.forgetActors() // E1: their dots for the key are lost
-	}
-	return sound
-}
-
 // hintsOf returns the join of all hints that this store holds for a key.
-func (c *Core) hintsOf(pl *plan, key []byte) (o *version.Object, seq uint64, err error) {
+func (c *requests) hintsOf(pl *plan, key []byte) (o *version.Object, seq uint64, err error) {
 	c.part(pl.partition)
 	for _, l := range c.book.Lines(pl.partition) { // including hints for replaced stores
 		if l.Hints == 0 {

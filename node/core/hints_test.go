@@ -151,22 +151,22 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 	w.fate = cut(drop, "abd", "c", MsgHintPage)
 	w.view("", "abcd")
 	c := w.node("c")
-	w.until("pulls", func() bool { return c.core.pulls == maxPulls })
+	w.until("pulls", func() bool { return c.core.handoff.pulls == maxPulls })
 	for range 200 {
 		w.one(w.now + time.Second)
-		if c.core.pulls > maxPulls {
-			t.Fatalf("%d pulls", c.core.pulls)
+		if c.core.handoff.pulls > maxPulls {
+			t.Fatalf("%d pulls", c.core.handoff.pulls)
 		}
 	}
 	first := sortedKeys(c.core.ops)
 	w.until("the lost ones end and others begin", func() bool {
-		return c.core.pulls == maxPulls && !slices.ContainsFunc(first, func(id uint64) bool { return c.core.ops[id] != nil })
+		return c.core.handoff.pulls == maxPulls && !slices.ContainsFunc(first, func(id uint64) bool { return c.core.ops[id] != nil })
 	})
 	for _, h := range "abd" {
 		w.step(c, Event{Down: sidOf(string(h))})
 	}
-	if c.core.pulls != 0 || c.core.Stats().Ops != 0 || len(c.core.noticed) != 0 {
-		t.Errorf("%d pulls from holders that are gone", c.core.pulls)
+	if c.core.handoff.pulls != 0 || c.core.Stats().Ops != 0 || len(c.core.handoff.noticed) != 0 {
+		t.Errorf("%d pulls from holders that are gone", c.core.handoff.pulls)
 	}
 	w.fate = nil
 	w.run(20 * time.Second)

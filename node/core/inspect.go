@@ -1,18 +1,14 @@
 package core
 
 import (
-	"time"
-
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// inspectAfter is how long an inspection waits for a store.
-const inspectAfter = time.Second
-
 // inspectOp asks every owner and possible fallback for its copy of a key. It repairs nothing.
 type inspectOp struct {
+	c       *requests
 	id      uint64
 	origin  origin
 	plan    plan
@@ -22,8 +18,8 @@ type inspectOp struct {
 	own     *version.Object // staged here, shown once it is durable
 }
 
-func (c *Core) startInspect(to origin, r *Request, pl plan) {
-	o := &inspectOp{origin: to, plan: pl}
+func (c *requests) startInspect(to origin, r *Request, pl plan) {
+	o := &inspectOp{c: c, origin: to, plan: pl}
 	o.id = c.addOp(o)
 	stores := append(append([]hashring.SID{}, pl.owners...), c.standIns.Of(pl.partition, pl.n)...)
 	for i, s := range stores {
@@ -50,7 +46,7 @@ func (c *Core) startInspect(to origin, r *Request, pl plan) {
 			o.open[i] = false
 		}
 	}
-	o.settle(c)
+	o.settle()
 }
 
 func (o *inspectOp) set(i int, obj *version.Object, why quorum.Reason) {
@@ -87,45 +83,45 @@ func (o *inspectOp) find(s hashring.SID) int {
 	return -1
 }
 
-func (o *inspectOp) onMessage(c *Core, m *Message) {
+func (o *inspectOp) onMessage(m *Message) {
 	if i := o.find(m.From); i >= 0 && m.Kind == MsgReadReply && o.open[i] {
 		o.set(i, m.Object, m.Reason)
-		o.settle(c)
+		o.settle()
 	}
 }
 
-func (o *inspectOp) onDown(c *Core, s hashring.SID) {
+func (o *inspectOp) onDown(s hashring.SID) {
 	if i := o.find(s); i >= 0 && o.open[i] {
 		o.open[i] = false
-		o.settle(c)
+		o.settle()
 	}
 }
 
-func (o *inspectOp) onDurable(c *Core) {
-	if i := o.find(c.cfg.Self); i >= 0 {
+func (o *inspectOp) onDurable() {
+	if i := o.find(o.c.cfg.Self); i >= 0 {
 		o.set(i, o.own, quorum.ReasonNone)
 	}
-	o.settle(c)
+	o.settle()
 }
 
-func (o *inspectOp) onTimer(c *Core, _ timerKind) { o.finish(c) }
+func (o *inspectOp) onTimer(_ timerKind) { o.finish() }
 
-func (o *inspectOp) settle(c *Core) {
+func (o *inspectOp) settle() {
 	for _, open := range o.open {
 		if open {
 			return
 		}
 	}
-	o.finish(c)
+	o.finish()
 }
 
 // finish compares every owner with the join of the full owners that answered. It omits fallbacks that hold
 // nothing.
-func (o *inspectOp) finish(c *Core) {
-	if c.ops[o.id] == nil {
+func (o *inspectOp) finish() {
+	if o.c.ops[o.id] == nil {
 		return
 	}
-	delete(c.ops, o.id)
+	delete(o.c.ops, o.id)
 	var all *version.Object
 	for i := range o.rows {
 		if !o.rows[i].Fallback {
@@ -146,5 +142,5 @@ func (o *inspectOp) finish(c *Core) {
 			rows = append(rows, row)
 		}
 	}
-	c.answer(o.origin, &Reply{Partition: o.plan.partition, Inspect: rows})
+	o.c.answer(o.origin, &Reply{Partition: o.plan.partition, Inspect: rows})
 }

@@ -36,10 +36,8 @@ type Echo struct {
 	At   time.Duration
 }
 
-func (c *Core) echo() Echo { return Echo{Boot: c.cfg.Boot, At: c.now.Mono} }
-
 // late reports whether the sender of forward m may have given up on it.
-func (c *Core) late(m *Message) bool {
+func (c *requests) late(m *Message) bool {
 	age := c.now.Mono - m.Echo.At
 	return (m.Echo.Boot != c.cfg.Boot || age < 0 || age > forwardFor || age > m.Timeout*2/3) && !plant.Is(plant.LateForward)
 }

@@ -26,6 +26,7 @@ const (
 )
 
 type listOp struct {
+	c        *requests
 	id       uint64
 	origin   origin
 	req      *Request
@@ -49,8 +50,8 @@ type listPart struct {
 	more   bool
 }
 
-func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
-	o := &listOp{origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
+func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
+	o := &listOp{c: c, origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
 	n := len(c.ring.Partitions)
 	o.parts = make([]listPart, n)
 	o.slice = max(8, 2*r.List.Limit/n+1)
@@ -67,11 +68,11 @@ func (c *Core) startList(to origin, r *Request, bucket *hashring.Bucket) {
 		o.complete = o.complete && len(c.ring.Missing(uint32(i), bucket)) == 0
 		p.cursor, p.more = r.List.After, true
 	}
-	o.settle(c)
+	o.settle()
 }
 
 // listOrder returns owners with this store, if present, moved to the front.
-func (c *Core) listOrder(owners []hashring.SID) []hashring.SID {
+func (c *requests) listOrder(owners []hashring.SID) []hashring.SID {
 	out := make([]hashring.SID, 0, len(owners))
 	for _, s := range owners {
 		if s == c.cfg.Self {
@@ -87,31 +88,27 @@ func (c *Core) listOrder(owners []hashring.SID) []hashring.SID {
 }
 
 // ask requests the partition's next slice. If no owner is left, it marks the page incomplete.
-func (o *listOp) ask(c *Core, i int) {
+func (o *listOp) ask(i int) {
 	p := &o.parts[i]
 	if p.from.IsZero() {
 		o.open++
 	}
-	next := c.next(p.owners)
+	next := o.c.next(p.owners)
 	if next < 0 {
 		p.from, p.more, o.complete = hashring.SID{}, false, false
 		o.open--
 		return
 	}
 	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
-	p.from, p.since = p.owners[0], c.now.Mono
+	p.from, p.since = p.owners[0], o.c.now.Mono
 	l := &o.req.List
-	c.send(&Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
+	o.c.send(&Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
 		Cursor: p.cursor, Limit: uint32(o.slice), Values: l.Values})
 }
 
 // onScan replies with one slice of the partition's live keys.
-func (c *Core) onScan(m *Message) {
+func (c *requests) onScan(m *Message) {
 	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
-	if b, ok := c.ring.BucketByID(m.Bucket); ok && b.Mode == hashring.Strong {
-		c.onStrongScan(m, reply)
-		return
-	}
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone {
 		why = c.answers(m.Partition, bucket)
@@ -147,7 +144,7 @@ func (c *Core) onScan(m *Message) {
 	})
 }
 
-func (o *listOp) onMessage(c *Core, m *Message) {
+func (o *listOp) onMessage(m *Message) {
 	if m.Kind != MsgScanReply || int(m.Partition) >= len(o.parts) {
 		return
 	}
@@ -156,8 +153,8 @@ func (o *listOp) onMessage(c *Core, m *Message) {
 		return
 	}
 	if m.Reason != quorum.ReasonNone {
-		o.retry(c, int(m.Partition))
-		o.settle(c)
+		o.retry(int(m.Partition))
+		o.settle()
 		return
 	}
 	p.from = hashring.SID{}
@@ -165,31 +162,31 @@ func (o *listOp) onMessage(c *Core, m *Message) {
 	p.rows, p.more = m.Rows, m.More
 	for i := range p.rows {
 		if o.req.List.Values {
-			c.turns.saw(p.rows[i].size())
+			o.c.turns.saw(p.rows[i].size())
 		}
 	}
 	if len(m.Cursor) > 0 {
 		p.cursor = m.Cursor
 	}
-	o.settle(c)
+	o.settle()
 }
 
 // retry asks the partition's next owner, from the same cursor.
-func (o *listOp) retry(c *Core, i int) {
+func (o *listOp) retry(i int) {
 	o.parts[i].owners = o.parts[i].owners[1:]
-	o.ask(c, i)
+	o.ask(i)
 }
 
 // settle merges as long as every unfinished partition has rows buffered.
-func (o *listOp) settle(c *Core) {
+func (o *listOp) settle() {
 	for o.open == 0 || o.held {
-		short := o.askShort(c)
+		short := o.askShort()
 		switch {
 		case o.open > 0:
 			return
 		case short: // no owner was left to ask
 		case o.merge():
-			o.finish(c)
+			o.finish()
 			return
 		}
 	}
@@ -197,10 +194,10 @@ func (o *listOp) settle(c *Core) {
 
 // askShort asks the unfinished partitions that have no rows buffered, and reports whether there were any.
 // A listing with values asks a limited number at a time.
-func (o *listOp) askShort(c *Core) (short bool) {
+func (o *listOp) askShort() (short bool) {
 	width := len(o.parts)
 	if o.req.List.Values {
-		width = c.turns.slices(o.slice)
+		width = o.c.turns.slices(o.slice)
 	}
 	o.held = false
 	for i := range o.parts {
@@ -211,7 +208,7 @@ func (o *listOp) askShort(c *Core) (short bool) {
 			o.held = true
 			return true
 		default:
-			o.ask(c, i)
+			o.ask(i)
 			short = true
 		}
 	}
@@ -248,40 +245,40 @@ func (o *listOp) full() bool {
 	return len(o.rows) >= l.Limit || l.Values && len(o.rows) >= ListPageRows && o.bytes >= ListPageBytes
 }
 
-func (o *listOp) finish(c *Core) {
-	delete(c.ops, o.id)
+func (o *listOp) finish() {
+	delete(o.c.ops, o.id)
 	page := &ListPage{Rows: o.rows, Complete: o.complete}
 	for i := range o.parts {
 		if (len(o.parts[i].rows) > 0 || o.parts[i].more) && len(o.rows) > 0 {
 			page.Next = o.rows[len(o.rows)-1].Key
 		}
 	}
-	c.answer(o.origin, &Reply{List: page, Receipt: quorum.Receipt{N: len(o.parts), Need: 1, Acks: 1, Owners: 1}})
+	o.c.answer(o.origin, &Reply{List: page, Receipt: quorum.Receipt{N: len(o.parts), Need: 1, Acks: 1, Owners: 1}})
 }
 
-func (o *listOp) onDown(c *Core, s hashring.SID) {
+func (o *listOp) onDown(s hashring.SID) {
 	for i := range o.parts {
 		if o.parts[i].from == s {
-			o.retry(c, i)
+			o.retry(i)
 		}
 	}
-	o.settle(c)
+	o.settle()
 }
 
-func (o *listOp) onTimer(c *Core, k timerKind) {
+func (o *listOp) onTimer(k timerKind) {
 	if k == timerDeadline {
-		delete(c.ops, o.id)
-		c.answer(o.origin, &Reply{Code: ReadTimeout, Detail: "not every partition had answered by the deadline"})
+		delete(o.c.ops, o.id)
+		o.c.answer(o.origin, &Reply{Code: ReadTimeout, Detail: "not every partition had answered by the deadline"})
 		return
 	}
-	c.timers.add(c.now.Mono+scanAfter, o.id, timerLate)
-	last := c.now.Mono+scanAfter >= o.deadline || plant.Is(plant.LateIsGone)
+	o.c.timers.add(o.c.now.Mono+scanAfter, o.id, timerLate)
+	last := o.c.now.Mono+scanAfter >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.parts {
-		if p := &o.parts[i]; !p.from.IsZero() && c.now.Mono >= p.since+scanAfter && (last || c.next(p.owners[1:]) >= 0) {
-			o.retry(c, i)
+		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+scanAfter && (last || o.c.next(p.owners[1:]) >= 0) {
+			o.retry(i)
 		}
 	}
-	o.settle(c)
+	o.settle()
 }
 
-func (o *listOp) onDurable(*Core) {}
+func (o *listOp) onDurable() {}

@@ -1,199 +1,156 @@
 package core
 
 import (
-	"cmp"
-	"maps"
-	"slices"
+	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/assert"
-	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// record returns a key's newest local object and the batch that makes it durable (0 if it already is). It
-// returns ErrCorrupt for a damaged record.
-func (c *Core) record(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
-	return c.readRecord(p, b, key, Engine.Record)
+// overlay holds the rows that are staged but not yet durable: the newest contents of each, and its batch.
+// Reads check it before the engine.
+type overlay struct {
+	rows  map[string]*staged // by name
+	queue fifo[settling]     // in order of seq
+	bytes int
+	name  []byte    // scratch: the name of the row being looked up
+	spare []*staged // free list, at most maxSpare
 }
 
-// summary is like record, but large values may be missing (E17).
-func (c *Core) summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
-	return c.readRecord(p, b, key, Engine.Summary)
+type staged struct {
+	object *version.Object // nil: dropped
+	value  *strong.Value   // of a strong partition, nil: dropped
+	done   *strong.Completion
+	gen    uint64
+	seq    uint64
+	name   string
+	times  int // references: one per queue entry, plus one while deferred
+	held   int // 1-based index among its strong partition's deferred rows; 0: not deferred
 }
 
-// summaryIf returns a summary only if enough accepts it, and otherwise the record.
-func (c *Core) summaryIf(p uint32, b hashring.BucketID, key []byte, enough func(summary *version.Object) bool) (*version.Object, uint64, error) {
-	o, seq, err := c.summary(p, b, key)
-	if o.IsSummary() && !enough(o) {
-		return c.record(p, b, key)
-	}
-	return o, seq, err
+type settling struct {
+	seq  uint64
+	row  *staged // nil: only counted
+	size int
 }
 
-func (c *Core) readRecord(p uint32, b hashring.BucketID, key []byte, read func(Engine, uint32, hashring.BucketID, []byte) (*version.Object, error)) (*version.Object, uint64, error) {
-	if s := c.overlay.record(p, b, key); s != nil {
-		return s.object, s.seq, nil
+// maxSpare is the number of rows in a full step: 256 events with one row each.
+const maxSpare = 256
+
+func newOverlay() overlay { return overlay{rows: map[string]*staged{}} }
+
+// record returns a key's staged record, or nil.
+func (o *overlay) record(p uint32, b hashring.BucketID, key []byte) *staged {
+	if len(o.rows) == 0 {
+		return nil
 	}
-	if c.quarantined(p, b, key) {
-		c.stats.Corrupt++
-		return nil, 0, ErrCorrupt
-	}
-	o, err := read(c.eng, p, b, key)
-	if plant.Is(plant.CorruptIsAbsent) {
-		err = nil
-	}
-	if err != nil {
-		c.stats.Corrupt++
-		c.part(p).forgetActors() // E1: their dots for the key may be lost
-		c.foundDamaged(p, b, key)
-	}
-	return o, 0, err
+	o.nameRecord(p, b, key)
+	return o.rows[string(o.name)]
 }
 
-// hint is like record, for a hint.
-func (c *Core) hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (o *version.Object, gen, seq uint64, err error) {
-	if s := c.overlay.hint(p, b, key, target); s != nil {
-		return s.object, s.gen, s.seq, nil
+func (o *overlay) hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) *staged {
+	if len(o.rows) == 0 {
+		return nil
 	}
-	o, gen, err = c.eng.Hint(p, b, key, target)
-	return o, gen, 0, err
+	o.nameHint(p, b, key, target)
+	return o.rows[string(o.name)]
 }
 
-// open returns this step's batch, creating it if necessary.
-func (c *Core) open() *Batch {
-	if c.batch == nil {
-		c.lastSeq++
-		c.batch = &Batch{Seq: c.lastSeq}
-		if c.lastRecords > 0 {
-			c.batch.Records = make([]RecordWrite, 0, min(c.lastRecords, maxSpare)+1)
+// nameHead starts a row name with its kind (record, hint, strong value, completion), partition and bucket.
+func (o *overlay) nameHead(kind byte, p uint32, b hashring.BucketID) {
+	o.name = binary.BigEndian.AppendUint32(append(o.name[:0], kind), p)
+	o.name = binary.BigEndian.AppendUint64(o.name, uint64(b))
+}
+
+func (o *overlay) nameRecord(p uint32, b hashring.BucketID, key []byte) {
+	o.nameHead(0, p, b)
+	o.name = append(o.name, key...)
+}
+
+func (o *overlay) nameHint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) {
+	o.nameHead(1, p, b)
+	o.name = append(append(o.name, target[:]...), key...)
+}
+
+func (o *overlay) nameValue(p uint32, generation uint64, b hashring.BucketID, key []byte) {
+	o.nameHead(2, p, b)
+	o.name = append(binary.BigEndian.AppendUint64(o.name, generation), key...)
+}
+
+func (o *overlay) nameCompletion(p uint32, generation uint64, id strong.RequestID) {
+	o.nameHead(3, p, hashring.BucketID(generation))
+	o.name = append(binary.BigEndian.AppendUint64(o.name, uint64(id.StampMS)), id.Nonce[:]...)
+}
+
+func (o *overlay) putRecord(p uint32, b hashring.BucketID, key []byte, object *version.Object, seq uint64) {
+	o.nameRecord(p, b, key)
+	o.put(object, 0, seq, len(key))
+}
+
+func (o *overlay) putHint(w *HintWrite, seq uint64) {
+	o.nameHint(w.Partition, w.Bucket, w.Key, w.Target)
+	o.put(w.Object, w.Gen, seq, len(w.Key))
+}
+
+func (o *overlay) put(object *version.Object, gen, seq uint64, key int) {
+	r := o.row()
+	r.object, r.gen = object, gen
+	o.push(r, seq, object.Size()+key)
+}
+
+// putStrong replaces the named row of a strong partition.
+func (o *overlay) putStrong(v *strong.Value, done *strong.Completion, seq uint64, size int) {
+	r := o.row()
+	r.value, r.done = v, done
+	o.push(r, seq, size+strongRowSize)
+}
+
+// count accounts for staged bytes that are held outside the overlay.
+func (o *overlay) count(seq uint64, size int) {
+	o.queue.push(settling{seq, nil, size})
+	o.bytes += size
+}
+
+// row returns the named row, creating it if necessary.
+func (o *overlay) row() *staged {
+	r := o.rows[string(o.name)]
+	if r == nil {
+		if n := len(o.spare); n > 0 {
+			r, o.spare = o.spare[n-1], o.spare[:n-1]
+		} else {
+			r = &staged{}
+		}
+		r.name = string(o.name)
+		o.rows[r.name] = r
+	}
+	return r
+}
+
+func (o *overlay) push(r *staged, seq uint64, size int) {
+	r.seq = seq
+	r.times++
+	o.queue.push(settling{seq, r, size})
+	o.bytes += size
+}
+
+// settle drops the rows whose newest contents are durable and can be read from the engine.
+func (o *overlay) settle(durable uint64) {
+	for o.queue.len() > 0 && o.queue.first().seq <= durable {
+		q := o.queue.pop()
+		o.bytes -= q.size
+		if q.row == nil {
+			continue
+		}
+		if q.row.times--; q.row.times > 0 {
+			continue // a newer version is still staged
+		}
+		delete(o.rows, q.row.name)
+		if *q.row = (staged{}); len(o.spare) < maxSpare {
+			o.spare = append(o.spare, q.row)
 		}
 	}
-	return c.batch
 }
 
-// stamp returns the next timestamp above seen. If that raises the clock's bound, the bound goes into this
-// batch even if the write fails, and no stamp may leave before it is durable (E9). A seen far in the
-// future comes from a wrong clock or a forged context, and does not advance the clock.
-func (c *Core) stamp(seen version.HLC) version.HLC {
-	near := seen
-	if c.aheadMS(seen) > MaxSkew.Milliseconds() {
-		near = 0
-	}
-	h, reserve := c.clock.Next(c.now.ClusterMS, near)
-	if reserve {
-		batch := c.open()
-		batch.HLCBound, c.boundSeq = c.clock.Bound(), batch.Seq
-	}
-	return max(h, seen+1)
-}
-
-// stampBound returns the batch that the newest stamp must wait for.
-func (c *Core) stampBound() uint64 {
-	if plant.Is(plant.StampBeforeBound) {
-		return 0
-	}
-	return c.boundSeq
-}
-
-// stageRecord adds a key's new object, its leaf row and the partition's counters to the batch, and returns
-// the batch's seq. A nil object drops the key, which an owner may do only after a purge round (E5).
-func (c *Core) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint64, old, now *version.Object) uint64 {
-	assert.That(now == nil || now.Valid(), "2", "an object must be valid before it is stored: %v", now)
-	assert.That(!now.IsSummary(), "E17", "a summary must not be stored as a record: %v", now)
-	assert.That(old == nil || now == nil || now.Context.Dominates(old.Context), "2.3", "a context only grows: %v then %v", old, now)
-	if plant.Is(plant.TombstoneDropped) && now != nil && onlyTombstones(now) {
-		now = nil
-	}
-	batch := c.open()
-	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, c.treePut(p, b, hash, old, now, batch.Seq)})
-	c.overlay.putRecord(p.id, b, key, now, batch.Seq)
-	p.staged++
-	c.noteRow(p, b)
-	p.countRecord(old, -1)
-	p.countRecord(now, +1)
-	c.touch(p)
-	return batch.Seq
-}
-
-// stageGone drops a record that is in no tree, because this store left its partition or its bucket was
-// deleted. The caller updates the counters.
-func (c *Core) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) uint64 {
-	batch := c.open()
-	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
-	c.overlay.putRecord(p.id, b, key, nil, batch.Seq)
-	p.staged++
-	return batch.Seq
-}
-
-// stageHint is like stageRecord, for a hint.
-func (c *Core) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
-	batch := c.open()
-	batch.Hints = append(batch.Hints, w)
-	c.overlay.putHint(&w, batch.Seq)
-	c.noteRow(p, w.Bucket)
-	c.book.Kept(p.id, w.Target, uint64(w.Object.Size()), uint64(old.Size()), version.HLC(w.Gen).MS())
-	c.rehint(p)
-	return batch.Seq
-}
-
-// stageDrop drops a hint. If it was not delivered, mark is the generation of the mark that covers it.
-func (c *Core) stageDrop(p *part, w HintWrite, old *version.Object, mark uint64) {
-	batch := c.open()
-	batch.Hints = append(batch.Hints, w)
-	c.overlay.putHint(&w, batch.Seq)
-	if size := uint64(old.Size()); mark != 0 {
-		c.book.Dropped(p.id, w.Target, size, mark)
-	} else {
-		c.book.Delivered(p.id, w.Target, size)
-	}
-	c.rehint(p)
-}
-
-// stageDamaged drops an unreadable hint, covered by the mark of the given generation.
-func (c *Core) stageDamaged(p *part, w HintWrite, mark uint64) {
-	batch := c.open()
-	batch.Hints = append(batch.Hints, w)
-	c.overlay.putHint(&w, batch.Seq)
-	c.book.Damaged(p.id, w.Target, mark)
-	c.rehint(p)
-}
-
-// rehint makes this batch save the partition's hint lines with its counters.
-func (c *Core) rehint(p *part) {
-	c.open()
-	p.rehinted = true
-	c.touch(p)
-}
-
-// touch makes this batch save the partition's counters.
-func (c *Core) touch(p *part) {
-	if !p.dirty {
-		p.dirty = true
-		c.touched = append(c.touched, p)
-	}
-}
-
-func (c *Core) closeBatch() {
-	if c.batch == nil {
-		return
-	}
-	for _, p := range c.touched {
-		p.dirty = false
-		if p.rehinted {
-			p.counters.Hints, p.rehinted = c.book.Lines(p.id), false
-		}
-		if !p.counters.equal(&p.written) { // an overwrite of the same size changes no counter
-			c.batch.Counters = append(c.batch.Counters, CountersWrite{p.id, p.counters})
-			p.written = p.counters
-		}
-	}
-	c.touched = c.touched[:0]
-	c.lastRecords, c.strong.records = len(c.batch.Records), max(len(c.batch.Strong), c.strong.records*3/4)
-	c.ready.Batch, c.batch = c.batch, nil
-}
-
-// sortedKeys returns m's keys in order, for deterministic iteration.
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
-	return slices.Sorted(maps.Keys(m))
-}
+// strongRowSize is the approximate overhead of a staged row, in bytes.
+const strongRowSize = 64

@@ -1,9 +1,9 @@
 package core
 
 import (
-	"encoding/binary"
-	"slices"
+	"time"
 
+	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/plant"
@@ -24,9 +24,8 @@ type part struct {
 
 	scrubbedIn uint64 // epoch in which the last complete scrub began
 
-	purge  *hashring.Purge // the purge state that clock was computed from
-	clock  version.Vector
-	rounds purgePart
+	purge *hashring.Purge // the purge state that clock was computed from
+	clock version.Vector
 
 	leftovers leftovers
 }
@@ -41,20 +40,20 @@ type actor struct {
 }
 
 // part returns a partition's state, loading its counters on first use.
-func (c *Core) part(id uint32) *part {
-	p := c.parts[id]
+func (k *kernel) part(id uint32) *part {
+	p := k.parts[id]
 	if p == nil {
 		p = &part{id: id}
-		counters, err := c.eng.Counters(id)
+		counters, err := k.eng.Counters(id)
 		assert.That(err == nil, "D4", "counters of partition %d: %v", id, err)
 		p.counters, p.written = counters, counters
 		for _, l := range counters.Hints {
 			if l.Hints > 0 && l.OldestMS == 0 { // written by an older build
-				l.OldestMS = c.now.ClusterMS
+				l.OldestMS = k.now.ClusterMS
 			}
-			c.book.Restore(id, l)
+			k.book.Restore(id, l)
 		}
-		c.parts[id] = p
+		k.parts[id] = p
 	}
 	return p
 }
@@ -62,74 +61,6 @@ func (c *Core) part(id uint32) *part {
 // forgetActors makes later writes use new actors. Every start does the same, since a crash may lose dots
 // that other stores have seen (E1). So does a fallback that hands off what it minted (E1b).
 func (p *part) forgetActors() { p.actors, p.stoodIn = p.actors[:0], false }
-
-// exactActors limits the actors created only to keep contexts exact. Only writes with old contexts need
-// more than one, and each may add 16 bytes to the contexts of such keys.
-const exactActors = 8
-
-// maxActors limits all actors of a partition. A new one replaces the oldest.
-const maxActors = 64
-
-// mint returns the next dot for a key, given its local object and what the client has seen. Once
-// exactActors are in use, it settles for an actor that has no surviving sibling. The client's next write
-// then still removes nothing unseen. But its context may cover a value that was replaced by an unseen one,
-// which weakens the session guarantee.
-func (c *Core) mint(p *part, local *version.Object, seen version.Vector) version.Dot {
-	for i := range p.actors {
-		if a := &p.actors[i]; !a.free(local, seen) {
-			continue
-		} else if local == nil || seen.Get(a.name) >= local.Context.Get(a.name) || plant.Is(plant.OneActor) {
-			return a.mint(local)
-		}
-	}
-	for i := range p.actors {
-		if a := &p.actors[i]; len(p.actors) >= exactActors && a.free(local, seen) && !survives(local, seen, a.name) {
-			return a.mint(local)
-		}
-	}
-	if len(p.actors) == maxActors {
-		p.actors = slices.Delete(p.actors, 0, 1)
-	}
-	p.actors = append(p.actors, actor{name: version.Actor(c.cfg.Rand.Uint64() | 1)})
-	if plant.Is(plant.ActorSurvivesCrash) {
-		p.actors[len(p.actors)-1].name = version.Actor(binary.BigEndian.Uint64(c.cfg.Self[:])) + version.Actor(len(p.actors))
-	}
-	return p.actors[len(p.actors)-1].mint(local)
-}
-
-// free reports whether no context covers the actor's next dot. A forged context may cover dots that are
-// not minted yet, and a value with such a dot would look overwritten.
-func (a *actor) free(local *version.Object, seen version.Vector) bool {
-	next := a.minted + 1
-	return seen.Get(a.name) < next && (local == nil || local.Context.Get(a.name) < next) || plant.Is(plant.ActorSurvivesCrash)
-}
-
-// survives reports whether a sibling minted by a would survive a write with context seen.
-func survives(local *version.Object, seen version.Vector, a version.Actor) bool {
-	if local == nil {
-		return false
-	}
-	for i := range local.Siblings {
-		if d := local.Siblings[i].Dot; d.Actor == a && !seen.Covers(d) {
-			return true
-		}
-	}
-	return false
-}
-
-func (a *actor) mint(local *version.Object) version.Dot {
-	if plant.Is(plant.ActorSurvivesCrash) && local != nil {
-		a.minted = max(a.minted, local.Context.Get(a.name))
-	}
-	a.minted++
-	if local != nil {
-		known := local.Context.Get(a.name)
-		if known >= a.minted {
-			assert.Fail("E1", "an actor about to mint %d meets its own %d", a.minted, known)
-		}
-	}
-	return version.Dot{Actor: a.name, Counter: a.minted}
-}
 
 func (p *part) countRecord(o *version.Object, sign int64) { p.counters.count(o, sign) }
 
@@ -162,4 +93,60 @@ func add(n *uint64, d int64) {
 		assert.Fail("D5", "a counter of %d cannot lose %d", *n, -d)
 	}
 	*n += uint64(d)
+}
+
+// treeOf is the hash tree over a partition's records in buckets with n owners. It includes staged writes
+// (D5).
+type treeOf struct {
+	n    int
+	tree *antientropy.Tree
+	// from is the newest batch when the tree was created. The tree missed the writes up to then, so they
+	// must be durable before the leaf rows are read.
+	from uint64
+}
+
+// treePut updates the tree for a record staged in batch seq, and returns the record's version.
+func (k *kernel) treePut(p *part, b hashring.BucketID, hash uint64, old, now *version.Object, seq uint64) uint64 {
+	v := now.Hash()
+	if t := k.treeFor(p, b); t != nil && !(plant.Is(plant.TreeForgets) && now != nil && onlyTombstones(now)) {
+		t.Put(b, hash, old.Hash(), v, seq)
+	}
+	return v
+}
+
+func (k *kernel) treeFor(p *part, b hashring.BucketID) *antientropy.Tree {
+	if len(p.trees) == 0 {
+		return nil
+	}
+	bucket, ok := k.ring.BucketByID(b)
+	if !ok {
+		return nil
+	}
+	return p.treeOf(k.ring.Width(bucket, p.id))
+}
+
+// treeOf returns the tree for buckets with n owners, or nil.
+func (p *part) treeOf(n int) *antientropy.Tree {
+	for i := range p.trees {
+		if p.trees[i].n == n {
+			return p.trees[i].tree
+		}
+	}
+	return nil
+}
+
+// leftovers tracks whether a partition may hold rows of deleted buckets (reclaim.go).
+type leftovers struct {
+	maybe bool // cleared when a walk starts, so that later rows trigger another
+	retry time.Duration
+}
+
+func (l *leftovers) due(now time.Duration) bool { return l.maybe && now >= l.retry }
+
+// noteRow flags p if b is deleted. It is called for scanned rows, and for staged rows because a request
+// may outlive its bucket.
+func (k *kernel) noteRow(p *part, b hashring.BucketID) {
+	if k.ring.Deleted(b) {
+		p.leftovers.maybe = true
+	}
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // plan holds a key's placement and quorums at one ring version.
@@ -31,7 +31,7 @@ type plan struct {
 	missing []hashring.SID // absent stores, one of which may have the only copy
 }
 
-func (c *Core) plan(bucket *hashring.Bucket, key []byte) plan {
+func (c *requests) plan(bucket *hashring.Bucket, key []byte) plan {
 	pl := plan{bucket: bucket, hash: hashring.Hash(bucket.Name, key)}
 	pl.partition = c.ring.PartitionOf(pl.hash)
 	pl.n = c.ring.N(bucket, pl.partition)
@@ -55,43 +55,9 @@ func (pl *plan) leads(s hashring.SID) bool {
 	return isIn(pl.full, s) || plant.Is(plant.BuildingAnswers) && pl.owns(s)
 }
 
-// isIn is slices.Contains without the generic comparison, for the hot path.
-func isIn(list []hashring.SID, s hashring.SID) bool {
-	for i := range list {
-		if list[i] == s {
-			return true
-		}
-	}
-	return false
-}
-
-// place returns this store's role in p for buckets with n owners, or false if it has none. A store whose
-// place was reassigned while it was down is Absent, and keeps its data until it has handed it over.
-func (c *Core) place(p uint32, n int) (hashring.Role, bool) {
-	owners, roles := c.ring.Owners(p, n), c.ring.Roles(p, n)
-	for i := range owners {
-		if owners[i] == c.cfg.Self {
-			return roles[i], true
-		}
-	}
-	return hashring.Absent, isIn(c.ring.Partitions[p].Absent, c.cfg.Self)
-}
-
-// targetNow returns the store that receives the hints for sid: sid itself or its successor. If there is
-// none, it returns false and the hints go to the current owners. Hints for a suspect store wait for its
-// replacement.
-func (c *Core) targetNow(sid hashring.SID) (hashring.SID, bool) {
-	now, ok := c.ring.Successor(sid)
-	if !ok {
-		return hashring.SID{}, false
-	}
-	st, ok := c.ring.Store(now)
-	return now, ok && st.State != hashring.StoreRetired
-}
-
 // fallbacks returns the stores that may hold hints for the key. It filters out unreachable ones only when
 // a fallback is likely to be needed, so the common write does not allocate.
-func (c *Core) fallbacks(pl *plan, patient bool) []hashring.SID {
+func (c *requests) fallbacks(pl *plan, patient bool) []hashring.SID {
 	all := c.standIns.Of(pl.partition, pl.n)
 	if patient || slices.ContainsFunc(pl.owners, func(o hashring.SID) bool { return !c.reachable(o) }) {
 		return only(all, c.askable(patient))
@@ -121,7 +87,7 @@ func (e missingError) Error() string {
 		"this ends when it is back and has handed over what it holds, or is removed from the cluster"
 }
 
-func (c *Core) missing(pl *plan) missingError {
+func (c *requests) missing(pl *plan) missingError {
 	var names []string
 	for _, sid := range pl.missing {
 		if st, ok := c.ring.Store(sid); ok {
@@ -132,17 +98,17 @@ func (c *Core) missing(pl *plan) missingError {
 }
 
 // readPolicy resolves a read's quorum from the request and its bucket, counting full owners only.
-func (c *Core) readPolicy(pl *plan, r *Request) (quorum.Policy, error) {
+func (c *requests) readPolicy(pl *plan, r *Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.R, pl.bucket.R, pl.read)
 }
 
 // writePolicy is like readPolicy, for a write.
-func (c *Core) writePolicy(pl *plan, r *Request) (quorum.Policy, error) {
+func (c *requests) writePolicy(pl *plan, r *Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.W, pl.bucket.W, pl.write)
 }
 
 // policy resolves a quorum. Asking for more replicas than the key has is a client error.
-func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int) (quorum.Policy, error) {
+func (c *requests) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int) (quorum.Policy, error) {
 	n := len(pl.full)
 	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy, Joint: pl.joint, Leaving: pl.leaving}
 	switch {
@@ -171,7 +137,7 @@ func (c *Core) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int
 }
 
 // impossible refuses a request whose policy cannot be met.
-func (c *Core) impossible(to origin, r *Request, pl *plan, err error) {
+func (c *requests) impossible(to origin, r *Request, pl *plan, err error) {
 	code := QuorumImpossible
 	if errors.Is(err, errNotFull) || errors.As(err, new(missingError)) {
 		code = QuorumUnavailable
@@ -179,11 +145,37 @@ func (c *Core) impossible(to origin, r *Request, pl *plan, err error) {
 	c.refuse(to, r, pl.partition, code, err.Error())
 }
 
-// deadlineOf returns the time at which the client stops waiting.
-func (c *Core) deadlineOf(r *Request) time.Duration {
-	t := r.Timeout
-	if t <= 0 {
-		t = DefaultDeadline
+func contextOf(pl *plan, h version.HLC, seen version.Vector) version.Context {
+	return version.Context{Bucket: uint64(pl.bucket.ID), KeyHash: pl.hash, HLC: h, Seen: seen}
+}
+
+// askable returns the predicate for the stores that a request may ask.
+func (c *requests) askable(patient bool) func(hashring.SID) bool {
+	if patient {
+		return c.living
 	}
-	return c.now.Mono + min(t, MaxDeadline)
+	return c.reachable
+}
+
+func (c *requests) mayAsk(s hashring.SID, patient bool) bool {
+	return c.reachable(s) || patient && c.living(s)
+}
+
+// next returns the index of the first reachable store, or else of the first late one, or -1.
+func (c *requests) next(stores []hashring.SID) int {
+	if i := slices.IndexFunc(stores, c.reachable); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(stores, c.living)
+}
+
+// patienceHelps reports whether a request without a quorum should become patient: a skipped store is not
+// gone, or a store that could hold the key is late.
+func (c *requests) patienceHelps(pl *plan, failed []quorum.Failure) bool {
+	for _, f := range failed {
+		if f.Reason == quorum.ReasonUnreachable && c.living(f.Store) {
+			return true
+		}
+	}
+	return len(c.suspects) > 0 && (slices.ContainsFunc(pl.owners, c.isLate) || slices.ContainsFunc(c.standIns.Of(pl.partition, pl.n), c.isLate))
 }

@@ -19,7 +19,6 @@ import (
 //
 // Nothing else drops a tombstone, and in particular no timer (E5).
 const (
-	purgeEvery   = time.Minute
 	maxRounds    = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
 	waves        = 8               // per PurgeEvery; rounds that start together can share one ring command
 	idleMost     = 4               // maximum doublings of the delay after rounds that purged nothing
@@ -30,16 +29,20 @@ const (
 
 // purge leads purge rounds and takes part in those of other stores.
 type purge struct {
-	rounds  map[uint32]*roundRun // the rounds that this shard leads, by partition
-	named   uint32               // counter for round ids
-	wave    time.Duration        // earliest start of the next wave
-	walks   int                  // walks in progress
-	surveys int
-	stats   PurgeStats
+	*kernel
+	repair *repair
+
+	partitions map[uint32]*purgePart
+	rounds     map[uint32]*roundRun // the rounds that this shard leads, by partition
+	named      uint32               // counter for round ids
+	wave       time.Duration        // earliest start of the next wave
+	walks      int                  // walks in progress
+	surveys    int
 }
 
 // purgePart is the purge state of one partition.
 type purgePart struct {
+	*part
 	due     time.Duration // earliest start of the next round
 	idle    int           // consecutive rounds and expiry checks that found nothing
 	aborts  int           // consecutive failed rounds
@@ -53,57 +56,64 @@ type purgePart struct {
 	retry  time.Duration // earliest retry of a failed walk
 }
 
-// purges reports whether the cluster runs purge rounds and this store may take part.
-func (c *Core) purges() bool {
+func (c *purge) partition(id uint32) *purgePart {
+	if c.partitions[id] == nil {
+		c.partitions[id] = &purgePart{part: c.part(id)}
+	}
+	return c.partitions[id]
+}
+
+// enabled reports whether the cluster runs purge rounds and this store may take part.
+func (c *purge) enabled() bool {
 	return c.ring != nil && c.ring.Feature >= hashring.FeatureBuilding && c.cfg.Starts > 0
 }
 
-// purgeTick advances the running rounds, and starts the walks and rounds that are due.
-func (c *Core) purgeTick() {
-	if !c.purges() {
+// tick advances the running rounds, and starts the walks and rounds that are due.
+func (c *purge) tick() {
+	if !c.enabled() {
 		return
 	}
-	for _, id := range sortedKeys(c.purge.rounds) {
-		c.roundTick(c.purge.rounds[id])
+	for _, id := range sortedKeys(c.rounds) {
+		c.roundTick(c.rounds[id])
 	}
 	c.beginWalks(nil)
-	if c.now.Mono < c.purge.wave {
+	if c.now.Mono < c.wave {
 		return
 	}
-	c.purge.wave = c.now.Mono + c.cfg.PurgeEvery/waves
+	c.wave = c.now.Mono + c.cfg.PurgeEvery/waves
 	if c.confirmed {
 		c.beginWave()
 	}
 }
 
 // leads reports whether this store leads p's rounds, which the first full owner does.
-func (c *Core) leads(p uint32) bool {
+func (c *purge) leads(p uint32) bool {
 	full := c.ring.Full(p, len(c.ring.Partitions[p].Replicas))
 	return len(full) > 0 && full[0] == c.cfg.Self
 }
 
 // beginWave starts rounds where there is something to purge, most overdue first.
-func (c *Core) beginWave() {
-	var due []*part
+func (c *purge) beginWave() {
+	var due []*purgePart
 	for _, id := range sortedKeys(c.parts) {
-		p := c.parts[id]
+		p := c.partition(id)
 		switch {
-		case c.purge.rounds[id] != nil || p.rounds.walk != nil || !c.leads(id) || c.walkWaits(p):
+		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.walkWaits(p):
 		case p.counters.Tombstones == 0 && p.counters.Expiring == 0:
-			p.rounds.block, p.rounds.expired = antientropy.Block{}, false
-		case p.rounds.due > c.now.Mono:
-		case p.counters.Tombstones > 0 || p.rounds.expired:
+			p.block, p.expired = antientropy.Block{}, false
+		case p.due > c.now.Mono:
+		case p.counters.Tombstones > 0 || p.expired:
 			due = append(due, p)
 		default:
 			c.look(p)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *part) int { return cmp.Compare(a.rounds.due, b.rounds.due) })
+	slices.SortStableFunc(due, func(a, b *purgePart) int { return cmp.Compare(a.due, b.due) })
 	stores := c.inService()
 	for _, p := range due {
 		if why, store := c.unfit(p.id, stores); why != antientropy.NotBlocked {
 			p.blocked(c.now.Mono, antientropy.Block{Why: why, Store: store})
-		} else if len(c.purge.rounds) < maxRounds {
+		} else if len(c.rounds) < maxRounds {
 			c.beginRound(p, stores)
 		}
 	}
@@ -111,7 +121,7 @@ func (c *Core) beginWave() {
 
 // unfit returns what prevents a round from starting: an owner that is not in service, or any suspect or
 // unreachable store.
-func (c *Core) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
+func (c *purge) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
 	if sid, how := c.ring.Unsettled(p); how != "" {
 		return antientropy.StoreUnfit, sid
 	}
@@ -127,17 +137,17 @@ func (c *Core) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, ha
 }
 
 // blocked records why rounds are blocked, and since when.
-func (p *part) blocked(now time.Duration, b antientropy.Block) {
-	if b.Why == p.rounds.block.Why && b.Store == p.rounds.block.Store {
-		b.Since = p.rounds.block.Since
+func (p *purgePart) blocked(now time.Duration, b antientropy.Block) {
+	if b.Why == p.block.Why && b.Store == p.block.Store {
+		b.Since = p.block.Since
 	} else if b.Since == 0 {
 		b.Since = now
 	}
-	p.rounds.block = b
+	p.block = b
 }
 
 // inService returns all stores that are not retired. Any of them may hold hints or mint dots.
-func (c *Core) inService() (out []antientropy.Member) {
+func (c *purge) inService() (out []antientropy.Member) {
 	for i := range c.ring.Stores {
 		if s := &c.ring.Stores[i]; s.State != hashring.StoreRetired {
 			out = append(out, antientropy.Member{Store: s.SID, Boot: s.Boot})
@@ -146,7 +156,7 @@ func (c *Core) inService() (out []antientropy.Member) {
 	return out
 }
 
-func (c *Core) members(sids []hashring.SID) (out []antientropy.Member) {
+func (c *purge) members(sids []hashring.SID) (out []antientropy.Member) {
 	for _, sid := range sids {
 		st, _ := c.ring.Store(sid)
 		out = append(out, antientropy.Member{Store: sid, Boot: st.Boot})
@@ -156,42 +166,42 @@ func (c *Core) members(sids []hashring.SID) (out []antientropy.Member) {
 
 // settled schedules the partition's next round. It backs off while rounds purge nothing, for example
 // because a tombstone is unreadable.
-func (p *part) settled(c *Core, something bool) {
-	if p.rounds.idle = min(p.rounds.idle+1, idleMost); something {
-		p.rounds.idle = 0
+func (c *purge) settled(p *purgePart, something bool) {
+	if p.idle = min(p.idle+1, idleMost); something {
+		p.idle = 0
 	}
-	p.rounds.due = c.now.Mono + c.cfg.PurgeEvery<<p.rounds.idle
+	p.due = c.now.Mono + c.cfg.PurgeEvery<<p.idle
 }
 
 // look checks whether a partition without tombstones has expired values.
-func (c *Core) look(p *part) {
-	if c.purge.surveys >= maxSurveys {
+func (c *purge) look(p *purgePart) {
+	if c.surveys >= maxSurveys {
 		return
 	}
-	c.beginSurvey(p, &survey{end: func(c *Core, s *survey) {
-		if p.rounds.expired = s.rows > 0; !p.rounds.expired {
-			p.settled(c, false)
+	c.beginSurvey(p, &survey{c: c, end: func(s *survey) {
+		if p.expired = s.rows > 0; !p.expired {
+			c.settled(p, false)
 		}
 	}, most: 1})
 }
 
-// purgeRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
-func (c *Core) purgeRing(old *hashring.Ring) {
-	if !c.purges() || !c.ring.HasRing() {
+// onRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
+func (c *purge) onRing(old *hashring.Ring) {
+	if !c.enabled() || !c.ring.HasRing() {
 		return
 	}
 	stores := c.inService()
-	for _, id := range sortedKeys(c.purge.rounds) {
-		c.roundRing(c.purge.rounds[id], stores)
+	for _, id := range sortedKeys(c.rounds) {
+		c.roundRing(c.rounds[id], stores)
 	}
 	c.rewalk(old)
 	c.beginWalks(old)
 }
 
-// purgeView tells the running rounds which stores are unreachable.
-func (c *Core) purgeView() {
-	for _, id := range sortedKeys(c.purge.rounds) {
-		r := c.purge.rounds[id]
+// onView tells the running rounds which stores are unreachable.
+func (c *purge) onView() {
+	for _, id := range sortedKeys(c.rounds) {
+		r := c.rounds[id]
 		for _, m := range r.stores {
 			if !r.over && c.view != nil && !c.reachable(m.Store) {
 				c.roundDo(r, r.Down(c.now.Mono, m.Store))
@@ -200,10 +210,10 @@ func (c *Core) purgeView() {
 	}
 }
 
-// purgeDown tells the running rounds that the connection to a store was lost.
-func (c *Core) purgeDown(store hashring.SID) {
-	for _, id := range sortedKeys(c.purge.rounds) {
-		r := c.purge.rounds[id]
+// onDown tells the running rounds that the connection to a store was lost.
+func (c *purge) onDown(store hashring.SID) {
+	for _, id := range sortedKeys(c.rounds) {
+		r := c.rounds[id]
 		c.roundDo(r, r.Down(c.now.Mono, store))
 	}
 }

@@ -19,9 +19,9 @@ const (
 // onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
-func (c *Core) onRoundAsk(m *Message) {
+func (c *purge) onRoundAsk(m *Message) {
 	switch {
-	case !c.purges() || c.out || m.Round == nil || !c.confirmed && !plant.Is(plant.ReportUnconfirmed):
+	case !c.enabled() || c.out || m.Round == nil || !c.confirmed && !plant.Is(plant.ReportUnconfirmed):
 	case c.heard > c.ring.Version:
 		c.park(m)
 	case m.Round.Report != nil:
@@ -35,8 +35,8 @@ func (c *Core) onRoundAsk(m *Message) {
 
 // report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
 // waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
-func (c *Core) report(m *Message) {
-	p := c.part(m.Partition)
+func (c *purge) report(m *Message) {
+	p := c.partition(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
 		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.ClusterMS}
 	if rep.Hints, rep.Marks = c.book.Pending(p.id); plant.Is(plant.PurgeSkipsHints) {
@@ -60,55 +60,56 @@ func (p *part) cut() (v version.Vector) {
 	return v
 }
 
-func (c *Core) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
+func (c *purge) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
 	c.sendAfter(c.lastSeq, &Message{Kind: MsgRoundWord, To: to, Partition: partition, Round: &RoundWords{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
 		Ask: ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[partition].PlanEpoch(), Generation: c.ring.Purge(partition).Generation, Seen: seen}}})
 }
 
 // survey reads a partition's purgeable records and joins their contexts.
 type survey struct {
-	part  *part
+	c     *purge
+	part  *purgePart
 	from  hashring.SID
 	ask   uint64
 	seen  version.Vector
 	after antientropy.Pos
 	rows  int
 	most  int
-	end   func(*Core, *survey)
+	end   func(*survey)
 }
 
 // surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
 // running one.
-func (c *Core) surveyFor(m *Message) {
-	p := c.part(m.Partition)
+func (c *purge) surveyFor(m *Message) {
+	p := c.partition(m.Partition)
 	ask := m.Round.Confirmation.Ask
-	if s := p.rounds.survey; s != nil && s.from == m.From && s.ask == ask || c.purge.surveys >= maxSurveys {
+	if s := p.survey; s != nil && s.from == m.From && s.ask == ask || c.surveys >= maxSurveys {
 		return
 	}
-	c.beginSurvey(p, &survey{from: m.From, ask: ask, most: maxSurveyRows, seen: version.Vector{}, end: func(c *Core, s *survey) {
+	c.beginSurvey(p, &survey{c: c, from: m.From, ask: ask, most: maxSurveyRows, seen: version.Vector{}, end: func(s *survey) {
 		c.confirm(s.from, p.id, s.ask, s.seen)
 	}})
 }
 
-func (c *Core) beginSurvey(p *part, s *survey) {
+func (c *purge) beginSurvey(p *purgePart, s *survey) {
 	s.part = p
-	if p.rounds.survey == nil {
-		c.purge.surveys++
+	if p.survey == nil {
+		c.surveys++
 	}
-	p.rounds.survey = s
-	s.read(c)
+	p.survey = s
+	s.read()
 }
 
-func (s *survey) read(c *Core) {
-	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: c.now.ClusterMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
-	c.purgeLoad(l, func(l *Loaded) {
-		if s.part.rounds.survey == s { // otherwise a newer survey replaced it
-			s.loaded(c, l)
+func (s *survey) read() {
+	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: s.c.now.ClusterMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
+	s.c.loadSlice(l, func(l *Loaded) {
+		if s.part.survey == s { // otherwise a newer survey replaced it
+			s.loaded(l)
 		}
 	})
 }
 
-func (s *survey) loaded(c *Core, l *Loaded) {
+func (s *survey) loaded(l *Loaded) {
 	for i := range l.Rows {
 		if o := l.Rows[i].Object; o != nil && len(s.seen)+len(o.Context) <= maxSeen {
 			s.seen = s.seen.Join(o.Context)
@@ -116,19 +117,19 @@ func (s *survey) loaded(c *Core, l *Loaded) {
 	}
 	s.rows, s.after = s.rows+len(l.Rows), l.Last
 	if l.Err == nil && l.More && s.rows < s.most {
-		s.read(c)
+		s.read()
 		return
 	}
-	s.part.rounds.survey = nil
-	c.purge.surveys--
+	s.part.survey = nil
+	s.c.surveys--
 	if l.Err == nil {
-		s.end(c, s)
+		s.end(s)
 	}
 }
 
-// purgeLoad reads a slice when the pacer allows it. The engine scans at most the partition, and stops
+// loadSlice reads a slice when the pacer allows it. The engine scans at most the partition, and stops
 // after a few times the slice's size.
-func (c *Core) purgeLoad(l Load, then func(*Loaded)) {
+func (c *purge) loadSlice(l Load, then func(*Loaded)) {
 	cost := int64(min(c.part(l.Partition).counters.Bytes, purgeSlice))
 	c.pay(antientropy.ClassExchange, cost, func() {
 		if len(c.loads) >= MaxLoads {

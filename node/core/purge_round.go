@@ -13,7 +13,8 @@ import (
 // roundRun is a round that this shard leads.
 type roundRun struct {
 	*antientropy.Round
-	part   *part
+	c      *purge
+	part   *purgePart
 	config antientropy.RoundConfig
 	stores []antientropy.Member
 	wake   time.Duration
@@ -31,21 +32,21 @@ type roundPass struct {
 	done    bool
 }
 
-func (c *Core) beginRound(p *part, stores []antientropy.Member) {
+func (c *purge) beginRound(p *purgePart, stores []antientropy.Member) {
 	at := &c.ring.Partitions[p.id]
-	c.purge.named++
-	cfg := antientropy.RoundConfig{Round: uint32(c.cfg.Boot) + c.purge.named, Partition: p.id, Epoch: at.PlanEpoch(), Generation: c.ring.Purge(p.id).Generation,
+	c.named++
+	cfg := antientropy.RoundConfig{Round: uint32(c.cfg.Boot) + c.named, Partition: p.id, Epoch: at.PlanEpoch(), Generation: c.ring.Purge(p.id).Generation,
 		Self: c.cfg.Self, Owners: c.members(c.ring.Full(p.id, len(at.Replicas))), Stores: stores}
-	r := &roundRun{part: p, config: cfg, stores: stores}
+	r := &roundRun{c: c, part: p, config: cfg, stores: stores}
 	var do antientropy.RoundDo
 	r.Round, do = antientropy.NewRound(cfg, c.now.Mono)
-	c.purge.rounds[p.id] = r
-	c.purge.stats.Begun++
+	c.rounds[p.id] = r
+	c.stats.Purge.Begun++
 	c.roundDo(r, do)
 }
 
 // roundDo performs the actions that the round asks for.
-func (c *Core) roundDo(r *roundRun, do antientropy.RoundDo) {
+func (c *purge) roundDo(r *roundRun, do antientropy.RoundDo) {
 	if r.over {
 		return
 	}
@@ -60,10 +61,10 @@ func (c *Core) roundDo(r *roundRun, do antientropy.RoundDo) {
 		r.ask, r.passes = do.Ask, nil
 	}
 	for _, s := range do.Exchange {
-		r.exchange(c, s)
+		r.exchange(s)
 	}
 	if do.Propose != nil {
-		c.proposePurge(r, do.Propose)
+		c.propose(r, do.Propose)
 	}
 	if do.Done {
 		c.endRound(r)
@@ -71,13 +72,13 @@ func (c *Core) roundDo(r *roundRun, do antientropy.RoundDo) {
 }
 
 // askRound sends a request to a store, which may be this one.
-func (c *Core) askRound(r *roundRun, store hashring.SID, words *RoundWords) {
+func (c *purge) askRound(r *roundRun, store hashring.SID, words *RoundWords) {
 	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: words})
 }
 
 // exchange requests new, thorough exchanges with an owner.
-func (r *roundRun) exchange(c *Core, with hashring.SID) {
-	pass := roundPass{with: with, tickets: c.wantExchange(r.part.id, with), until: c.now.Mono + passPatience}
+func (r *roundRun) exchange(with hashring.SID) {
+	pass := roundPass{with: with, tickets: r.c.repair.wantExchange(r.part.id, with), until: r.c.now.Mono + passPatience}
 	for i := range r.passes {
 		if r.passes[i].with == with {
 			r.passes[i] = pass
@@ -88,7 +89,7 @@ func (r *roundRun) exchange(c *Core, with hashring.SID) {
 }
 
 // roundTick handles a round's timer and finished exchanges.
-func (c *Core) roundTick(r *roundRun) {
+func (c *purge) roundTick(r *roundRun) {
 	if r.wake != 0 && r.wake <= c.now.Mono {
 		c.roundDo(r, r.Wake(c.now.Mono))
 	}
@@ -96,16 +97,16 @@ func (c *Core) roundTick(r *roundRun) {
 }
 
 // roundPasses reports finished exchanges to the round.
-func (c *Core) roundPasses(r *roundRun) {
+func (c *purge) roundPasses(r *roundRun) {
 	for i := 0; i < len(r.passes) && !r.over; i++ {
 		pass := &r.passes[i]
 		if pass.done {
 			continue
 		}
-		if c.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
-			pass.tickets = c.wantExchange(r.part.id, pass.with) // the pair may be scheduled by now
+		if c.repair.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
+			pass.tickets = c.repair.wantExchange(r.part.id, pass.with) // the pair may be scheduled by now
 		}
-		met := c.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)
+		met := c.repair.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)
 		if !met && c.now.Mono < pass.until {
 			continue
 		}
@@ -117,21 +118,21 @@ func (c *Core) roundPasses(r *roundRun) {
 	}
 }
 
-// exchangesEnded advances p's round after one of its exchanges has ended.
-func (c *Core) exchangesEnded(p uint32) {
-	if r := c.purge.rounds[p]; r != nil {
+// onExchangeEnded advances p's round after one of its exchanges has ended.
+func (c *purge) onExchangeEnded(p uint32) {
+	if r := c.rounds[p]; r != nil {
 		c.roundPasses(r)
 	}
 }
 
 // onRoundWord handles an answer. If a newer ring exists, it waits for that, since the set of stores may
 // have changed.
-func (c *Core) onRoundWord(m *Message) {
+func (c *purge) onRoundWord(m *Message) {
 	if c.heard > c.ring.Version {
 		c.park(m)
 		return
 	}
-	r := c.purge.rounds[m.Partition]
+	r := c.rounds[m.Partition]
 	if r == nil || m.Round == nil {
 		return
 	}
@@ -144,7 +145,7 @@ func (c *Core) onRoundWord(m *Message) {
 }
 
 // roundRing completes the round if the ring contains its commit, and aborts it if its conditions changed.
-func (c *Core) roundRing(r *roundRun, stores []antientropy.Member) {
+func (c *purge) roundRing(r *roundRun, stores []antientropy.Member) {
 	at := &c.ring.Partitions[r.part.id]
 	gen := c.ring.Purge(r.part.id).Generation
 	if r.Phase() == antientropy.Committing && gen == r.config.Generation+1 {
@@ -154,43 +155,42 @@ func (c *Core) roundRing(r *roundRun, stores []antientropy.Member) {
 	c.roundDo(r, r.Changed(c.now.Mono, at.PlanEpoch(), gen, c.members(c.ring.Full(r.part.id, len(at.Replicas))), stores))
 }
 
-// proposePurge proposes the commit. The ring state refuses it if the round's conditions have changed.
-func (c *Core) proposePurge(r *roundRun, k *antientropy.Commit) {
+// propose proposes the commit. The ring state refuses it if the round's conditions have changed.
+func (c *purge) propose(r *roundRun, k *antientropy.Commit) {
 	clock := clockOf(k.Clock)
 	if c.ring.PurgeClock(k.Partition).Join(clock).Bytes() > c.ring.ClockLimit() {
 		c.roundDo(r, r.Bar(c.now.Mono, antientropy.ClockFull))
 		return
 	}
-	c.lastOp++
-	r.token = uint64(c.cfg.Shard)<<56 | c.lastOp
+	r.token = c.nextID()
 	c.ready.Proposals = append(c.ready.Proposals, Proposal{Token: r.token, Purge: &hashring.PurgeRound{
 		Partition: k.Partition, Epoch: k.Epoch, Generation: k.Generation, Stores: len(c.ring.Stores), Clock: clock, TimeMS: k.ExpireMS}})
 }
 
 // onDecided passes a proposal's result to its round.
-func (c *Core) onDecided(d *Decided) {
-	for _, id := range sortedKeys(c.purge.rounds) {
-		if r := c.purge.rounds[id]; r.token == d.Token {
+func (c *purge) onDecided(d *Decided) {
+	for _, id := range sortedKeys(c.rounds) {
+		if r := c.rounds[id]; r.token == d.Token {
 			c.roundDo(r, r.Committed(c.now.Mono, d.Applied))
 			return
 		}
 	}
 }
 
-func (c *Core) endRound(r *roundRun) {
+func (c *purge) endRound(r *roundRun) {
 	p := r.part
 	r.over = true
-	delete(c.purge.rounds, p.id)
+	delete(c.rounds, p.id)
 	if r.Phase() == antientropy.Purged {
-		c.purge.stats.Committed++
-		p.rounds.last, p.rounds.aborts, p.rounds.expired, p.rounds.block = c.now.Mono, 0, false, antientropy.Block{}
-		p.rounds.due = c.now.Mono + c.cfg.PurgeEvery<<p.rounds.idle // the walk reschedules it
+		c.stats.Purge.Committed++
+		p.last, p.aborts, p.expired, p.block = c.now.Mono, 0, false, antientropy.Block{}
+		p.due = c.now.Mono + c.cfg.PurgeEvery<<p.idle // the walk reschedules it
 		return
 	}
-	c.purge.stats.Aborted[r.Blocked().Why]++
+	c.stats.Purge.Aborted[r.Blocked().Why]++
 	p.blocked(c.now.Mono, r.Blocked())
-	p.rounds.due = c.now.Mono + max(c.cfg.PurgeEvery/4, tickEvery)<<p.rounds.aborts
-	p.rounds.aborts = min(p.rounds.aborts+1, abortsMost)
+	p.due = c.now.Mono + max(c.cfg.PurgeEvery/4, tickEvery)<<p.aborts
+	p.aborts = min(p.aborts+1, abortsMost)
 }
 
 // clockOf converts a version vector to a ring state clock. Both are sorted.

@@ -31,19 +31,18 @@ type PurgeRow struct {
 	Never bool
 }
 
-// PurgeStatus returns the state of the shard's purge rounds. It is too slow for the hot path.
-func (c *Core) PurgeStatus() PurgeStatus {
-	s := PurgeStatus{Walks: c.purge.walks}
+func (c *purge) status() PurgeStatus {
+	s := PurgeStatus{Walks: c.walks}
 	for _, id := range sortedKeys(c.parts) {
-		p := c.parts[id]
+		p := c.partition(id)
 		s.Tombstones += p.counters.Tombstones
 		s.Expiring += p.counters.Expiring
-		run := c.purge.rounds[id]
-		if !c.purges() || !c.leads(id) || run == nil && p.counters.Tombstones == 0 && p.counters.Expiring == 0 {
+		run := c.rounds[id]
+		if !c.enabled() || !c.leads(id) || run == nil && p.counters.Tombstones == 0 && p.counters.Expiring == 0 {
 			continue
 		}
 		row := PurgeRow{Partition: id, Generation: c.ring.Purge(id).Generation, Tombstones: p.counters.Tombstones, Expiring: p.counters.Expiring,
-			Block: p.rounds.block, Never: p.rounds.last == 0}
+			Block: p.block, Never: p.last == 0}
 		if run != nil {
 			row.Phase, row.Block = run.Phase().String(), run.Blocked()
 		}
@@ -51,7 +50,7 @@ func (c *Core) PurgeStatus() PurgeStatus {
 			row.For = c.now.Mono - row.Block.Since
 		}
 		if !row.Never {
-			row.Last = c.now.Mono - p.rounds.last
+			row.Last = c.now.Mono - p.last
 		}
 		s.Rows = append(s.Rows, row)
 	}
@@ -89,11 +88,11 @@ func (s *PurgeStats) Waits() (n int) {
 	return n
 }
 
-func (c *Core) purgeStats() PurgeStats {
-	s := c.purge.stats
-	s.Running = len(c.purge.rounds)
-	for _, p := range c.parts { // order-free: counts
-		if why := p.rounds.block.Why; why != antientropy.NotBlocked && c.purge.rounds[p.id] == nil {
+func (c *purge) currentStats() PurgeStats {
+	s := c.stats.Purge
+	s.Running = len(c.rounds)
+	for _, p := range c.partitions { // order-free: counts
+		if why := p.block.Why; why != antientropy.NotBlocked && c.rounds[p.id] == nil {
 			s.Blocked[why]++
 		}
 	}

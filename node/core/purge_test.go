@@ -100,8 +100,8 @@ func TestPurgeOvertakesAReadUnheard(t *testing.T) {
 	}
 	w.step(w.node("a"), Event{Ring: w.ring})
 	w.expect("the read", w.show(w.wait(read)), "key_not_found")
-	if c := w.node("a").core; len(c.stalled) != 0 {
-		t.Errorf("%d wait", len(c.stalled))
+	if c := w.node("a").core; len(c.requests.stalled) != 0 {
+		t.Errorf("%d wait", len(c.requests.stalled))
 	}
 }
 

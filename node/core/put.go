@@ -15,6 +15,7 @@ import (
 // acknowledged once W stores have synced it. The op continues after that, until every owner has the write
 // or a fallback holds a hint for it.
 type putOp struct {
+	c        *requests
 	id       uint64
 	origin   origin
 	plan     plan
@@ -41,7 +42,7 @@ type localCopy struct {
 }
 
 // coordinateWrite mints and replicates a write here, as a full owner or as a fallback.
-func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
+func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	policy, err := c.writePolicy(&pl, r)
 	if err != nil {
 		c.impossible(to, r, &pl, err)
@@ -77,16 +78,16 @@ func (c *Core) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.refuse(to, r, pl.partition, code, tooMany(code))
 		return
 	}
-	o := &putOp{origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
+	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
 	o.id, o.local = c.addOp(o), o.room[:0]
 	if owner {
-		o.stageOwn(c, local)
+		o.stageOwn(local)
 	} else {
 		c.part(pl.partition).stoodIn = true
 	}
 	c.timers.add(o.started+lateAfter, o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
-	o.pump(c)
+	o.pump()
 }
 
 // maxSeenActors limits how far client contexts can grow a key's context. Clients cannot send back more
@@ -105,7 +106,7 @@ func tooMany(code Code) string {
 
 // newTally creates the write's quorum tracker. A fallback coordinates only when no owner is available. It
 // lists itself first, because it must hold what it mints (E1).
-func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
+func (c *requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
 	if owner {
 		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
 	}
@@ -119,7 +120,7 @@ func (c *Core) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *qu
 }
 
 // localObject returns an owner's record of the key, or the join of a fallback's hints.
-func (c *Core) localObject(pl *plan, r *Request, owner bool) (*version.Object, error) {
+func (c *requests) localObject(pl *plan, r *Request, owner bool) (*version.Object, error) {
 	if owner {
 		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.replaces)
 		return o, err
@@ -135,7 +136,7 @@ func (r *Request) replaces(local *version.Object) bool {
 }
 
 // mintWrite returns the object that results from the request, and the context for the client.
-func (c *Core) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
 	seen := r.Context.Seen
 	if again := findRequest(local, r.ID); again != nil { // E16: a resent write that was already minted
 		switch { // a retried delete may have read more than its first attempt deleted
@@ -206,62 +207,55 @@ func findRequest(o *version.Object, id version.RequestID) *version.Sibling {
 	return nil
 }
 
-// reduce applies last-write-wins and counts the dropped siblings.
-func (c *Core) reduce(o *version.Object) *version.Object {
-	out, dropped := version.ReduceLWW(o)
-	c.stats.LWWDropped += uint64(dropped)
-	return out
-}
-
 // stageOwn puts the object into this owner's record.
-func (o *putOp) stageOwn(c *Core, local *version.Object) {
+func (o *putOp) stageOwn(local *version.Object) {
 	if version.Same(local, o.object) { // a re-sent write: it may be durable, or staged
-		_, seq, _ := c.summary(o.plan.partition, o.plan.bucket.ID, o.key)
+		_, seq, _ := o.c.summary(o.plan.partition, o.plan.bucket.ID, o.key)
 		o.local = append(o.local, localCopy{seq: seq})
 		return
 	}
-	seq := c.stageRecord(c.part(o.plan.partition), o.plan.bucket.ID, o.key, o.plan.hash, local, o.object)
+	seq := o.c.stageRecord(o.c.part(o.plan.partition), o.plan.bucket.ID, o.key, o.plan.hash, local, o.object)
 	o.local = append(o.local, localCopy{seq: seq})
 }
 
 // pump sends everything the tally asks for, then answers the client if there is a verdict.
-func (o *putOp) pump(c *Core) {
+func (o *putOp) pump() {
 	for {
 		asks := o.tally.Take()
 		if len(asks) == 0 {
 			break
 		}
 		for _, a := range asks {
-			o.ask(c, a)
+			o.ask(a)
 		}
 	}
-	o.owe(c, false)
-	o.settle(c)
+	o.owe(false)
+	o.settle()
 }
 
 // owe marks, in this batch, the owners that will get neither the write nor a hint (E3).
-func (o *putOp) owe(c *Core, over bool) {
+func (o *putOp) owe(over bool) {
 	for _, owner := range o.tally.Unhinted(over) {
-		if owner != c.cfg.Self { // this store has the write; it is merely unconfirmed
-			c.missed(c.part(o.plan.partition), owner)
+		if owner != o.c.cfg.Self { // this store has the write; it is merely unconfirmed
+			o.c.missed(o.c.part(o.plan.partition), owner)
 		}
 	}
 }
 
-func (o *putOp) ask(c *Core, a quorum.Ask) {
+func (o *putOp) ask(a quorum.Ask) {
 	switch {
-	case a.To == c.cfg.Self && !a.Target.IsZero():
-		o.keepHint(c, a.Target)
-	case a.To == c.cfg.Self && !c.confirmed && !plant.Is(plant.UnconfirmedSelf):
+	case a.To == o.c.cfg.Self && !a.Target.IsZero():
+		o.keepHint(a.Target)
+	case a.To == o.c.cfg.Self && !o.c.confirmed && !plant.Is(plant.UnconfirmedSelf):
 		o.tally.Fail(a.To, a.Target, quorum.ReasonStarting) // an unconfirmed store's ack does not count (D6)
-	case a.To == c.cfg.Self && plant.Is(plant.OwnAckBeforeSync):
+	case a.To == o.c.cfg.Self && plant.Is(plant.OwnAckBeforeSync):
 		o.tally.Ack(a.To, a.Target)
-	case a.To == c.cfg.Self:
-		c.awaitSync(o.local[0].seq, o.id)
-	case !c.mayAsk(a.To, o.patient):
+	case a.To == o.c.cfg.Self:
+		o.c.awaitSync(o.local[0].seq, o.id)
+	case !o.c.mayAsk(a.To, o.patient):
 		o.tally.Fail(a.To, a.Target, quorum.ReasonUnreachable)
 	default:
-		c.sendAfter(c.stampBound(), o.message(a, c.now.Mono)) // need not wait for the local sync (E1), only for the clock bound (E9)
+		o.c.sendAfter(o.c.stampBound(), o.message(a, o.c.now.Mono)) // need not wait for the local sync (E1), only for the clock bound (E9)
 	}
 }
 
@@ -277,30 +271,30 @@ func (o *putOp) message(a quorum.Ask, now time.Duration) *Message {
 }
 
 // keepHint stores a hint for target locally.
-func (o *putOp) keepHint(c *Core, target hashring.SID) {
-	seq, why := c.mergeHint(o.plan.partition, o.plan.bucket, o.key, target, o.object)
+func (o *putOp) keepHint(target hashring.SID) {
+	seq, why := o.c.mergeHint(o.plan.partition, o.plan.bucket, o.key, target, o.object)
 	if why != quorum.ReasonNone {
 		if !plant.Is(plant.ActorAfterLostHint) {
-			c.part(o.plan.partition).forgetActors() // E1: it may have minted what it does not hold
+			o.c.part(o.plan.partition).forgetActors() // E1: it may have minted what it does not hold
 		}
-		o.tally.Fail(c.cfg.Self, target, why)
+		o.tally.Fail(o.c.cfg.Self, target, why)
 		return
 	}
 	o.local = append(o.local, localCopy{target: target, seq: seq})
-	c.awaitSync(seq, o.id)
+	o.c.awaitSync(seq, o.id)
 }
 
-func (o *putOp) onDurable(c *Core) {
+func (o *putOp) onDurable() {
 	for i := range o.local {
-		if l := &o.local[i]; !l.acked && l.seq <= c.durable {
+		if l := &o.local[i]; !l.acked && l.seq <= o.c.durable {
 			l.acked = true
-			o.tally.Ack(c.cfg.Self, l.target)
+			o.tally.Ack(o.c.cfg.Self, l.target)
 		}
 	}
-	o.settle(c)
+	o.settle()
 }
 
-func (o *putOp) onMessage(c *Core, m *Message) {
+func (o *putOp) onMessage(m *Message) {
 	if m.Kind != MsgWriteAck {
 		return
 	}
@@ -309,60 +303,60 @@ func (o *putOp) onMessage(c *Core, m *Message) {
 	} else {
 		o.tally.Fail(m.From, m.Target, m.Reason)
 	}
-	o.pump(c)
+	o.pump()
 }
 
-func (o *putOp) onDown(c *Core, store hashring.SID) {
+func (o *putOp) onDown(store hashring.SID) {
 	for _, owner := range o.plan.owners {
 		o.tally.Fail(store, owner, quorum.ReasonUnreachable)
 	}
 	o.tally.Fail(store, hashring.SID{}, quorum.ReasonUnreachable)
-	o.pump(c)
+	o.pump()
 }
 
-func (o *putOp) onTimer(c *Core, k timerKind) {
+func (o *putOp) onTimer(k timerKind) {
 	switch {
 	case k == timerLate:
 		for _, s := range o.tally.Waiting() {
-			if s != c.cfg.Self {
-				c.suspect(s)
+			if s != o.c.cfg.Self {
+				o.c.suspect(s)
 				o.tally.Late(s)
 			}
 		}
-		o.pump(c)
+		o.pump()
 	case !o.answered && o.stalled:
-		o.fail(c, ReplicaFailure, tooFewTook)
-		c.timers.add(o.started+finishFor, o.id, timerDeadline)
+		o.fail(ReplicaFailure, tooFewTook)
+		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case !o.answered:
-		o.fail(c, WriteTimeout, "not enough replicas had synced the write by the deadline")
-		c.timers.add(o.started+finishFor, o.id, timerDeadline)
-	case c.now.Mono >= o.started+finishFor:
-		o.owe(c, true)
-		delete(c.ops, o.id)
+		o.fail(WriteTimeout, "not enough replicas had synced the write by the deadline")
+		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
+	case o.c.now.Mono >= o.started+finishFor:
+		o.owe(true)
+		delete(o.c.ops, o.id)
 	default:
-		c.timers.add(o.started+finishFor, o.id, timerDeadline)
+		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	}
 }
 
 // settle answers the client once there is a verdict: this is where a PUT or DELETE is acknowledged. It
 // ends the op when no ack is outstanding.
-func (o *putOp) settle(c *Core) {
+func (o *putOp) settle() {
 	if !o.answered {
 		switch o.tally.Verdict() {
 		case quorum.Won:
-			if c.outlived(o.origin, o.plan.bucket.ID) {
-				o.fail(c, ReplicaFailure, "the bucket was deleted before the write was answered")
+			if o.c.outlived(o.origin, o.plan.bucket.ID) {
+				o.fail(ReplicaFailure, "the bucket was deleted before the write was answered")
 				break
 			}
 			o.answered = true
-			c.stats.Writes++
-			c.answer(o.origin, &Reply{Outcome: Applied, Object: o.object.Brief(), Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition})
+			o.c.stats.Writes++
+			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.object.Brief(), Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition})
 		case quorum.Lost:
-			o.lost(c)
+			o.lost()
 		}
 	}
 	if o.answered && o.tally.Done() {
-		delete(c.ops, o.id)
+		delete(o.c.ops, o.id)
 	}
 }
 
@@ -370,17 +364,17 @@ const tooFewTook = "too few replicas took the write; it may still spread"
 
 // lost handles a write that cannot reach its quorum. It is planned again if its plan was refused as stale,
 // or if late stores could complete the quorum.
-func (o *putOp) lost(c *Core) {
+func (o *putOp) lost() {
 	switch {
 	case o.stalled:
 	case o.owner && refusedAsOld(o.tally.Failures()):
 		o.stalled = true
-		c.stall(o, o.id, &o.plan)
-	case o.owner && !o.patient && c.patienceHelps(&o.plan, o.tally.Failures()):
+		o.c.stall(o, o.id, &o.plan)
+	case o.owner && !o.patient && o.c.patienceHelps(&o.plan, o.tally.Failures()):
 		o.patient = true
-		o.replan(c)
+		o.replan()
 	default:
-		o.fail(c, ReplicaFailure, tooFewTook)
+		o.fail(ReplicaFailure, tooFewTook)
 	}
 }
 
@@ -388,13 +382,13 @@ func (o *putOp) lost(c *Core) {
 // stores, so its fate is unknown. The reply has no context. A write without a context adopts the local
 // object's, and if the write is then lost, that context would let the client overwrite values it never
 // saw.
-func (o *putOp) fail(c *Core, code Code, detail string) {
+func (o *putOp) fail(code Code, detail string) {
 	o.answered = true
-	c.answer(o.origin, &Reply{Code: code, Outcome: Unknown, Detail: detail, Receipt: o.tally.Receipt(), Failed: o.tally.Failures(), Partition: o.plan.partition})
+	o.c.answer(o.origin, &Reply{Code: code, Outcome: Unknown, Detail: detail, Receipt: o.tally.Receipt(), Failed: o.tally.Failures(), Partition: o.plan.partition})
 }
 
 // noQuorum refuses a write before anything was staged.
-func (c *Core) noQuorum(to origin, r *Request, pl *plan, tally *quorum.Put) {
+func (c *requests) noQuorum(to origin, r *Request, pl *plan, tally *quorum.Put) {
 	c.stats.Refused++
 	// The others were not asked, so they have not failed.
 	failed := slices.DeleteFunc(tally.Failures(), func(f quorum.Failure) bool { return f.Reason == quorum.ReasonTimeout })
@@ -403,7 +397,7 @@ func (c *Core) noQuorum(to origin, r *Request, pl *plan, tally *quorum.Put) {
 }
 
 // cannotMint passes a write to another owner, because the local copy is quarantined (E1).
-func (c *Core) cannotMint(to origin, r *Request, pl *plan) {
+func (c *requests) cannotMint(to origin, r *Request, pl *plan) {
 	switch {
 	case !to.from.IsZero():
 		c.decline(to, pl.partition, quorum.ReasonCorrupt)

@@ -24,23 +24,20 @@ const (
 
 // reclaim searches for rows of deleted buckets, one partition at a time.
 type reclaim struct {
-	first  time.Duration // when to search what the tree scans do not cover; 0: already started
-	strong bool          // strong partitions are searched
-	busy   bool
+	*kernel
+	repair  *repair
+	handoff *handoff
+	strong  *strongDriver
+
+	first     time.Duration // when to search what the tree scans do not cover; 0: already started
+	strongToo bool          // strong partitions are searched
+	busy      bool
 }
 
-// leftovers tracks whether a partition may hold such rows, for one bucket mode.
-type leftovers struct {
-	maybe bool // cleared when a walk starts, so that later rows trigger another
-	retry time.Duration
-}
-
-func (l *leftovers) due(now time.Duration) bool { return l.maybe && now >= l.retry }
-
-// reclaimRing schedules a search of all partitions if the new ring deletes a bucket.
-func (c *Core) reclaimRing(old *hashring.Ring) {
+// onRing schedules a search of all partitions if the new ring deletes a bucket.
+func (c *reclaim) onRing(old *hashring.Ring) {
 	if old == nil {
-		c.reclaim.first = c.now.Mono + reclaimFirst
+		c.first = c.now.Mono + reclaimFirst
 		return
 	}
 	if c.ring.KeptBuckets(old) {
@@ -50,8 +47,8 @@ func (c *Core) reclaimRing(old *hashring.Ring) {
 		switch {
 		case !c.ring.Deleted(b.ID):
 		case b.Mode == hashring.Strong:
-			c.reclaim.strong = true
-			for _, sp := range c.strong.parts { // order-free: likewise
+			c.strongToo = true
+			for _, sp := range c.strong.partitions { // order-free: likewise
 				sp.leftovers.maybe = true
 			}
 		default:
@@ -62,39 +59,30 @@ func (c *Core) reclaimRing(old *hashring.Ring) {
 	}
 }
 
-// noteRow flags p if b is deleted. It is called for scanned rows, and for staged rows because a request
-// may outlive its bucket.
-func (c *Core) noteRow(p *part, b hashring.BucketID) {
-	if c.ring.Deleted(b) {
-		p.leftovers.maybe = true
-	}
-}
-
-func (c *Core) reclaimTick() {
-	r := &c.reclaim
-	if r.first != 0 && c.now.Mono >= r.first {
-		r.first, r.strong = 0, true
+func (c *reclaim) tick() {
+	if c.first != 0 && c.now.Mono >= c.first {
+		c.first, c.strongToo = 0, true
 		for _, p := range c.parts { // order-free: it sets flags
 			if len(p.trees) == 0 || len(p.counters.Hints) > 0 {
 				p.leftovers.maybe = true
 			}
 		}
 	}
-	if !r.busy && c.confirmed && !c.out {
-		c.reclaimFrom(c.cfg.Shard)
+	if !c.busy && c.confirmed && !c.out {
+		c.startFrom(c.cfg.Shard)
 	}
 }
 
-// reclaimFrom starts the next walk that is due, in partition id or a later one.
-func (c *Core) reclaimFrom(id int) {
+// startFrom starts the next walk that is due, in partition id or a later one.
+func (c *reclaim) startFrom(id int) {
 	for ; id < len(c.ring.Partitions); id += c.cfg.Shards {
 		if p := c.part(uint32(id)); p.leftovers.due(c.now.Mono) && p.treesKnown() {
-			w := &eventualReclaim{reclaimWalk: c.beginReclaim(p.id, &p.leftovers), part: p}
+			w := &eventualReclaim{reclaimWalk: c.newWalk(p.id, &p.leftovers), part: p}
 			c.whenDurable(c.lastSeq, func() { w.count(antientropy.Pos{}, 0) })
 			return
 		}
-		if sp := c.strong.parts[uint32(id)]; sp != nil && c.reclaim.strong && sp.leads && sp.leftovers.due(c.now.Mono) {
-			w := &strongReclaim{reclaimWalk: c.beginReclaim(sp.id, &sp.leftovers), sp: sp}
+		if sp := c.strong.partitions[uint32(id)]; sp != nil && c.strongToo && sp.leads && sp.leftovers.due(c.now.Mono) {
+			w := &strongReclaim{reclaimWalk: c.newWalk(sp.id, &sp.leftovers), sp: sp}
 			sp.carry()
 			c.whenDurable(c.lastSeq, func() { w.values(nil, 1) })
 			return
@@ -104,13 +92,13 @@ func (c *Core) reclaimFrom(id int) {
 
 // reclaimWalk is the common part of eventualReclaim and strongReclaim.
 type reclaimWalk struct {
-	c         *Core
+	c         *reclaim
 	partition uint32
 	leftovers *leftovers
 }
 
-func (c *Core) beginReclaim(p uint32, l *leftovers) reclaimWalk {
-	c.reclaim.busy, l.maybe = true, false
+func (c *reclaim) newWalk(p uint32, l *leftovers) reclaimWalk {
+	c.busy, l.maybe = true, false
 	return reclaimWalk{c, p, l}
 }
 
@@ -129,7 +117,7 @@ func (w *reclaimWalk) read(l Load, then func(*Loaded)) {
 	})
 }
 
-func (w *reclaimWalk) charge(bytes int64) { w.c.repair.pace.charge(antientropy.ClassScrub, bytes) }
+func (w *reclaimWalk) charge(bytes int64) { w.c.pace.charge(antientropy.ClassScrub, bytes) }
 
 // onward returns the cursor and row limit of the slice after a row of bucket b. It skips the rest of a
 // live bucket, so each live bucket costs one row.
@@ -146,6 +134,6 @@ func (w *reclaimWalk) fail() {
 }
 
 func (w *reclaimWalk) end() {
-	w.c.reclaim.busy = false
-	w.c.reclaimFrom(int(w.partition) + w.c.cfg.Shards)
+	w.c.busy = false
+	w.c.startFrom(int(w.partition) + w.c.cfg.Shards)
 }

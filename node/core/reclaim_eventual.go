@@ -61,7 +61,7 @@ func (w *eventualReclaim) drop(slice *Loaded) {
 		w.records(slice.Last)
 	default:
 		if w.uncounted || w.damaged {
-			c.recount(w.part)
+			c.repair.recount(w.part)
 		}
 		w.hints(c.book.Lines(w.partition), nil, 1)
 	}
@@ -93,8 +93,8 @@ func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows
 			lines, after, rows = lines[1:], nil, 1
 		}
 		gone := slices.DeleteFunc(l.Rows, func(r Row) bool { return !c.ring.Deleted(r.Bucket) })
-		for _, r := range c.soundHints(w.part, gone) {
-			c.dropHint(w.part, &r, false)
+		for _, r := range c.handoff.soundHints(w.part, gone) {
+			c.handoff.dropHint(w.part, &r, false)
 			w.charge(RowCost)
 		}
 		c.whenDurable(c.lastSeq, func() { w.hints(lines, after, rows) })

@@ -33,7 +33,7 @@ func (w *strongReclaim) values(after []byte, rows int) {
 			w.charge(int64(row.Value.Size()) + RowCost)
 			if row.Value.Live() && c.ring.Deleted(row.Bucket) {
 				w.waiting++
-				c.touchStrong(w.sp)
+				c.strong.beginStep(w.sp)
 				r.Submit(&strong.Op{Kind: strong.OpDelete, Bucket: row.Bucket, Key: row.Key, Deadline: c.now.Mono + reclaimTimeout, Waiter: w})
 			}
 		}
@@ -56,17 +56,5 @@ func (w *strongReclaim) next() {
 		w.values(w.onward(l.Strong[len(l.Strong)-1].Bucket, l.Next))
 	default:
 		w.end()
-	}
-}
-
-// noteValue checks each stored value, since the log or a snapshot may deliver one after its bucket was
-// deleted. Deleting such a value also truncates the log, which may hold a copy.
-func (sp *strongPart) noteValue(row *strong.Row) {
-	switch {
-	case !sp.c.ring.Deleted(row.Bucket):
-	case row.Value.Live():
-		sp.leftovers.maybe = true
-	default:
-		sp.r.CutSoon(row.Value.Version.Index)
 	}
 }

@@ -159,8 +159,8 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 		"the primary is killed half-way": func(w *strongWorld) {
 			a := w.node("a")
 			w.remake("t", hashring.Strong)
-			from := a.core.strong.parts[0].r.Commit()
-			w.until("a has begun", func() bool { return a.core.strong.parts[0].r.Commit() > from+1 })
+			from := a.core.strong.partitions[0].r.Commit()
+			w.until("a has begun", func() bool { return a.core.strong.partitions[0].r.Commit() > from+1 })
 			w.crash(a, false)
 			w.run(10 * time.Second)
 			w.start(a, true)
@@ -204,7 +204,7 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 				for _, row := range d.gen(d.hard.Generation).values {
 					sum += strong.SumOf(row.Bucket, row.Key, row.Value)
 				}
-				if s := n.core.strong.parts[0].r.Status(); sum != d.hard.Sum || s.Conflicts > 0 {
+				if s := n.core.strong.partitions[0].r.Status(); sum != d.hard.Sum || s.Conflicts > 0 {
 					t.Errorf("%s: sum %x, its values add up to %x; %+v", n.name, d.hard.Sum, sum, s)
 				}
 			}

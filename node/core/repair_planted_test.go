@@ -48,10 +48,10 @@ func comparedAndLost(t *testing.T) bool {
 	c.holdSync = true
 	w.put("a", "strict", "k", "v", wOf(2))
 	w.run(100 * time.Millisecond)
-	tickets := a.core.wantExchange(0, c.sid)
+	tickets := a.core.repair.wantExchange(0, c.sid)
 	w.step(a)
 	w.run(5 * time.Second)
-	met := a.core.exchangesMet(tickets)
+	met := a.core.repair.exchangesMet(tickets)
 	w.crash(c, false)
 	return met
 }
@@ -62,11 +62,11 @@ func cutOffCounts(t *testing.T) bool {
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
 	w.deaf = func(from, to *wnode, _ *Message) bool { return from == c || to == c }
-	tickets := a.core.wantExchange(0, c.sid)
+	tickets := a.core.repair.wantExchange(0, c.sid)
 	w.step(a)
 	w.run(500 * time.Millisecond)
 	w.step(a, Event{Down: c.sid})
-	return a.core.exchangesMet(tickets)
+	return a.core.repair.exchangesMet(tickets)
 }
 
 // mendedFromOne: the only one that answers lacks what the damaged one had acked.
@@ -104,8 +104,8 @@ func comparedAcrossPurges(t *testing.T) bool {
 	s.Partitions = slices.Clone(s.Partitions)
 	s.Partitions[0].Purge = &hashring.Purge{Generation: 1, TimeMS: 1}
 	w.step(c, Event{Ring: hashring.NewRing(&s)})
-	tickets := a.core.wantExchange(0, c.sid)
+	tickets := a.core.repair.wantExchange(0, c.sid)
 	w.step(a)
 	w.run(5 * time.Second)
-	return a.core.exchangesMet(tickets)
+	return a.core.repair.exchangesMet(tickets)
 }

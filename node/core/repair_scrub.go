@@ -12,7 +12,6 @@ import (
 // checksums and leaf rows, and leaf rows against records. It visits one partition at a time, and all of
 // them once per Config.ScrubEvery.
 type scrub struct {
-	every time.Duration
 	part  uint32        // the search for the next partition starts here
 	next  time.Duration // earliest start of the next walk
 	count []uint32      // partitions to recount first
@@ -36,13 +35,13 @@ type scrubWalk struct {
 const scrubBytes = 256 << 10
 
 // scrubNext continues with the next tree, or starts the next partition when it is due.
-func (c *Core) scrubNext() {
-	s := &c.repair.scrub
+func (c *repair) scrubNext() {
+	s := &c.scrub
 	if s.walk != nil {
 		c.scrubTree()
 		return
 	}
-	if c.repair.scan != nil {
+	if c.scan != nil {
 		return
 	}
 	if len(s.count) > 0 {
@@ -55,7 +54,7 @@ func (c *Core) scrubNext() {
 	if !c.confirmed || c.now.Mono < s.next {
 		return
 	}
-	parts := c.repair.own
+	parts := c.own
 	if len(parts) == 0 {
 		return
 	}
@@ -69,25 +68,25 @@ func (c *Core) scrubNext() {
 	if s.next != 0 { // skip the first turn: a starting cluster is busy
 		s.walk = c.newScrubWalk(at)
 	}
-	s.part, s.next = at.id+1, c.now.Mono+s.every/time.Duration(len(parts))
+	s.part, s.next = at.id+1, c.now.Mono+c.cfg.ScrubEvery/time.Duration(len(parts))
 	c.scrubTree()
 }
 
-func (c *Core) newScrubWalk(p *part) *scrubWalk {
+func (c *repair) newScrubWalk(p *part) *scrubWalk {
 	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: LoadScrubRecords}
 }
 
 // verified reports whether this store has scrubbed p in the current stage and repaired every damaged
 // record that has another owner. It starts the scrub if necessary.
-func (c *Core) verified(p *part) bool {
+func (c *repair) verified(p *part) bool {
 	if p.scrubbedIn != c.ring.Partitions[p.id].PlanEpoch() {
-		if w := c.repair.scrub.walk; w == nil || w.part != p {
+		if w := c.scrub.walk; w == nil || w.part != p {
 			c.recount(p)
 			c.scrubNext()
 		}
 		return false
 	}
-	for name := range c.repair.mend.keys { // order-free: any
+	for name := range c.quarantine.keys { // order-free: any
 		if b, ok := c.ring.BucketByID(name.bucket); ok && name.part == p.id && len(c.ring.Full(p.id, c.ring.Counted(b, p.id))) > 1 {
 			return false
 		}
@@ -96,9 +95,9 @@ func (c *Core) verified(p *part) bool {
 }
 
 // scrubTree checks the partition's trees one by one, then its records.
-func (c *Core) scrubTree() {
-	w := c.repair.scrub.walk
-	if w == nil || c.repair.scan != nil || w.checked < 0 {
+func (c *repair) scrubTree() {
+	w := c.scrub.walk
+	if w == nil || c.scan != nil || w.checked < 0 {
 		return
 	}
 	if w.checked < len(w.part.trees) {
@@ -119,33 +118,32 @@ func (c *Core) scrubTree() {
 }
 
 // recount queues p for an early scrub, which corrects its counters.
-func (c *Core) recount(p *part) {
-	s := &c.repair.scrub
+func (c *repair) recount(p *part) {
+	s := &c.scrub
 	if !slices.Contains(s.count, p.id) {
 		s.count = append(s.count, p.id)
 	}
 }
 
 // scrubSlice checks the next slice. The load returns only bad rows.
-func (c *Core) scrubSlice() {
-	w := c.repair.scrub.walk
+func (c *repair) scrubSlice() {
+	w := c.scrub.walk
 	c.pay(antientropy.ClassScrub, scrubBytes, func() {
 		c.load(Load{Kind: w.kind, Partition: w.part.id, Keys: c.bucketNames(), LeafAfter: w.after, MaxBytes: scrubBytes}, func(l *Loaded) { c.scrubbed(w, l) })
 	})
 }
 
-func (c *Core) scrubbed(w *scrubWalk, l *Loaded) {
-	r := &c.repair
-	r.pace.charge(antientropy.ClassScrub, int64(l.Bytes)-scrubBytes)
-	r.stats.Scrubbed += l.Walked
+func (c *repair) scrubbed(w *scrubWalk, l *Loaded) {
+	c.pace.charge(antientropy.ClassScrub, int64(l.Bytes)-scrubBytes)
+	c.stats.Repair.Scrubbed += l.Walked
 	w.add(l)
 	for i := range l.Rows {
 		c.foundDamaged(w.part.id, l.Rows[i].Bucket, l.Rows[i].Key)
 	}
 	switch {
 	case l.Err != nil && !errors.Is(l.Err, ErrCorrupt):
-		r.stats.ReadErrors++
-		r.scrub.walk = nil
+		c.stats.Repair.ReadErrors++
+		c.scrub.walk = nil
 	case l.More && l.Err == nil:
 		w.after = l.Last
 		c.scrubSlice()
@@ -156,8 +154,8 @@ func (c *Core) scrubbed(w *scrubWalk, l *Loaded) {
 		w.kind, w.after = LoadScrubLeaves, antientropy.Pos{}
 		c.scrubSlice()
 	default:
-		r.scrub.walk = nil
-		r.stats.Scrubs++
+		c.scrub.walk = nil
+		c.stats.Repair.Scrubs++
 		w.part.scrubbedIn = w.epoch
 	}
 }
@@ -172,7 +170,7 @@ func (w *scrubWalk) add(l *Loaded) {
 
 // counted corrects the counters. If the partition was written during the walk, that is left to its next
 // scrub.
-func (c *Core) counted(w *scrubWalk) {
+func (c *repair) counted(w *scrubWalk) {
 	p, n := w.part, &w.part.counters
 	if !w.exact || p.staged != w.staged {
 		return
@@ -181,12 +179,12 @@ func (c *Core) counted(w *scrubWalk) {
 		n.Keys, n.Tombstones, n.Bytes, n.Expiring = w.counted.Keys, w.counted.Tombstones, w.counted.Bytes, w.counted.Expiring
 		c.open()
 		c.touch(p)
-		c.repair.stats.Recounted++
+		c.stats.Repair.Recounted++
 	}
 }
 
 // bucketNames returns the id and name of every bucket.
-func (c *Core) bucketNames() (out []Row) {
+func (c *repair) bucketNames() (out []Row) {
 	for _, name := range sortedKeys(c.ring.Buckets) {
 		out = append(out, Row{Bucket: c.ring.Buckets[name].ID, Key: []byte(name)})
 	}

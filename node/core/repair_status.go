@@ -98,10 +98,9 @@ func (s *RepairStats) Add(o *RepairStats) {
 	s.Rate += o.Rate
 }
 
-func (c *Core) repairStats() RepairStats {
-	r := &c.repair
-	s := r.stats
-	s.Debts = r.sched.Debts(c.now.Mono)
+func (c *repair) currentStats() RepairStats {
+	s := c.stats.Repair
+	s.Debts = c.sched.Debts(c.now.Mono)
 	for _, d := range s.Debts {
 		s.Partitions++
 		s.DebtKeys += d.Keys
@@ -113,8 +112,8 @@ func (c *Core) repairStats() RepairStats {
 			s.Dirty++
 		}
 	}
-	if r.on {
-		for _, p := range c.repair.own {
+	if c.on {
+		for _, p := range c.own {
 			for i := range p.trees {
 				if !p.trees[i].tree.Known() {
 					s.UnknownTrees++
@@ -122,13 +121,13 @@ func (c *Core) repairStats() RepairStats {
 			}
 		}
 	}
-	for _, d := range r.mend.order {
+	for _, d := range c.quarantine.order {
 		if d.lost {
 			s.Lost = append(s.Lost, LostRecord{d.name.part, d.name.bucket})
 		}
 	}
-	s.Running, s.Quarantined = len(r.leads), len(r.mend.order)
-	s.Rate, s.P99, s.Granted = r.pace.pacer.Rate(), r.pace.p99, r.pace.pacer.Granted
+	s.Running, s.Quarantined = len(c.leads), len(c.quarantine.order)
+	s.Rate, s.P99, s.Granted = c.pace.pacer.Rate(), c.pace.p99, c.pace.pacer.Granted
 	return s
 }
 
@@ -169,14 +168,12 @@ type RepairRow struct {
 	Sent, Received uint64
 }
 
-// RepairStatus returns the state of the shard's exchanges. It is too slow for the hot path.
-func (c *Core) RepairStatus() RepairStatus {
-	r := &c.repair
-	out := RepairStatus{Rate: r.pace.pacer.Rate()}
-	if !r.on {
+func (c *repair) status() RepairStatus {
+	out := RepairStatus{Rate: c.pace.pacer.Rate()}
+	if !c.on {
 		return out
 	}
-	for _, d := range r.sched.Pairs(c.now.Mono) {
+	for _, d := range c.sched.Pairs(c.now.Mono) {
 		row := RepairRow{Partition: d.Partition, N: d.N, Peer: d.Peer, Keys: d.Keys, Behind: d.Behind, Never: d.Never, Dirty: d.Dirty, Failures: d.Failures}
 		_, row.Building = c.ring.Building(d.Partition, d.Peer)
 		tree := c.part(d.Partition).treeOf(d.N)
@@ -200,8 +197,8 @@ func (c *Core) RepairStatus() RepairStatus {
 	return out
 }
 
-func (c *Core) showLead(row *RepairRow, pair antientropy.Pair) {
-	for _, l := range c.repair.leads {
+func (c *repair) showLead(row *RepairRow, pair antientropy.Pair) {
+	for _, l := range c.leads {
 		if l.pair == pair {
 			result := l.x.Result()
 			row.Doing, row.Sent, row.Received = l.x.Doing(), result.Sent, result.Received

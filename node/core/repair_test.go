@@ -285,28 +285,28 @@ func TestWantExchange(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 2), nil)
 	a := w.node("a").core
 	w.run(2 * time.Second)
-	tickets := a.wantExchange(0, sidOf("b"))
-	if len(tickets) != 1 || a.exchangesMet(tickets) {
+	tickets := a.repair.wantExchange(0, sidOf("b"))
+	if len(tickets) != 1 || a.repair.exchangesMet(tickets) {
 		t.Fatalf("%+v", tickets)
 	}
 	seen := w.countExchange()
-	w.until("they are met", func() bool { return a.exchangesMet(tickets) })
+	w.until("they are met", func() bool { return a.repair.exchangesMet(tickets) })
 	if seen[antientropy.MsgOpen] == 0 {
 		t.Error("met without an exchange")
 	}
-	if strange := a.wantExchange(0, sidOf("z")); len(strange) != 0 {
+	if strange := a.repair.wantExchange(0, sidOf("z")); len(strange) != 0 {
 		t.Errorf("with a store that owns nothing: %+v", strange)
 	}
 	w.crash(w.node("c"), false)
 	w.view("", "ab")
-	dead := a.wantExchange(0, sidOf("c"))
+	dead := a.repair.wantExchange(0, sidOf("c"))
 	w.run(30 * time.Second)
-	if a.exchangesMet(dead) {
+	if a.repair.exchangesMet(dead) {
 		t.Error("met by a store that is dead")
 	}
 	w.start(w.node("c"), true)
 	w.view("", "abc")
-	w.until("the dead one is back", func() bool { return a.exchangesMet(dead) })
+	w.until("the dead one is back", func() bool { return a.repair.exchangesMet(dead) })
 }
 
 // Below the feature level there are no trees, and no messages that peers do not know.
@@ -315,7 +315,7 @@ func TestRepairNeedsFeature(t *testing.T) {
 	seen := w.countExchange()
 	w.do(w.nodes[0], &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
 	w.run(30 * time.Second)
-	if a := w.nodes[0].core; len(seen) != 0 || len(a.repair.own) != 0 || a.exchangesMet(a.wantExchange(0, sidOf("b"))) {
+	if a := w.nodes[0].core; len(seen) != 0 || len(a.repair.own) != 0 || a.repair.exchangesMet(a.repair.wantExchange(0, sidOf("b"))) {
 		t.Errorf("%v", seen)
 	}
 	s := repairState("abc", 2)

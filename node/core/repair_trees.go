@@ -6,53 +6,12 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// treeOf is the hash tree over a partition's records in buckets with n owners. It includes staged writes
-// (D5).
-type treeOf struct {
-	n    int
-	tree *antientropy.Tree
-	// from is the newest batch when the tree was created. The tree missed the writes up to then, so they
-	// must be durable before the leaf rows are read.
-	from uint64
-}
-
-// treePut updates the tree for a record staged in batch seq, and returns the record's version.
-func (c *Core) treePut(p *part, b hashring.BucketID, hash uint64, old, now *version.Object, seq uint64) uint64 {
-	v := now.Hash()
-	if t := c.treeFor(p, b); t != nil && !(plant.Is(plant.TreeForgets) && now != nil && onlyTombstones(now)) {
-		t.Put(b, hash, old.Hash(), v, seq)
-	}
-	return v
-}
-
-func (c *Core) treeFor(p *part, b hashring.BucketID) *antientropy.Tree {
-	if len(p.trees) == 0 {
-		return nil
-	}
-	bucket, ok := c.ring.BucketByID(b)
-	if !ok {
-		return nil
-	}
-	return p.treeOf(c.ring.Width(bucket, p.id))
-}
-
-// treeOf returns the tree for buckets with n owners, or nil.
-func (p *part) treeOf(n int) *antientropy.Tree {
-	for i := range p.trees {
-		if p.trees[i].n == n {
-			return p.trees[i].tree
-		}
-	}
-	return nil
-}
 
 // ownTrees gives each partition a tree for every n at which this store is a full or building owner. It
 // rebuilds trees that lost a bucket or gained one with rows, and reports whether an owned partition
 // changed since old.
-func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
+func (c *repair) ownTrees(old *hashring.Ring) (changed bool) {
 	buckets := c.changedBuckets(old)
 	kept, owned := c.ring.KeptBuckets(old), true
 	for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
@@ -79,10 +38,10 @@ func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
 		p.trees = trees
 	}
 	if !owned {
-		c.repair.own = nil
+		c.own = nil
 		for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
 			if p := c.part(uint32(id)); len(p.trees) > 0 {
-				c.repair.own = append(c.repair.own, p)
+				c.own = append(c.own, p)
 			}
 		}
 	}
@@ -90,7 +49,7 @@ func (c *Core) ownTrees(old *hashring.Ring) (changed bool) {
 	return changed
 }
 
-func (c *Core) newTree(p *part, n int) treeOf {
+func (c *repair) newTree(p *part, n int) treeOf {
 	if p.counters.Keys == 0 && p.counters.Tombstones == 0 {
 		return treeOf{n: n, tree: antientropy.EmptyTree()}
 	}
@@ -98,7 +57,7 @@ func (c *Core) newTree(p *part, n int) treeOf {
 }
 
 // changedBuckets lists the buckets of the older ring that are deleted now, or may have another width.
-func (c *Core) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
+func (c *repair) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
 	if old == nil {
 		return nil
 	}
@@ -111,7 +70,7 @@ func (c *Core) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
 }
 
 // staleWidths returns the n of each tree of p that lost or gained one of the changed buckets.
-func (c *Core) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
+func (c *repair) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
 	for i := range changed {
 		was, is := old.Width(&changed[i], p), 0
 		if b, ok := c.ring.BucketByID(changed[i].ID); ok {
@@ -134,15 +93,15 @@ type scan struct {
 
 // scanNext starts building the next tree, unless a scan is running. Trees are built one at a time, because
 // only a complete tree is useful.
-func (c *Core) scanNext() {
-	if c.repair.scan != nil {
+func (c *repair) scanNext() {
+	if c.scan != nil {
 		return
 	}
-	for _, p := range c.repair.own {
+	for _, p := range c.own {
 		for i := range p.trees {
 			if t := &p.trees[i]; !t.tree.Known() {
 				s := &scan{part: p, n: t.n, tree: t.tree}
-				c.repair.scan = s
+				c.scan = s
 				c.whenDurable(t.from, func() {
 					if !c.scanOver(s) {
 						c.scanSlice()
@@ -155,12 +114,12 @@ func (c *Core) scanNext() {
 }
 
 // checkTree verifies a complete tree against its leaf rows (D5).
-func (c *Core) checkTree(p *part, n int) {
+func (c *repair) checkTree(p *part, n int) {
 	t := p.treeOf(n)
 	t.Check()
-	c.repair.stats.TreeChecks++
+	c.stats.Repair.TreeChecks++
 	s := &scan{part: p, n: n, tree: t, check: true}
-	c.repair.scan = s
+	c.scan = s
 	c.whenDurable(c.lastSeq, func() { // the check does not track writes staged before it
 		if !c.scanOver(s) {
 			c.scanSlice()
@@ -169,8 +128,8 @@ func (c *Core) checkTree(p *part, n int) {
 }
 
 // scanSlice asks for the next slice of the walk.
-func (c *Core) scanSlice() {
-	s := c.repair.scan
+func (c *repair) scanSlice() {
+	s := c.scan
 	class := antientropy.ClassExchange
 	if s.check {
 		class = antientropy.ClassScrub
@@ -194,60 +153,60 @@ func (c *Core) scanSlice() {
 }
 
 // scanOver reports whether s has ended, and ends it if its tree is no longer in use.
-func (c *Core) scanOver(s *scan) bool {
-	if c.repair.scan != s {
+func (c *repair) scanOver(s *scan) bool {
+	if c.scan != s {
 		return true
 	}
 	if s.part.treeOf(s.n) == s.tree {
 		return false
 	}
-	c.repair.scan = nil
+	c.scan = nil
 	c.scanNext()
 	return true
 }
 
-func (c *Core) scanned(s *scan, class antientropy.Class, l *Loaded) {
+func (c *repair) scanned(s *scan, class antientropy.Class, l *Loaded) {
 	if c.scanOver(s) {
 		return
 	}
 	if l.Err != nil {
-		c.repair.stats.ReadErrors++
+		c.stats.Repair.ReadErrors++
 		s.tree.Failed()
-		c.repair.scan = nil // the next tick resumes it
+		c.scan = nil // the next tick resumes it
 		return
 	}
 	rows, size := c.leafRows(s.part.id, s.n, l.Rows)
-	c.repair.pace.charge(class, size-antientropy.ScanBytes)
+	c.pace.charge(class, size-antientropy.ScanBytes)
 	drift, done := s.tree.Absorb(rows, l.Last, l.More)
 	if !done {
 		c.scanSlice()
 		return
 	}
-	c.repair.scan = nil
+	c.scan = nil
 	if len(drift) > 0 {
-		c.repair.stats.Drift += uint64(len(drift))
+		c.stats.Repair.Drift += uint64(len(drift))
 		c.renewTree(s.part, s.n)
 	}
-	c.repair.due = true
+	c.due = true
 	c.scanNext()
 	c.scrubNext()
 }
 
 // renewTree discards a tree that failed its check, so that it is rebuilt.
-func (c *Core) renewTree(p *part, n int) {
+func (c *repair) renewTree(p *part, n int) {
 	for i := range p.trees {
 		if p.trees[i].n == n {
 			p.trees[i] = treeOf{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
 		}
 	}
-	for _, l := range slices.Clone(c.repair.leads) {
+	for _, l := range slices.Clone(c.leads) {
 		c.leadChanged(l)
 	}
 }
 
 // leafRows converts the rows of one tree for antientropy and estimates the bytes read. It omits misplaced
 // rows, which the scrub will find.
-func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
+func (c *repair) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
 	out = make([]antientropy.Row, 0, len(rows))
 	var last antientropy.Pos
 	for i := range rows {
@@ -263,7 +222,7 @@ func (c *Core) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, siz
 		if at := r.Pos(); at.Compare(last) > 0 && c.ring.PartitionOf(r.Hash) == p {
 			out, last = append(out, r), at
 		} else {
-			c.repair.stats.Mismatched++
+			c.stats.Repair.Mismatched++
 		}
 	}
 	return out, size

@@ -12,7 +12,7 @@ import (
 // newer ring and is planned again within its deadline. It waits at most parkedFor, like a parked message.
 
 // replanner is an op that can be planned again with the current ring.
-type replanner interface{ replan(c *Core) }
+type replanner interface{ replan() }
 
 // stalled is a request waiting for a ring that outdates its plan or reaches a given version.
 type stalled struct {
@@ -27,29 +27,29 @@ func refusedAsOld(failed []quorum.Failure) bool {
 }
 
 // stall plans an op again as soon as the ring outdates its plan, which may be immediately.
-func (c *Core) stall(o replanner, id uint64, pl *plan) {
+func (c *requests) stall(o replanner, id uint64, pl *plan) {
 	if c.outdated(pl) {
 		c.stats.Replans++
-		o.replan(c)
+		o.replan()
 		return
 	}
 	c.wait(stalled{id: id, plan: pl})
 }
 
 // wait parks an op until the ring it needs arrives. Its deadline timer fires if that takes too long.
-func (c *Core) wait(s stalled) {
+func (c *requests) wait(s stalled) {
 	c.stalled = append(c.stalled, s)
 	c.timers.add(c.now.Mono+parkedFor, s.id, timerDeadline)
 }
 
 // outdated reports whether pl's partition has entered a new stage or its bucket was deleted.
-func (c *Core) outdated(pl *plan) bool {
+func (c *requests) outdated(pl *plan) bool {
 	_, there := c.ring.BucketByID(pl.bucket.ID)
 	return !there || c.ring.Partitions[pl.partition].PlanEpoch() > pl.epoch
 }
 
-// replanRing resumes the requests that waited for this ring, and forgets those that have ended.
-func (c *Core) replanRing() {
+// resumeStalled resumes the requests that waited for this ring, and forgets those that have ended.
+func (c *requests) resumeStalled() {
 	waiting := c.stalled
 	c.stalled = nil
 	for _, s := range waiting {
@@ -57,7 +57,7 @@ func (c *Core) replanRing() {
 		case !ok:
 		case c.outdated(s.plan), s.version != 0 && c.ring.Version >= s.version:
 			c.stats.Replans++
-			o.replan(c)
+			o.replan()
 		default:
 			c.stalled = append(c.stalled, s)
 		}
@@ -65,52 +65,52 @@ func (c *Core) replanRing() {
 }
 
 // anew restarts a request with its remaining time. Nothing may have been minted for it here.
-func (c *Core) anew(to origin, r *Request, deadline time.Duration) {
+func (c *requests) anew(to origin, r *Request, deadline time.Duration) {
 	again := *r
 	again.Timeout = max(deadline-c.now.Mono, time.Millisecond)
-	c.begin(to, &again)
+	c.route(to, &again)
 }
 
 // replan restarts the read and discards the replies so far.
-func (g *getOp) replan(c *Core) {
-	delete(c.ops, g.id)
-	c.anew(g.origin, g.req, g.deadline)
+func (g *getOp) replan() {
+	delete(g.c.ops, g.id)
+	g.c.anew(g.origin, g.req, g.deadline)
 }
 
 // replan restarts the forward. No copy of it can still be minted.
-func (o *forwardOp) replan(c *Core) {
-	delete(c.ops, o.id)
+func (o *forwardOp) replan() {
+	delete(o.c.ops, o.id)
 	o.origin.maybe = o.maybe
-	c.anew(o.origin, o.req, o.deadline)
+	o.c.anew(o.origin, o.req, o.deadline)
 }
 
 // replan sends the already minted object to the current owners and discards earlier acks. If this store
 // has lost its place, its copy is about to be dropped and no longer counts. If it has regained the place,
 // its copy counts only if it still exists.
-func (o *putOp) replan(c *Core) {
-	bucket, ok := c.ring.BucketByID(o.plan.bucket.ID)
+func (o *putOp) replan() {
+	bucket, ok := o.c.ring.BucketByID(o.plan.bucket.ID)
 	if !ok {
-		o.fail(c, ReplicaFailure, "the bucket was deleted meanwhile")
-		o.settle(c)
+		o.fail(ReplicaFailure, "the bucket was deleted meanwhile")
+		o.settle()
 		return
 	}
-	pl := c.plan(bucket, o.key)
-	policy, err := c.writePolicy(&pl, o.req)
-	own, seq, _ := c.record(pl.partition, bucket.ID, o.key)
-	leads, holds := pl.leads(c.cfg.Self), own != nil && own.Context.Dominates(o.object.Context)
-	if err != nil || leads && !holds || !leads && (c.out || pl.owns(c.cfg.Self)) {
-		o.fail(c, ReplicaFailure, "too few replicas took the write before the key's owners changed; it may still spread")
-		o.settle(c)
+	pl := o.c.plan(bucket, o.key)
+	policy, err := o.c.writePolicy(&pl, o.req)
+	own, seq, _ := o.c.record(pl.partition, bucket.ID, o.key)
+	leads, holds := pl.leads(o.c.cfg.Self), own != nil && own.Context.Dominates(o.object.Context)
+	if err != nil || leads && !holds || !leads && (o.c.out || pl.owns(o.c.cfg.Self)) {
+		o.fail(ReplicaFailure, "too few replicas took the write before the key's owners changed; it may still spread")
+		o.settle()
 		return
 	}
-	delete(c.ops, o.id)
-	o.id = c.addOp(o)
+	delete(o.c.ops, o.id)
+	o.id = o.c.addOp(o)
 	o.plan, o.stalled = pl, false
-	o.tally = c.newTally(policy, &pl, true, o.patient)
+	o.tally = o.c.newTally(policy, &pl, true, o.patient)
 	if o.local = o.local[:0]; leads {
 		o.local = append(o.local, localCopy{seq: seq})
 	}
-	c.timers.add(c.now.Mono+lateAfter, o.id, timerLate)
-	c.timers.add(o.deadline, o.id, timerDeadline)
-	o.pump(c)
+	o.c.timers.add(o.c.now.Mono+lateAfter, o.id, timerLate)
+	o.c.timers.add(o.deadline, o.id, timerDeadline)
+	o.pump()
 }

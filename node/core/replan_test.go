@@ -57,8 +57,8 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 						w.expect("it was minted once", w.show(w.get("c", "strict", "k")), "new")
 					}
 					w.run(2 * finishFor)
-					if c := behind.core; len(c.stalled) != 0 || len(c.ops) != 0 {
-						t.Errorf("%d wait, %d ops are open", len(c.stalled), len(c.ops))
+					if c := behind.core; len(c.requests.stalled) != 0 || len(c.ops) != 0 {
+						t.Errorf("%d wait, %d ops are open", len(c.requests.stalled), len(c.ops))
 					}
 				})
 			}
@@ -109,7 +109,7 @@ func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
 		t.Fatalf("%d forwards", len(before))
 	}
 	before[0].maybe = true
-	before[0].replan(c)
+	before[0].replan()
 	if after := forwards(); len(after) != 1 || after[0] == before[0] || !after[0].maybe {
 		t.Errorf("it has forgotten: %+v", after)
 	}

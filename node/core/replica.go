@@ -1,9 +1,6 @@
 package core
 
 import (
-	"slices"
-
-	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
@@ -11,7 +8,7 @@ import (
 )
 
 // onWrite merges a coordinator's object into the record and acks once it is synced.
-func (c *Core) onWrite(m *Message) {
+func (c *requests) onWrite(m *Message) {
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone && !c.confirmed && !plant.Is(plant.UnconfirmedOwner) {
 		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
@@ -27,7 +24,7 @@ func (c *Core) onWrite(m *Message) {
 }
 
 // ack answers a write or hint once seq is durable. An ID of 0 requests no ack.
-func (c *Core) ack(m *Message, seq uint64, why quorum.Reason) {
+func (c *requests) ack(m *Message, seq uint64, why quorum.Reason) {
 	if plant.Is(plant.AckBeforeSync) {
 		seq = 0
 	}
@@ -38,7 +35,7 @@ func (c *Core) ack(m *Message, seq uint64, why quorum.Reason) {
 
 // admit checks that a replica request's plan is current, that the bucket exists, and that this store owns
 // the key (or, for a fallback request, does not).
-func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
+func (c *requests) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	if c.stale(m) {
 		return nil, quorum.ReasonStaleEpoch
 	}
@@ -48,7 +45,7 @@ func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	}
 	standIn := m.Kind == MsgHint || m.Kind == MsgRead && m.Fallback
 	if bucket.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
-		c.strong.stats.Refused++ // S15
+		c.stats.Strong.Refused++ // S15
 		return nil, quorum.ReasonNotOwner
 	}
 	if owns := c.ring.Owns(m.Partition, c.ring.N(bucket, m.Partition), c.cfg.Self); owns == standIn {
@@ -62,7 +59,7 @@ func (c *Core) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 
 // answers returns why this store cannot answer as an owner, or ReasonNone if it is full and confirmed
 // (D6).
-func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
+func (c *requests) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 	role, owns := c.place(p, c.ring.N(b, p))
 	switch {
 	case !owns, role == hashring.Absent:
@@ -77,79 +74,8 @@ func (c *Core) answers(p uint32, b *hashring.Bucket) quorum.Reason {
 	return quorum.ReasonNone
 }
 
-// mergeRecord joins an object into the local record, through the purge guard. Writes, hints, read repairs
-// and exchanges all use it. Batch seq must be durable before the merge is acked.
-func (c *Core) mergeRecord(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object) (seq uint64, why quorum.Reason) {
-	return c.merge(p, b, key, hash, in, true)
-}
-
-// mergeRaw is mergeRecord without the guard. Only fills may use it (E6b).
-func (c *Core) mergeRaw(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object) (seq uint64, why quorum.Reason) {
-	return c.merge(p, b, key, hash, in, plant.Is(plant.StreamGuarded))
-}
-
-func (c *Core) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object, guarded bool) (seq uint64, why quorum.Reason) {
-	if b.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
-		c.strong.stats.Refused++ // S15, on every path
-		return 0, quorum.ReasonNotOwner
-	}
-	if c.out {
-		return 0, quorum.ReasonSuspect // an ack would let other stores drop their copies
-	}
-	if _, owns := c.place(p, c.ring.N(b, p)); !owns {
-		return 0, quorum.ReasonNotOwner // planned before this store left; its data is being dropped (V10)
-	}
-	if why := c.room(in); why != quorum.ReasonNone {
-		return 0, why
-	}
-	local, seq, err := c.summaryIf(p, b.ID, key, in.Replaces)
-	if err != nil {
-		return 0, quorum.ReasonCorrupt
-	}
-	if guarded {
-		if in, why = c.guard(p, b, in, local); why != quorum.ReasonNone || in == nil {
-			return seq, why
-		}
-	}
-	// E8: a value that had expired at T becomes a tombstone, however late it arrives.
-	merged := antientropy.Expire(version.Join(local, in), c.ring.Purge(p).TimeMS)
-	if plant.Is(plant.MergeReplaces) && in.MaxHLC() > local.MaxHLC() {
-		merged = in
-	}
-	if plant.Is(plant.ExpiredDropped) {
-		merged = &version.Object{Context: merged.Context, Siblings: slices.DeleteFunc(slices.Clone(merged.Siblings), func(s version.Sibling) bool { return s.ExpiryMS != 0 && s.ExpiryMS <= c.now.ClusterMS })}
-	}
-	if b.Conflict == hashring.LWW {
-		merged = c.reduce(merged)
-	}
-	if version.Same(local, merged) {
-		return seq, quorum.ReasonNone
-	}
-	return c.stageRecord(c.part(p), b.ID, key, hash, local, merged), quorum.ReasonNone
-}
-
-// room returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).
-func (c *Core) room(in *version.Object) quorum.Reason {
-	switch {
-	case c.overlay.bytes > MaxOverlay:
-		return quorum.ReasonOverloaded
-	case c.lowSpace && !onlyTombstones(in):
-		return quorum.ReasonNoSpace
-	}
-	return quorum.ReasonNone
-}
-
-func onlyTombstones(o *version.Object) bool {
-	for i := range o.Siblings {
-		if !o.Siblings[i].Tombstone {
-			return false
-		}
-	}
-	return true
-}
-
 // onRead replies with this store's copy of the key, as an owner or a fallback.
-func (c *Core) onRead(m *Message) {
+func (c *requests) onRead(m *Message) {
 	reply := &Message{Kind: MsgReadReply, To: m.From, ID: m.ID, Partition: m.Partition, Fallback: m.Fallback}
 	bucket, why := c.admit(m)
 	var seq uint64
@@ -168,7 +94,7 @@ func (c *Core) onRead(m *Message) {
 
 // replicaRead returns an owner's record or a fallback's hints. If the record's hash equals unless, the
 // result may be a summary.
-func (c *Core) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallback bool, unless uint64) (*version.Object, uint64, quorum.Reason) {
+func (c *requests) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallback bool, unless uint64) (*version.Object, uint64, quorum.Reason) {
 	if fallback {
 		pl := plan{bucket: b, partition: p, owners: c.ring.Owners(p, c.ring.N(b, p))}
 		return orCorrupt(c.hintsOf(&pl, key))

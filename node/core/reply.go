@@ -6,7 +6,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // origin identifies the source of a request: a local client or a forwarding node.
@@ -21,61 +20,61 @@ type origin struct {
 }
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
-func (c *Core) answer(to origin, r *Reply) {
+func (k *kernel) answer(to origin, r *Reply) {
 	if to.maybe && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = Unknown
 		if r.Code == QuorumUnavailable {
 			r.Code = ReplicaFailure
 		}
 	}
-	if c.ring != nil {
-		r.RingVersion = c.ring.Version
-		if int(r.Partition) < len(c.ring.Partitions) {
-			c.replyEpoch(r)
+	if k.ring != nil {
+		r.RingVersion = k.ring.Version
+		if int(r.Partition) < len(k.ring.Partitions) {
+			k.replyEpoch(r)
 		}
 	}
 	if r.ServedBy.IsZero() {
-		r.ServedBy = c.cfg.Self
+		r.ServedBy = k.cfg.Self
 	}
 	if to.began != 0 {
-		c.repair.pace.took.add(c.now.Mono - to.began)
+		k.pace.took.add(k.now.Mono - to.began)
 	}
 	if to.from.IsZero() {
-		r.AtMS = c.now.ClusterMS
-		c.endTurn(&to, r)
-		c.ready.Now = append(c.ready.Now, Out{Reply: r, Waiter: to.waiter})
+		r.AtMS = k.now.ClusterMS
+		k.endTurn(&to, r)
+		k.ready.Now = append(k.ready.Now, Out{Reply: r, Waiter: to.waiter})
 		return
 	}
-	c.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: c.echo()})
+	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: k.echo()})
 }
 
 // decline tells a forwarding node why its request had no effect here, so that it can try the next owner.
-func (c *Core) decline(to origin, p uint32, why quorum.Reason) {
-	c.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: c.echo()})
+func (k *kernel) decline(to origin, p uint32, why quorum.Reason) {
+	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: k.echo()})
 }
 
 // send queues a message that depends only on durable state.
-func (c *Core) send(m *Message) { c.sendAfter(0, m) }
+func (k *kernel) send(m *Message) { k.sendAfter(0, m) }
 
 // sendAfter queues a message to be sent once batch seq is durable.
-func (c *Core) sendAfter(seq uint64, m *Message) {
-	if c.ring != nil {
-		m.RingVersion = c.ring.Version
-		if int(m.Partition) < len(c.ring.Partitions) {
-			m.Epoch = c.ring.Partitions[m.Partition].PlanEpoch()
+func (k *kernel) sendAfter(seq uint64, m *Message) {
+	if k.ring != nil {
+		m.RingVersion = k.ring.Version
+		if int(m.Partition) < len(k.ring.Partitions) {
+			m.Epoch = k.ring.Partitions[m.Partition].PlanEpoch()
 		}
 	}
-	if seq <= c.durable {
-		c.ready.Now = append(c.ready.Now, Out{Message: m})
+	if seq <= k.durable {
+		k.ready.Now = append(k.ready.Now, Out{Message: m})
 		return
 	}
-	c.ready.AfterSync = append(c.ready.AfterSync, Gated{Seq: seq, Out: Out{Message: m}})
+	k.ready.AfterSync = append(k.ready.AfterSync, Gated{Seq: seq, Out: Out{Message: m}})
 }
 
 // refuse answers a request that has changed nothing.
-func (c *Core) refuse(to origin, r *Request, p uint32, code Code, detail string) {
-	c.stats.Refused++
-	c.answer(to, refusal(r, p, code, detail))
+func (k *kernel) refuse(to origin, r *Request, p uint32, code Code, detail string) {
+	k.stats.Refused++
+	k.answer(to, refusal(r, p, code, detail))
 }
 
 func refusal(r *Request, p uint32, code Code, detail string) *Reply {
@@ -93,13 +92,9 @@ func refusal(r *Request, p uint32, code Code, detail string) *Reply {
 // retryAfter is the delay suggested to clients: about as long as a suspicion lasts.
 const retryAfter = time.Second
 
-func contextOf(pl *plan, h version.HLC, seen version.Vector) version.Context {
-	return version.Context{Bucket: uint64(pl.bucket.ID), KeyHash: pl.hash, HLC: h, Seen: seen}
-}
-
 // replyEpoch sets the reply's epoch from the ring, unless a strong replica has already set it.
-func (c *Core) replyEpoch(r *Reply) {
-	p := &c.ring.Partitions[r.Partition]
+func (k *kernel) replyEpoch(r *Reply) {
+	p := &k.ring.Partitions[r.Partition]
 	switch {
 	case r.Strong == nil:
 		r.Epoch = p.Epoch
@@ -107,3 +102,23 @@ func (c *Core) replyEpoch(r *Reply) {
 		r.Epoch = p.Strong.Epoch
 	}
 }
+
+// A bucket can be deleted and recreated under the same name, and nodes learn of this at different times.
+// Forwarded requests carry only the name, so two nodes may mean different buckets. A bucket's id is the
+// ring version that created it, so a sender with an older ring cannot know the bucket.
+
+// former reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
+// the same name.
+func former(m *Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
+
+// outlived reports whether the bucket of a forwarded request has since been deleted. The forwarder could
+// mistake the answer for one about a new bucket of the same name.
+func (k *kernel) outlived(to origin, id hashring.BucketID) bool {
+	if to.from.IsZero() {
+		return false
+	}
+	_, there := k.ring.BucketByID(id)
+	return !there
+}
+
+func (k *kernel) echo() Echo { return Echo{Boot: k.cfg.Boot, At: k.now.Mono} }

@@ -263,3 +263,5 @@ type ListRow struct {
 	Object *version.Object // values only when they were asked for
 	Strong *strong.Value   // of a strong bucket, instead of Object
 }
+
+func (r *Request) isWrite() bool { return r.Op == OpPut || r.Op == OpDelete || r.Op == OpIncrement }

@@ -160,7 +160,7 @@ func lastCopyIsRead(w *fillWorld) {
 func fillBringsTombstones(w *fillWorld) {
 	w.purges = true
 	a := w.node("a")
-	a.core.part(0).rounds.retry = w.now + time.Hour // as after a walk that failed
+	a.core.purge.partition(0).retry = w.now + time.Hour // as after a walk that failed
 	w.del("a", "single", "k", having(w.put("a", "single", "k", "v")))
 	w.until("a round is committed", func() bool { return w.ring.Purge(0).Generation > 0 })
 	w.purges = false
@@ -169,7 +169,7 @@ func fillBringsTombstones(w *fillWorld) {
 	w.until("b has the tombstone", func() bool { return w.atOwners("single", "k") == "xx-" })
 	w.decide = nil
 	w.until("b is full", w.settled)
-	a.core.part(0).rounds.retry = 0
+	a.core.purge.partition(0).retry = 0
 	w.run(5 * time.Second)
 	w.expect("in the end", w.atOwners("single", "k"), "---")
 }

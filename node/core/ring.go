@@ -13,53 +13,17 @@ type parkedMessage struct {
 	until time.Duration
 }
 
-// onRing installs a newer ring state and ignores older ones.
-func (c *Core) onRing(r *hashring.Ring) {
-	if c.ring != nil && r.Version <= c.ring.Version && !plant.Is(plant.RingRegresses) {
-		return
-	}
-	old := c.ring
-	c.ring, c.standIns = r, r.FallbackCache()
-	clear(c.echoes)
-	c.pace.forget(r)
-	st, known := r.Store(c.cfg.Self)
-	c.out = known && (st.State == hashring.StoreSuspect || st.State == hashring.StoreRetired)
-	if old != nil {
-		c.forgetRoles(old)
-	}
-	if old == nil || !old.HasRing() && r.HasRing() {
-		c.begins(r)
-	}
-	c.repairRing(old)
-	c.purgeRing(old)
-	c.fillRing()
-	c.leaveRing()
-	c.strongRing(old)
-	c.reclaimRing(old)
-	c.replanRing()
-	parked := c.parked
-	c.parked = nil
-	for _, p := range parked {
-		switch {
-		case c.ahead(p.m):
-			c.parked = append(c.parked, p)
-		case int(p.m.Partition) < len(r.Partitions):
-			c.dispatch(p.m)
-		}
-	}
-}
-
 // forgetRoles discards actors where ownership has changed. A write must see every dot that its actor has
 // minted for the key (E1). After a change, those dots may be in hints for a former owner, or this store
 // may switch between records and hints and drop the old ones.
-func (c *Core) forgetRoles(old *hashring.Ring) {
-	for id := uint32(c.cfg.Shard); int(id) < len(old.Partitions); id += uint32(c.cfg.Shards) {
-		p := c.parts[id]
-		if c.ring.Kept(id, old) || p == nil || len(p.actors) == 0 || old.Partitions[id].PlanEpoch() == c.ring.Partitions[id].PlanEpoch() {
+func (k *kernel) forgetRoles(old *hashring.Ring) {
+	for id := uint32(k.cfg.Shard); int(id) < len(old.Partitions); id += uint32(k.cfg.Shards) {
+		p := k.parts[id]
+		if k.ring.Kept(id, old) || p == nil || len(p.actors) == 0 || old.Partitions[id].PlanEpoch() == k.ring.Partitions[id].PlanEpoch() {
 			continue
 		}
-		was, is := slices.Index(old.Partitions[id].Replicas, c.cfg.Self), slices.Index(c.ring.Partitions[id].Replicas, c.cfg.Self)
-		if p.stoodIn || (was != is || c.clears(id)) && !plant.Is(plant.LeaverKeepsActor) {
+		was, is := slices.Index(old.Partitions[id].Replicas, k.cfg.Self), slices.Index(k.ring.Partitions[id].Replicas, k.cfg.Self)
+		if p.stoodIn || (was != is || k.clears(id)) && !plant.Is(plant.LeaverKeepsActor) {
 			p.forgetActors()
 		}
 	}
@@ -67,38 +31,97 @@ func (c *Core) forgetRoles(old *hashring.Ring) {
 
 // begins loads the counters of this shard's partitions and starts the tick, so that hints from before a
 // restart are handed off without waiting for a write.
-func (c *Core) begins(r *hashring.Ring) {
+func (k *kernel) begins(r *hashring.Ring) {
 	for p := range r.Partitions {
-		if p%c.cfg.Shards == c.cfg.Shard {
-			c.part(uint32(p))
+		if p%k.cfg.Shards == k.cfg.Shard {
+			k.part(uint32(p))
 		}
 	}
 	if r.HasRing() {
-		c.timers.add(c.now.Mono+tickEvery, 0, 0)
+		k.timers.add(k.now.Mono+tickEvery, 0, 0)
 	}
 }
 
 // want asks the driver to fetch ring state of at least this version.
-func (c *Core) want(version uint64, from hashring.SID) {
-	if version > c.ready.WantRing {
-		c.ready.WantRing, c.ready.WantRingFrom = version, from
+func (k *kernel) want(version uint64, from hashring.SID) {
+	if version > k.ready.WantRing {
+		k.ready.WantRing, k.ready.WantRingFrom = version, from
 	}
 }
 
 // park holds a message until the newer ring state that it needs arrives.
-func (c *Core) park(m *Message) {
-	if len(c.parked) >= MaxParked {
-		c.stats.ParkedDropped++
+func (k *kernel) park(m *Message) {
+	if len(k.parked) >= MaxParked {
+		k.stats.ParkedDropped++
 		return // the sender will time out
 	}
-	c.parked = append(c.parked, parkedMessage{m, c.now.Mono + parkedFor})
+	k.parked = append(k.parked, parkedMessage{m, k.now.Mono + parkedFor})
 }
 
-func (c *Core) expireParked() {
+func (k *kernel) expireParked() {
 	n := 0
-	for n < len(c.parked) && c.parked[n].until <= c.now.Mono {
+	for n < len(k.parked) && k.parked[n].until <= k.now.Mono {
 		n++
 	}
-	c.stats.ParkedDropped += uint64(n)
-	c.parked = c.parked[n:]
+	k.stats.ParkedDropped += uint64(n)
+	k.parked = k.parked[n:]
+}
+
+// ahead reports whether m was planned with ring state that this shard does not have yet.
+func (k *kernel) ahead(m *Message) bool {
+	if m.RingVersion <= k.ring.Version {
+		return false
+	}
+	if int(m.Partition) < len(k.ring.Partitions) && m.Epoch > k.ring.Partitions[m.Partition].PlanEpoch() {
+		return true
+	}
+	if m.Kind == MsgForward {
+		_, ok := k.ring.Bucket(m.Request.Bucket)
+		return !ok
+	}
+	_, ok := k.ring.BucketByID(m.Bucket)
+	return !ok && m.Bucket != 0
+}
+
+// place returns this store's role in p for buckets with n owners, or false if it has none. A store whose
+// place was reassigned while it was down is Absent, and keeps its data until it has handed it over.
+func (k *kernel) place(p uint32, n int) (hashring.Role, bool) {
+	owners, roles := k.ring.Owners(p, n), k.ring.Roles(p, n)
+	for i := range owners {
+		if owners[i] == k.cfg.Self {
+			return roles[i], true
+		}
+	}
+	return hashring.Absent, isIn(k.ring.Partitions[p].Absent, k.cfg.Self)
+}
+
+// isIn is slices.Contains without the generic comparison, for the hot path.
+func isIn(list []hashring.SID, s hashring.SID) bool {
+	for i := range list {
+		if list[i] == s {
+			return true
+		}
+	}
+	return false
+}
+
+// clears reports whether this store must drop its records of the bucket being resized.
+func (k *kernel) clears(p uint32) bool {
+	part := &k.ring.Partitions[p]
+	return part.Resize.Stage == hashring.ResizeClear && part.ResizeStore() == k.cfg.Self
+}
+
+// strongOwners returns the members of a strong partition, the primary first.
+func (k *kernel) strongOwners(p uint32) []hashring.SID {
+	primary, members := k.ring.Partitions[p].Primary, k.ring.StrongMembers(p)
+	out := make([]hashring.SID, 0, len(members))
+	if !primary.IsZero() {
+		out = append(out, primary)
+	}
+	for _, s := range members {
+		if s != primary {
+			out = append(out, s)
+		}
+	}
+	return out
 }

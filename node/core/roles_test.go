@@ -298,15 +298,15 @@ func TestAPlansQuorumIsOfItsOwnRing(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	c := w.node("a").core
 	bucket, _ := w.ring.Bucket("sloppy")
-	pl := c.plan(bucket, []byte("k"))
+	pl := c.requests.plan(bucket, []byte("k"))
 	w.reshape(building("a", "b", "c"))
-	write, err := c.writePolicy(&pl, &Request{})
-	read, err2 := c.readPolicy(&pl, &Request{})
+	write, err := c.requests.writePolicy(&pl, &Request{})
+	read, err2 := c.requests.readPolicy(&pl, &Request{})
 	if err != nil || err2 != nil || write.Need != 2 || read.Need != 2 {
 		t.Errorf("a plan on %d full owners needs %d for a write (%v) and %d for a read (%v)", len(pl.full), write.Need, err, read.Need, err2)
 	}
-	later := c.plan(bucket, []byte("k"))
-	if _, err := c.writePolicy(&later, &Request{}); err == nil {
+	later := c.requests.plan(bucket, []byte("k"))
+	if _, err := c.requests.writePolicy(&later, &Request{}); err == nil {
 		t.Error("a write is planned on no full owner")
 	}
 }

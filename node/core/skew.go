@@ -15,19 +15,16 @@ import (
 // repairs and exchanges are exempt, because an acked write must spread whatever its stamp.
 const MaxSkew = 500 * time.Millisecond
 
-// aheadMS returns how many milliseconds a stamp is ahead of the cluster time.
-func (c *Core) aheadMS(h version.HLC) int64 { return h.MS() - c.now.ClusterMS }
-
 // clocksChecked reports whether MaxSkew applies to b. Builds below FeatureBuilding do not understand the
 // refusals.
-func (c *Core) clocksChecked(b *hashring.Bucket) bool {
+func (c *requests) clocksChecked(b *hashring.Bucket) bool {
 	return b.Conflict == hashring.LWW && c.ring.Feature >= hashring.FeatureBuilding && !plant.Is(plant.SkewTaken)
 }
 
 // skewed returns why a new write cannot be stamped here, or "". Its stamp must exceed those of the local
 // object and the client's context. This store's earlier stamps are not checked: a clock that was set back
 // resumes from its durable bound, and only the replicas can tell whether that is ahead.
-func (c *Core) skewed(pl *plan, r *Request, local *version.Object) string {
+func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
 	if !c.clocksChecked(pl.bucket) || findRequest(local, r.ID) != nil {
 		return ""
 	}
@@ -41,7 +38,7 @@ func (c *Core) skewed(pl *plan, r *Request, local *version.Object) string {
 
 // tooFresh is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
 // Timeout.
-func (c *Core) tooFresh(m *Message, b *hashring.Bucket) quorum.Reason {
+func (c *requests) tooFresh(m *Message, b *hashring.Bucket) quorum.Reason {
 	if m.Timeout <= 0 || !c.clocksChecked(b) || c.aheadMS(m.Object.MaxHLC()) <= MaxSkew.Milliseconds() {
 		return quorum.ReasonNone
 	}

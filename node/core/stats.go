@@ -41,30 +41,6 @@ type PartitionHints struct {
 	Lines     []antientropy.HintLine
 }
 
-// Stats returns the shard's statistics. It is cheap enough to call once a second.
-func (c *Core) Stats() Stats {
-	s := c.stats
-	s.Purge, s.Strong = c.purgeStats(), c.strongStats()
-	s.Ops, s.OverlayBytes, s.Parked, s.Loads = len(c.ops)+c.strong.running, c.overlay.bytes, len(c.parked), len(c.loads)
-	s.Repair = c.repairStats()
-	s.HintsByTarget = map[hashring.SID]uint64{}
-	for _, id := range sortedKeys(c.parts) {
-		n := &c.parts[id].counters
-		s.Keys += n.Keys
-		s.Tombstones += n.Tombstones
-		s.Bytes += n.Bytes
-		s.Expiring += n.Expiring
-	}
-	for _, id := range c.book.Partitions() {
-		lines := c.book.Lines(id)
-		s.Owed = append(s.Owed, PartitionHints{id, lines})
-		for i := range lines {
-			s.addHints(&lines[i])
-		}
-	}
-	return s
-}
-
 func (s *Stats) addHints(l *antientropy.HintLine) {
 	s.Hints += l.Hints
 	s.HintBytes += l.Bytes

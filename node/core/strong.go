@@ -10,24 +10,22 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongs drives the shard's replicas of strong partitions (PROTOCOLS.md, 3). In a step, each touched
+// strongDriver drives the shard's replicas of strong partitions (PROTOCOLS.md, 3). In a step, each touched
 // replica gets Begin, its inputs and Finish. Its writes go into the step's batch, and its messages to the
 // same store are combined. An ordinary step does not visit the other partitions.
-type strongs struct {
-	eng      StrongEngine
-	parts    map[uint32]*strongPart
-	touched  []*strongPart // touched in this step and not finished
-	unsynced []*strongPart // have staged writes that are not durable
-	wakes    wakes
-	parcels  []Gated // scratch for outgoing messages
-	out      bool    // the replicas have been told that this store is suspect
-	records  int     // effects in the batch before
-	stats    strongCounts
-	scrub    strongScrub
-	spread   strongSpread
-	beats    beats
-	holding  fifo[holding] // partitions with deferred rows, oldest first
-	held     int           // total size of those rows
+type strongDriver struct {
+	*kernel
+	partitions map[uint32]*strongPart
+	stepping   []*strongPart // touched in this step and not finished
+	unsynced   []*strongPart // have staged writes that are not durable
+	wakes      wakes
+	parcels    []Gated // scratch for outgoing messages
+	distrusted bool    // the replicas have been told that this store is suspect
+	scrub      strongScrub
+	spread     strongSpread
+	beats      beats
+	holding    fifo[holding] // partitions with deferred rows, oldest first
+	held       int           // total size of those rows
 
 	peeks    map[uint64]peeker // outstanding peeks, by id
 	lastPeek uint64
@@ -36,23 +34,13 @@ type strongs struct {
 	queue    strongQueue
 }
 
-// strongCounts is what strong partitions have come across since the process started.
-type strongCounts struct {
-	Epochs     uint64        // configurations of later epochs
-	Broken     uint64        // partitions, or reads, that could not be trusted
-	NoRoom     uint64        // messages that were not taken, or not in full: no room
-	Refused    uint64        // eventual messages about strong buckets (S15)
-	Commits    uint64        // writes committed by primaries here
-	CommitTime time.Duration // from their arrival to their answer, together
-}
-
-func newStrongs(eng StrongEngine, cfg *Config) strongs {
-	return strongs{eng: eng, parts: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: cfg.Starts << strongBoot, beats: newBeats(&cfg.Strong)}
+func newStrongDriver(k *kernel) strongDriver {
+	return strongDriver{kernel: k, partitions: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: k.cfg.Starts << strongBoot, beats: newBeats(&k.cfg.Strong)}
 }
 
 // strongPart is a strong partition as this shard sees it.
 type strongPart struct {
-	c    *Core
+	c    *strongDriver
 	id   uint32
 	seen *hashring.StrongConfig // the configuration that waiting requests last saw
 	conf *hashring.StrongConfig // the configuration last given to the replica
@@ -73,9 +61,9 @@ type strongPart struct {
 	leftovers leftovers
 }
 
-// strongRing applies the configurations that changed since old. An unconfirmed store may have been rolled
+// onRing applies the configurations that changed since old. An unconfirmed store may have been rolled
 // back, so it makes no promises and answers nothing (D6).
-func (c *Core) strongRing(old *hashring.Ring) {
+func (c *strongDriver) onRing(old *hashring.Ring) {
 	if c.ring == nil || !c.ring.HasRing() {
 		return
 	}
@@ -84,22 +72,22 @@ func (c *Core) strongRing(old *hashring.Ring) {
 		if p.Strong == nil || c.ring.Kept(uint32(id), old) {
 			continue
 		}
-		sp := c.strong.parts[uint32(id)]
+		sp := c.partitions[uint32(id)]
 		if sp == nil {
 			sp = &strongPart{c: c, id: uint32(id), leftovers: leftovers{maybe: true}}
-			c.strong.parts[sp.id] = sp
+			c.partitions[sp.id] = sp
 		}
 		if (c.confirmed || plant.Is(plant.StrongUnconfirmed)) && !sameStrong(sp.conf, p.Strong) {
-			c.strongConfigure(sp, p)
+			c.configure(sp, p)
 		}
 		if !sameStrong(sp.seen, p.Strong) {
 			sp.seen = p.Strong
-			c.strongKick(sp)
+			c.retryWaiting(sp)
 		}
 	}
-	if c.out && !c.strong.out {
-		c.strong.out = true
-		c.strongOut()
+	if c.out && !c.distrusted {
+		c.distrusted = true
+		c.distrustAll()
 	}
 }
 
@@ -110,18 +98,18 @@ func sameStrong(a, b *hashring.StrongConfig) bool {
 	return a == b || a != nil && b != nil && a.Epoch == b.Epoch && a.Activated == b.Activated && slices.Equal(a.Learners, b.Learners)
 }
 
-// strongConfigure passes a partition's newest configuration to its replica.
-func (c *Core) strongConfigure(sp *strongPart, p *hashring.Partition) {
+// configure passes a partition's newest configuration to its replica.
+func (c *strongDriver) configure(sp *strongPart, p *hashring.Partition) {
 	if sp.conf != nil && sp.conf.Epoch != p.Strong.Epoch {
-		c.strong.stats.Epochs++
+		c.stats.Strong.EpochChanges++
 	}
 	sp.conf = p.Strong
 	cfg, _ := strong.ConfigOf(p)
 	if sp.r == nil && !sp.broken {
-		c.strongOpen(sp, &cfg)
+		c.openReplica(sp, &cfg)
 	}
 	if sp.r != nil {
-		c.touchStrong(sp)
+		c.beginStep(sp)
 		sp.r.Configure(cfg)
 		if c.draining {
 			sp.r.HandOver(hashring.SID{})
@@ -129,10 +117,10 @@ func (c *Core) strongConfigure(sp *strongPart, p *hashring.Partition) {
 	}
 }
 
-// strongOpen creates the replica if this store should hold the partition or has saved state for it. A
+// openReplica creates the replica if this store should hold the partition or has saved state for it. A
 // former member must still keep its promises (3.5).
-func (c *Core) strongOpen(sp *strongPart, cfg *strong.Config) {
-	saved, err := c.strong.eng.StrongSaved(sp.id)
+func (c *strongDriver) openReplica(sp *strongPart, cfg *strong.Config) {
+	saved, err := c.eng.StrongSaved(sp.id)
 	if plant.Is(plant.StrongDamageIsBlank) && err != nil {
 		saved, err = strong.Saved{}, nil
 	}
@@ -141,18 +129,18 @@ func (c *Core) strongOpen(sp *strongPart, cfg *strong.Config) {
 	}
 	saved.Suspect = saved.Suspect || c.out
 	if err == nil {
-		sp.r, err = strong.New(c.cfg.Self, c.cfg.Strong, sp, saved, c.cfg.Starts<<strongBoot, c.strongNow())
+		sp.r, err = strong.New(c.cfg.Self, c.cfg.Strong, sp, saved, c.cfg.Starts<<strongBoot, c.replicaNow())
 	}
 	if err != nil {
 		sp.r, sp.broken = nil, true
-		c.strongDamage(sp, err)
+		c.reportDamage(sp, err)
 	}
 }
 
-// strongDamage reports that a partition's promise or log is damaged.
-func (c *Core) strongDamage(sp *strongPart, err error) {
+// reportDamage reports that a partition's promise or log is damaged.
+func (c *strongDriver) reportDamage(sp *strongPart, err error) {
 	c.stats.Corrupt++
-	c.strong.stats.Broken++
+	c.stats.Strong.Broken++
 	if !sp.told {
 		sp.told = true
 		c.ready.Damage = fmt.Errorf("strong partition %d: %w", sp.id, err)
@@ -162,50 +150,50 @@ func (c *Core) strongDamage(sp *strongPart, err error) {
 // strongBoot is the bit position of the boot count in request numbers, which leaves a trillion per start.
 const strongBoot = 40
 
-func (c *Core) strongNow() strong.Now {
+func (c *strongDriver) replicaNow() strong.Now {
 	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot}
 }
 
-// strongOut tells all replicas that the ring marks this store as suspect, which is permanent (D2).
-func (c *Core) strongOut() {
-	for _, id := range sortedKeys(c.strong.parts) {
-		if sp := c.strong.parts[id]; sp.r != nil {
-			c.touchStrong(sp)
+// distrustAll tells all replicas that the ring marks this store as suspect, which is permanent (D2).
+func (c *strongDriver) distrustAll() {
+	for _, id := range sortedKeys(c.partitions) {
+		if sp := c.partitions[id]; sp.r != nil {
+			c.beginStep(sp)
 			sp.r.Distrust()
 		}
 	}
 }
 
-// touchStrong begins a replica's step. Call it before giving the replica any input.
-func (c *Core) touchStrong(sp *strongPart) {
+// beginStep begins a replica's step. Call it before giving the replica any input.
+func (c *strongDriver) beginStep(sp *strongPart) {
 	if sp.open {
 		return
 	}
 	sp.open = true
-	c.strong.touched = append(c.strong.touched, sp)
+	c.stepping = append(c.stepping, sp)
 	seq := c.lastSeq + 1
 	if c.batch != nil {
 		seq = c.batch.Seq
 	}
-	sp.r.Begin(c.strongNow(), seq)
+	sp.r.Begin(c.replicaNow(), seq)
 }
 
-// strongDue touches the replicas whose timers are due.
-func (c *Core) strongDue() {
-	w := &c.strong.wakes
+// wakeDue touches the replicas whose timers are due.
+func (c *strongDriver) wakeDue() {
+	w := &c.wakes
 	for len(w.heap) > 0 && w.heap[0].wake <= c.now.Mono {
 		sp := w.heap[0]
 		w.remove(sp)
-		c.touchStrong(sp)
+		c.beginStep(sp)
 	}
 }
 
-// strongSynced reports the durable batch to the replicas that have staged writes.
-func (c *Core) strongSynced() {
-	list := c.strong.unsynced
+// onSynced reports the durable batch to the replicas that have staged writes.
+func (c *strongDriver) onSynced() {
+	list := c.unsynced
 	kept := list[:0]
 	for _, sp := range list {
-		c.touchStrong(sp)
+		c.beginStep(sp)
 		if sp.r.Synced(c.durable); plant.Is(plant.StrongSyncedAhead) {
 			sp.r.Synced(c.lastSeq)
 		}
@@ -216,88 +204,88 @@ func (c *Core) strongSynced() {
 		}
 	}
 	clear(list[len(kept):])
-	c.strong.unsynced = kept
+	c.unsynced = kept
 }
 
-// strongFinish ends the step of every touched replica, including those touched along the way.
-func (c *Core) strongFinish() {
-	for i := 0; i < len(c.strong.touched); i++ {
-		sp := c.strong.touched[i]
+// finishSteps ends the step of every touched replica, including those touched along the way.
+func (c *strongDriver) finishSteps() {
+	for i := 0; i < len(c.stepping); i++ {
+		sp := c.stepping[i]
 		sp.open = false
 		out := sp.r.Finish()
-		c.strongDone(sp, &out)
+		c.handleOutput(sp, &out)
 		sp.r.Recycle(out)
 	}
-	clear(c.strong.touched)
-	c.strong.touched = c.strong.touched[:0]
+	clear(c.stepping)
+	c.stepping = c.stepping[:0]
 }
 
-// strongDone handles the output of a replica's step.
-func (c *Core) strongDone(sp *strongPart, out *strong.Out) {
+// handleOutput handles the output of a replica's step.
+func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 	if out.Staged {
 		if sp.staged = c.batch.Seq; !sp.listed {
 			sp.listed = true
-			c.strong.unsynced = append(c.strong.unsynced, sp)
+			c.unsynced = append(c.unsynced, sp)
 		}
 	}
 	if sp.full() {
 		sp.carry()
 	}
-	c.strongSend(sp.id, out.Sends)
+	c.sendAll(sp.id, out.Sends)
 	for i := range out.Loads {
-		c.strongLoad(sp, &out.Loads[i])
+		c.loadSnapshot(sp, &out.Loads[i])
 	}
-	c.strongWords(sp, out.Proposals)
+	c.report(sp, out.Proposals)
 	if out.WantRing != 0 { // this is an epoch; its ring version is unknown
 		c.want(c.ring.Version+1, hashring.SID{})
 	}
 	if out.Err != nil {
 		if len(c.ring.StrongMembers(sp.id)) > 1 {
-			c.strongDamage(sp, out.Err)
-			c.touchStrong(sp)
+			c.reportDamage(sp, out.Err)
+			c.beginStep(sp)
 			sp.r.Distrust()
 		} else { // no other copy exists, so serve what is readable
 			c.stats.Corrupt++
-			c.strong.stats.Broken++
+			c.stats.Strong.Broken++
 		}
 	}
-	c.strong.wakes.set(sp, out.Wake)
-	c.strongReplies(out.Replies)
+	c.wakes.set(sp, out.Wake)
+	c.deliver(out.Replies)
 	if leads := sp.r.Leads(); leads != sp.leads {
 		if sp.leads = leads; leads {
-			c.strongKick(sp)
+			c.retryWaiting(sp)
 		}
 	}
 }
 
-// strongWords says what a replica proposes.
-func (c *Core) strongWords(sp *strongPart, proposals []strong.Proposal) {
+// report says what a replica proposes.
+func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 	for i := range proposals {
 		p := &proposals[i]
 		c.ready.Words = append(c.ready.Words, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
 	}
 }
 
-// strongLoad reads a slice for a snapshot. MaxLoads does not apply: the replica limits these loads itself,
+// loadSnapshot reads a slice for a snapshot. MaxLoads does not apply: the replica limits these loads itself,
 // and a receiver waits for each.
-func (c *Core) strongLoad(sp *strongPart, l *strong.Load) {
+func (c *strongDriver) loadSnapshot(sp *strongPart, l *strong.Load) {
 	token := l.Token
 	load := Load{Kind: LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
 	sp.carry()
 	c.whenDurable(c.lastSeq, func() {
 		c.load(load, func(in *Loaded) {
-			c.touchStrong(sp)
+			c.beginStep(sp)
 			sp.r.Loaded(token, in.Strong, in.Next, in.More, in.Err)
 		})
 	})
 }
 
-// strongDrain starts handing over all local primaries. They lead until successors are named, so a graceful
+// drain starts handing over all local primaries. They lead until successors are named, so a graceful
 // stop needs no failover.
-func (c *Core) strongDrain() {
-	for _, id := range sortedKeys(c.strong.parts) {
-		if sp := c.strong.parts[id]; sp.r != nil && sp.r.Leads() {
-			c.touchStrong(sp)
+func (c *strongDriver) drain() {
+	for _, id := range sortedKeys(c.partitions) {
+		if sp := c.partitions[id]; sp.r != nil && sp.r.Leads() {
+			c.beginStep(sp)
 			sp.r.HandOver(hashring.SID{})
 		}
 	}

@@ -8,33 +8,34 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongReplies delivers a replica's replies to their requests.
-func (c *Core) strongReplies(replies []strong.Reply) {
+// strongWaiter receives the reply to a write that the shard itself has submitted.
+type strongWaiter interface{ replied(*strong.Reply) }
+
+// deliver delivers a replica's replies to their requests.
+func (c *strongDriver) deliver(replies []strong.Reply) {
 	for i := range replies {
-		if w, ok := replies[i].Waiter.(*strongReclaim); ok {
-			w.replied(&replies[i])
-		}
-		o, ok := replies[i].Waiter.(*strongOp)
-		if !ok {
-			continue
-		}
-		c.strong.running--
-		if o.here = false; !o.ended { // another store may have answered a copy
-			o.replied(c, &replies[i])
+		switch o := replies[i].Waiter.(type) {
+		case *strongOp:
+			c.running--
+			if o.here = false; !o.ended { // another store may have answered a copy
+				o.replied(&replies[i])
+			}
+		case strongWaiter:
+			o.replied(&replies[i])
 		}
 	}
 }
 
 // replied handles the local replica's reply, and retries elsewhere if the replica refused the request.
-func (o *strongOp) replied(c *Core, r *strong.Reply) {
+func (o *strongOp) replied(r *strong.Reply) {
 	again := false
 	switch r.Code {
 	case strong.NotPrimary, strong.Corrupt:
 		again = true // a damaged replica no longer leads
 	case strong.Redirect:
 		if again = true; !o.origin.from.IsZero() && o.level == LevelReplica {
-			o.drop(c)
-			c.decline(o.origin, o.sp.id, quorum.ReasonStarting)
+			o.drop()
+			o.c.decline(o.origin, o.sp.id, quorum.ReasonStarting)
 			return
 		}
 		o.level = LevelLeader
@@ -44,29 +45,29 @@ func (o *strongOp) replied(c *Core, r *strong.Reply) {
 		}
 	}
 	switch {
-	case again && c.now.Mono >= o.deadline:
-		o.end(c, o.late())
+	case again && o.c.now.Mono >= o.deadline:
+		o.end(o.late())
 	case again && (r.Code == strong.Corrupt || o.level == LevelStale):
-		o.wait(c)
+		o.wait()
 	case again && o.maybe && !o.origin.from.IsZero():
-		o.end(c, o.outcome(r)) // the forwarder retries it
+		o.end(o.outcome(r)) // the forwarder retries it
 	case again:
-		o.try(c)
+		o.try()
 	default:
-		o.end(c, o.outcome(r))
+		o.end(o.outcome(r))
 	}
 }
 
 // answered handles the reply to a forward.
-func (o *strongOp) answered(c *Core, r *Reply) {
-	if r.Code == PrimaryChanged && r.Outcome == Unknown && o.repeatable() && c.now.Mono < o.deadline {
+func (o *strongOp) answered(r *Reply) {
+	if r.Code == PrimaryChanged && r.Outcome == Unknown && o.repeatable() && o.c.now.Mono < o.deadline {
 		o.maybe = true
 		if o.waits() {
-			o.wait(c)
+			o.wait()
 		}
 		return
 	}
-	o.end(c, r)
+	o.end(r)
 }
 
 // late returns the reply for a request that has timed out.
@@ -83,17 +84,17 @@ func (o *strongOp) late() *Reply {
 }
 
 // end answers the request. A refusal applies to one copy only, unless the primary has logged it.
-func (o *strongOp) end(c *Core, r *Reply) {
+func (o *strongOp) end(r *Reply) {
 	if r.Outcome == NotApplied && (o.maybe || len(o.copies) > 0) && !forAll(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
 		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier copy of the write may have been carried out: " + r.Detail, ServedBy: r.ServedBy}
 	}
 	if o.ended {
 		return
 	}
-	o.drop(c)
-	if c.outlived(o.origin, o.bucket) {
+	o.drop()
+	if o.c.outlived(o.origin, o.bucket) {
 		if r.Outcome != Applied && r.Outcome != Unknown {
-			c.decline(o.origin, o.sp.id, quorum.ReasonStaleEpoch)
+			o.c.decline(o.origin, o.sp.id, quorum.ReasonStaleEpoch)
 			return
 		}
 		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the bucket was deleted before the write was answered", ServedBy: r.ServedBy}
@@ -101,12 +102,12 @@ func (o *strongOp) end(c *Core, r *Reply) {
 	r.Partition = o.sp.id
 	if r.Code == OK || r.Code == KeyNotFound {
 		if o.req.isWrite() {
-			c.stats.Writes++
+			o.c.stats.Writes++
 		} else {
-			c.stats.Reads++
+			o.c.stats.Reads++
 		}
 	}
-	c.answer(o.origin, r)
+	o.c.answer(o.origin, r)
 }
 
 // forAll reports whether a refusal is logged, and so applies to every copy of the request (3.5).
@@ -140,13 +141,13 @@ var verdicts = [strong.CodeCount]struct {
 func (o *strongOp) outcome(r *strong.Reply) *Reply {
 	v := verdicts[r.Code]
 	out := &Reply{Code: v.code, Detail: v.detail, Epoch: r.Epoch}
-	c := o.sp.c
+	c := o.c
 	switch {
 	case !o.req.isWrite():
 		return o.readOutcome(out, r)
 	case r.Outcome == strong.OK:
 		out.Outcome = Applied
-		c.strongTook(o)
+		c.countCommit(o)
 	case r.Outcome == strong.Unknown:
 		out.Outcome = Unknown
 	default:
@@ -171,7 +172,7 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 
 // readOutcome completes the answer to a read.
 func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
-	n := len(o.sp.c.ring.StrongMembers(o.sp.id))
+	n := len(o.c.ring.StrongMembers(o.sp.id))
 	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1}
 	level := o.level
 	switch {
@@ -194,8 +195,8 @@ func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
 	return out
 }
 
-// strongTook counts a write that was committed here.
-func (c *Core) strongTook(o *strongOp) {
-	c.strong.stats.Commits++
-	c.strong.stats.CommitTime += max(c.now.Mono-o.started, time.Duration(0))
+// countCommit counts a write that was committed here.
+func (c *strongDriver) countCommit(o *strongOp) {
+	c.stats.Strong.Commits++
+	c.stats.Strong.CommitTime += max(c.now.Mono-o.started, time.Duration(0))
 }

@@ -37,7 +37,7 @@ func TestStrongVerdicts(t *testing.T) {
 		{strong.Redirect, strong.No, "primary_unavailable not_applied", "primary_unavailable"},
 	} {
 		reply := &strong.Reply{Code: k.code, Outcome: k.outcome, Epoch: 6, Members: 3, Acks: 2, Value: held, Version: held.Version}
-		write := &strongOp{req: &Request{Op: OpPut}, sp: c.strong.parts[0], level: LevelLeader}
+		write := &strongOp{c: &c.strong, req: &Request{Op: OpPut}, sp: c.strong.partitions[0], level: LevelLeader}
 		r := write.outcome(reply)
 		w.expect("a write of "+k.code.String(), strongShow(r), k.write)
 		if tells := r.Strong != nil; tells != (k.code == strong.Done || k.code == strong.PreconditionFailed) || tells && r.Strong.Version != held.Version {
@@ -47,7 +47,7 @@ func TestStrongVerdicts(t *testing.T) {
 			t.Errorf("%v: retry after %v", k.code, r.RetryAfter)
 		}
 		if k.read != "" {
-			read := &strongOp{req: &Request{Op: OpGet}, sp: c.strong.parts[0], level: LevelLeader}
+			read := &strongOp{c: &c.strong, req: &Request{Op: OpGet}, sp: c.strong.partitions[0], level: LevelLeader}
 			w.expect("a read of "+k.code.String(), strongShow(read.outcome(reply)), k.read)
 		}
 	}
@@ -69,7 +69,7 @@ func TestStrongNoOfOneCopy(t *testing.T) {
 			d := w.node("d")
 			w.fate = cut(hold, "d", "a", MsgForward)
 			call := w.startPut("d", "s", "k", "v", w.key(1))
-			o := d.core.strong.parts[0].ops[0]
+			o := d.core.strong.partitions[0].ops[0]
 			o.maybe = maybe
 			id := o.copies[0].id
 			w.step(d, Event{Message: &Message{Kind: MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &Reply{Code: code, Outcome: NotApplied}}})
@@ -119,7 +119,7 @@ func TestStrongSameRingAgain(t *testing.T) {
 	}
 	a.core.now = Now{Mono: w.now, WallMS: w.wall()}
 	a.core.onRing(hashring.NewRing(&s))
-	if n := len(a.core.strong.touched); n != 0 {
+	if n := len(a.core.strong.stepping); n != 0 {
 		t.Errorf("%d partitions were touched", n)
 	}
 }

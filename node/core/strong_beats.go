@@ -27,8 +27,8 @@ func newBeats(o *strong.Options) beats {
 
 // beat queues a heartbeat or a reply to one. A heartbeat flushes the queue in this step; a reply waits for
 // the next heartbeat interval.
-func (c *Core) beat(p uint32, to hashring.SID, m *strong.Message) {
-	b := &c.strong.beats
+func (c *strongDriver) beat(p uint32, to hashring.SID, m *strong.Message) {
+	b := &c.beats
 	i, ok := b.to[to]
 	if !ok || len(b.out[i].Strong) == maxBeats {
 		i = len(b.out)
@@ -46,8 +46,8 @@ func (c *Core) beat(p uint32, to hashring.SID, m *strong.Message) {
 }
 
 // sendBeats sends the queued heartbeats if they are due.
-func (c *Core) sendBeats() {
-	b := &c.strong.beats
+func (c *strongDriver) sendBeats() {
+	b := &c.beats
 	if b.by == 0 || c.now.Mono < b.by {
 		return
 	}
@@ -59,10 +59,10 @@ func (c *Core) sendBeats() {
 	b.out, b.by = b.out[:0], 0
 }
 
-func (c *Core) onBeats(m *Message) {
+func (c *strongDriver) onBeats(m *Message) {
 	for _, s := range m.Strong {
 		if int(s.Partition)%c.cfg.Shards == c.cfg.Shard {
-			c.strongReceive(s.Partition, m.From, s)
+			c.receive(s.Partition, m.From, s)
 		}
 	}
 }

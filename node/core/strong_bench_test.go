@@ -147,9 +147,9 @@ func TestStrongStepTouchesFew(t *testing.T) {
 	for range 5 { // between two beats
 		w.run(3 * time.Millisecond)
 		peek := &strong.Message{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}
-		before := len(a.core.strong.touched)
+		before := len(a.core.strong.stepping)
 		r := a.core.Step(Now{Mono: w.now, WallMS: w.wall()}, []Event{{Message: &Message{Kind: MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{peek}}}})
-		if before != 0 || cap(a.core.strong.touched) == 0 || len(r.Now) > 5 {
+		if before != 0 || cap(a.core.strong.stepping) == 0 || len(r.Now) > 5 {
 			t.Fatalf("%d messages left for one question", len(r.Now))
 		}
 	}

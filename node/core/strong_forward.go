@@ -10,38 +10,38 @@ import (
 )
 
 // forward sends the request to a store.
-func (o *strongOp) forward(c *Core, to hashring.SID) {
-	o.enlist(c)
-	c.stats.Forwards++
+func (o *strongOp) forward(to hashring.SID) {
+	o.enlist()
+	o.c.stats.Forwards++
 	r := *o.req
 	if r.Hops, r.Level = r.Hops+1, o.level; plant.Is(plant.StrongIDDropped) {
 		r.StrongID = strong.RequestID{}
 	}
-	if r.Level == LevelLease && c.ring.Feature < hashring.FeatureLease {
+	if r.Level == LevelLease && o.c.ring.Feature < hashring.FeatureLease {
 		r.Level = LevelLeader // equivalent without leases
 	}
-	left := o.deadline - c.now.Mono
-	id := c.addOp(o)
-	o.copies = append(o.copies, strongCopy{id, to, c.now.Mono})
-	c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - min(left/8, strongMargin)})
+	left := o.deadline - o.c.now.Mono
+	id := o.c.addOp(o)
+	o.copies = append(o.copies, strongCopy{id, to, o.c.now.Mono})
+	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - min(left/8, strongMargin)})
 	if o.repeatable() {
-		c.timers.add(c.now.Mono+strongAgain, o.id, timerLate)
+		o.c.timers.add(o.c.now.Mono+strongAgain, o.id, timerLate)
 	}
 }
 
 // idle reports whether the request may be sent now: no store has it, or it is idempotent and its recipient
 // is silent or no longer the primary.
-func (o *strongOp) idle(c *Core) bool {
+func (o *strongOp) idle() bool {
 	if o.waits() {
 		return true
 	}
 	n := len(o.copies)
 	return o.repeatable() && !o.here && o.q == nil && n < strongCopies &&
-		(c.now.Mono >= o.copies[n-1].sent+strongAgain || o.primarys() && o.strays(c))
+		(o.c.now.Mono >= o.copies[n-1].sent+strongAgain || o.primarys() && o.strays())
 }
 
-// strongKick retries a partition's waiting requests after its configuration or this store's role changed.
-func (c *Core) strongKick(sp *strongPart) {
+// retryWaiting retries a partition's waiting requests after its configuration or this store's role changed.
+func (c *strongDriver) retryWaiting(sp *strongPart) {
 	if len(sp.ops) == 0 {
 		return
 	}
@@ -52,18 +52,18 @@ func (c *Core) strongKick(sp *strongPart) {
 		o.tries = 0
 		switch {
 		case o.waits():
-			o.try(c)
+			o.try()
 		case o.q != nil:
-			o.askAnew(c)
-		case o.primarys() && !o.here && o.strays(c):
-			o.changed(c)
+			o.askAnew()
+		case o.primarys() && !o.here && o.strays():
+			o.changed()
 		}
 	}
 }
 
 // strays reports whether no copy was sent to the current primary.
-func (o *strongOp) strays(c *Core) bool {
-	primary := c.ring.Partitions[o.sp.id].Primary
+func (o *strongOp) strays() bool {
+	primary := o.c.ring.Partitions[o.sp.id].Primary
 	for i := range o.copies {
 		if o.copies[i].to == primary {
 			return false
@@ -74,54 +74,54 @@ func (o *strongOp) strays(c *Core) bool {
 
 // changed handles a forward whose recipient is no longer the primary. It may have been applied there, so
 // only idempotent requests are resent. Others wait briefly for the old primary's reply.
-func (o *strongOp) changed(c *Core) {
+func (o *strongOp) changed() {
 	if o.repeatable() {
 		o.maybe = o.maybe || o.req.isWrite()
-		o.try(c)
+		o.try()
 		return
 	}
-	c.timers.add(c.now.Mono+strongLastWord, o.id, timerOver)
+	o.c.timers.add(o.c.now.Mono+strongLastWord, o.id, timerOver)
 }
 
 // strongLastWord is how long a deposed primary has to report a write's outcome.
 const strongLastWord = 300 * time.Millisecond
 
-func (o *strongOp) onMessage(c *Core, m *Message) {
-	if m.Kind != MsgForwarded || !o.take(c, m.ID, m.From) {
+func (o *strongOp) onMessage(m *Message) {
+	if m.Kind != MsgForwarded || !o.take(m.ID, m.From) {
 		return
 	}
 	if m.Reply == nil || former(m, o.bucket) { // it had no effect on this bucket
 		if o.level == LevelReplica || o.level == LevelStale {
-			o.declined(c, m.Reason)
+			o.declined(m.Reason)
 			return
 		}
 		if o.waits() {
-			o.wait(c)
+			o.wait()
 		}
 		return
 	}
 	m.Reply.ServedBy = m.From
-	o.answered(c, m.Reply)
+	o.answered(m.Reply)
 }
 
 // declined retries a read that a member declined: at the primary if the member could not validate its
 // copy, and otherwise at another member.
-func (o *strongOp) declined(c *Core, why quorum.Reason) {
+func (o *strongOp) declined(why quorum.Reason) {
 	if o.level == LevelReplica && why == quorum.ReasonStarting {
 		o.level = LevelLeader
 	}
-	if o.tries++; o.tries > len(c.ring.StrongMembers(o.sp.id)) {
-		o.wait(c)
+	if o.tries++; o.tries > len(o.c.ring.StrongMembers(o.sp.id)) {
+		o.wait()
 		return
 	}
-	o.try(c)
+	o.try()
 }
 
 // take removes the copy that a reply belongs to, and reports whether it existed.
-func (o *strongOp) take(c *Core, id uint64, from hashring.SID) bool {
+func (o *strongOp) take(id uint64, from hashring.SID) bool {
 	for i := range o.copies {
 		if o.copies[i].id == id && o.copies[i].to == from {
-			delete(c.ops, id)
+			delete(o.c.ops, id)
 			o.copies = append(o.copies[:i], o.copies[i+1:]...)
 			return true
 		}
@@ -130,11 +130,11 @@ func (o *strongOp) take(c *Core, id uint64, from hashring.SID) bool {
 }
 
 // onDown gives up on the copies sent to store, which may have been applied.
-func (o *strongOp) onDown(c *Core, store hashring.SID) {
+func (o *strongOp) onDown(store hashring.SID) {
 	lost := false
 	for i := 0; i < len(o.copies); {
 		if f := o.copies[i]; f.to == store {
-			o.take(c, f.id, store)
+			o.take(f.id, store)
 			lost = true
 			continue
 		}
@@ -147,24 +147,24 @@ func (o *strongOp) onDown(c *Core, store hashring.SID) {
 	switch {
 	case len(o.copies) > 0:
 	case o.repeatable():
-		o.wait(c)
+		o.wait()
 	default:
-		o.end(c, &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the connection to the primary was lost before its answer"})
+		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the connection to the primary was lost before its answer"})
 	}
 }
 
-func (o *strongOp) onTimer(c *Core, k timerKind) {
+func (o *strongOp) onTimer(k timerKind) {
 	switch {
 	case k == timerDeadline && o.here: // the replica enforces the deadline
 	case k == timerDeadline:
-		o.end(c, o.late())
+		o.end(o.late())
 	case k == timerHedge && o.q != nil:
-		o.stepRead(c)
-	case (k == timerRetry || k == timerLate) && o.idle(c):
+		o.stepRead()
+	case (k == timerRetry || k == timerLate) && o.idle():
 		o.maybe = o.maybe || len(o.copies) > 0 && o.req.isWrite()
-		o.try(c)
-	case k == timerOver && o.primarys() && !o.here && o.strays(c):
-		o.end(c, &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "another store became the primary before the write was answered"})
+		o.try()
+	case k == timerOver && o.primarys() && !o.here && o.strays():
+		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "another store became the primary before the write was answered"})
 	}
 }
 
@@ -175,4 +175,4 @@ const strongDownFor = 3 * time.Second
 // strongCopies limits the unanswered copies of a request.
 const strongCopies = 8
 
-func (o *strongOp) onDurable(*Core) {}
+func (o *strongOp) onDurable() {}

@@ -47,7 +47,7 @@ func (sp *strongPart) hold(w *strong.Write) {
 	c, h := sp.c, &sp.held
 	if !h.timed {
 		h.timed = true
-		c.strong.holding.push(holding{c.now.Mono + holdFor, sp})
+		c.holding.push(holding{c.now.Mono + holdFor, sp})
 	}
 	if w.Kind == strong.PutHard {
 		h.hard, h.moved = w.Hard, true
@@ -69,13 +69,13 @@ func (sp *strongPart) hold(w *strong.Write) {
 	}
 	row := &h.rows[r.held-1]
 	h.bytes += size - row.size
-	c.strong.held += size - row.size
+	c.held += size - row.size
 	row.generation, row.row, row.size = w.Generation, w.Row, size
 }
 
 // full reports whether the deferred writes have reached a limit.
 func (sp *strongPart) full() bool {
-	return len(sp.held.rows) >= holdRows || sp.held.bytes >= holdBytes || sp.c.strong.held > holdMost
+	return len(sp.held.rows) >= holdRows || sp.held.bytes >= holdBytes || sp.c.held > holdMost
 }
 
 // carry moves the deferred writes into the step's batch.
@@ -98,7 +98,7 @@ func (sp *strongPart) carry() {
 	if h.moved {
 		sp.into(strong.Write{Kind: strong.PutHard, Hard: h.hard})
 	}
-	c.strong.held -= h.bytes
+	c.held -= h.bytes
 	clear(h.rows)
 	if h.rows = h.rows[:0]; cap(h.rows) > maxSpare {
 		h.rows = nil
@@ -106,18 +106,18 @@ func (sp *strongPart) carry() {
 	h.moved, h.bytes = false, 0
 }
 
-// strongCarry runs the flushes that are due.
-func (c *Core) strongCarry() {
-	for q := &c.strong.holding; q.len() > 0 && q.first().by <= c.now.Mono; {
+// flushDue runs the flushes that are due.
+func (c *strongDriver) flushDue() {
+	for q := &c.holding; q.len() > 0 && q.first().by <= c.now.Mono; {
 		sp := q.pop().sp
 		sp.held.timed = false
 		sp.carry()
 	}
 }
 
-// strongCarryBy returns the time of the next flush, or 0.
-func (c *Core) strongCarryBy() time.Duration {
-	if q := &c.strong.holding; q.len() > 0 {
+// nextFlush returns the time of the next flush, or 0.
+func (c *strongDriver) nextFlush() time.Duration {
+	if q := &c.holding; q.len() > 0 {
 		return q.first().by
 	}
 	return 0

@@ -8,23 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongOwners returns the members of a strong partition, the primary first.
-func (c *Core) strongOwners(p uint32) []hashring.SID {
-	primary, members := c.ring.Partitions[p].Primary, c.ring.StrongMembers(p)
-	out := make([]hashring.SID, 0, len(members))
-	if !primary.IsZero() {
-		out = append(out, primary)
-	}
-	for _, s := range members {
-		if s != primary {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-// strongOwner reports whether this store can serve the request without forwarding it.
-func (c *Core) strongOwner(sp *strongPart, r *Request) bool {
+// servesLocally reports whether this store can serve the request without forwarding it.
+func (c *strongDriver) servesLocally(sp *strongPart, r *Request) bool {
 	if r.Op == OpGet && r.Level >= LevelQuorum {
 		return isIn(c.ring.StrongMembers(sp.id), c.cfg.Self)
 	}
@@ -39,6 +24,7 @@ const strongInspectAgain = 20 * time.Millisecond
 // that has one is asked again, and finally asked for its applied value, since there may be no primary to
 // commit the entry.
 type strongInspect struct {
+	c       *strongDriver
 	id      uint64
 	peek    uint64
 	epoch   uint64 // sent in peeks; 0 asks for the applied value
@@ -52,8 +38,8 @@ type strongInspect struct {
 	answers []*strong.Message
 }
 
-func (c *Core) startStrongInspect(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
-	o := &strongInspect{origin: to, sp: sp, bucket: bucket.ID, key: r.Key, members: c.ring.StrongMembers(sp.id)}
+func (c *strongDriver) startInspect(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
+	o := &strongInspect{c: c, origin: to, sp: sp, bucket: bucket.ID, key: r.Key, members: c.ring.StrongMembers(sp.id)}
 	o.id = c.addOp(o)
 	o.peek = c.newPeek(o)
 	o.answers = make([]*strong.Message, len(o.members))
@@ -62,69 +48,69 @@ func (c *Core) startStrongInspect(to origin, r *Request, sp *strongPart, bucket 
 	until := min(c.deadlineOf(r), c.now.Mono+inspectAfter)
 	c.timers.add(until-(until-c.now.Mono)/2, o.id, timerLate)
 	c.timers.add(until, o.id, timerDeadline)
-	o.ask(c)
+	o.ask()
 }
 
 // ask sends a peek to each member that has not answered.
-func (o *strongInspect) ask(c *Core) {
+func (o *strongInspect) ask() {
 	var sends []strong.Send
 	for i, s := range o.members {
-		if o.answers[i] == nil && c.living(s) {
+		if o.answers[i] == nil && o.c.living(s) {
 			sends = append(sends, strong.Send{To: s, Msg: &strong.Message{Kind: strong.MsgPeek, Epoch: o.epoch, ID: o.peek, Bucket: o.bucket, Key: o.key}})
 		}
 	}
 	if len(sends) == 0 {
-		o.finish(c)
+		o.finish()
 		return
 	}
-	c.strongSend(o.sp.id, sends)
+	o.c.sendAll(o.sp.id, sends)
 }
 
-func (o *strongInspect) peeked(c *Core, from hashring.SID, m *strong.Message) {
+func (o *strongInspect) peeked(from hashring.SID, m *strong.Message) {
 	missing := 0
 	for i, s := range o.members {
 		switch {
 		case s == from && m.Open && !o.again:
 			o.again = true
-			c.timers.add(c.now.Mono+strongInspectAgain, o.id, timerRetry)
+			o.c.timers.add(o.c.now.Mono+strongInspectAgain, o.id, timerRetry)
 		case s == from && m.Open:
 		case s == from:
 			o.answers[i] = m
 		}
-		if o.answers[i] == nil && c.living(s) {
+		if o.answers[i] == nil && o.c.living(s) {
 			missing++
 		}
 	}
 	if missing == 0 {
-		o.finish(c)
+		o.finish()
 	}
 }
 
-func (o *strongInspect) onTimer(c *Core, k timerKind) {
+func (o *strongInspect) onTimer(k timerKind) {
 	switch k {
 	case timerLate:
 		o.epoch = 0
-		o.ask(c)
+		o.ask()
 	case timerRetry:
 		o.again = false
-		o.ask(c)
+		o.ask()
 	default:
-		o.finish(c)
+		o.finish()
 	}
 }
 
-func (o *strongInspect) onMessage(*Core, *Message) {}
-func (o *strongInspect) onDurable(*Core)           {}
+func (o *strongInspect) onMessage(*Message) {}
+func (o *strongInspect) onDurable()         {}
 
-func (o *strongInspect) onDown(c *Core, s hashring.SID) { o.ask(c) }
+func (o *strongInspect) onDown(s hashring.SID) { o.ask() }
 
 // finish compares every member's value with that of the member with the most advanced log.
-func (o *strongInspect) finish(c *Core) {
-	if c.ops[o.id] == nil {
+func (o *strongInspect) finish() {
+	if o.c.ops[o.id] == nil {
 		return
 	}
-	delete(c.ops, o.id)
-	delete(c.strong.peeks, o.peek)
+	delete(o.c.ops, o.id)
+	delete(o.c.peeks, o.peek)
 	var best *strong.Message
 	for _, m := range o.answers {
 		if m != nil && m.Full && (best == nil || m.Last.Compare(best.Last) > 0) {
@@ -135,7 +121,7 @@ func (o *strongInspect) finish(c *Core) {
 		o.rows = append(o.rows, strongRow(o.members[i], m, best))
 	}
 	n := len(o.members)
-	c.answer(o.origin, &Reply{Partition: o.sp.id, Inspect: o.rows, Strong: &StrongReply{}, Receipt: quorum.Receipt{N: n, Need: 1}})
+	o.c.answer(o.origin, &Reply{Partition: o.sp.id, Inspect: o.rows, Strong: &StrongReply{}, Receipt: quorum.Receipt{N: n, Need: 1}})
 }
 
 func strongRow(s hashring.SID, m, best *strong.Message) InspectRow {
@@ -158,14 +144,4 @@ func strongRow(s hashring.SID, m, best *strong.Message) InspectRow {
 	}
 	row.InSync = m.Value.Live() == best.Value.Live() && (!m.Value.Live() || m.Value.Version == best.Value.Version)
 	return row
-}
-
-// StrongCommits calls tell with each strong partition's commit index as this store knows it. The batches
-// reveal it only later.
-func (c *Core) StrongCommits(tell func(p uint32, commit uint64)) {
-	for _, id := range sortedKeys(c.strong.parts) {
-		if sp := c.strong.parts[id]; sp.r != nil {
-			tell(id, sp.r.Commit())
-		}
-	}
 }

@@ -12,13 +12,13 @@ type strongParcel struct {
 	room [2]*strong.Message
 }
 
-// strongSend sends a replica's messages, combining those with the same recipient and batch.
-func (c *Core) strongSend(p uint32, sends []strong.Send) {
-	out := c.strong.parcels[:0]
+// sendAll sends a replica's messages, combining those with the same recipient and batch.
+func (c *strongDriver) sendAll(p uint32, sends []strong.Send) {
+	out := c.parcels[:0]
 	for i := range sends {
 		s := &sends[i]
 		if s.To == c.cfg.Self {
-			c.strongReceive(p, c.cfg.Self, s.Msg)
+			c.receive(p, c.cfg.Self, s.Msg)
 			continue
 		}
 		if c.ring.Feature < hashring.FeatureLease {
@@ -44,7 +44,7 @@ func (c *Core) strongSend(p uint32, sends []strong.Send) {
 		c.sendAfter(gate, out[i].Out.Message)
 	}
 	clear(out)
-	c.strong.parcels = out[:0]
+	c.parcels = out[:0]
 }
 
 func findParcel(out []Gated, s *strong.Send) *Message {
@@ -56,41 +56,41 @@ func findParcel(out []Gated, s *strong.Send) *Message {
 	return nil
 }
 
-// onStrong handles messages between replicas. They carry their own epochs, so ring versions do not matter.
-func (c *Core) onStrong(m *Message) {
+// onMessage handles messages between replicas. They carry their own epochs, so ring versions do not matter.
+func (c *strongDriver) onMessage(m *Message) {
 	for _, s := range m.Strong {
-		c.strongReceive(m.Partition, m.From, s)
+		c.receive(m.Partition, m.From, s)
 	}
 }
 
-func (c *Core) strongReceive(p uint32, from hashring.SID, m *strong.Message) {
+func (c *strongDriver) receive(p uint32, from hashring.SID, m *strong.Message) {
 	if m.Kind == strong.MsgPeekReply {
-		c.strongPeeked(from, m)
+		c.onPeekReply(from, m)
 		return
 	}
-	sp := c.strong.parts[p]
+	sp := c.partitions[p]
 	if sp == nil || sp.r == nil {
 		if sp != nil && !sp.broken && c.confirmed && m.Epoch > sp.seen.Epoch { // this store may be a member in that epoch
 			c.want(c.ring.Version+1, from)
 		}
 		return
 	}
-	if m = c.strongFits(m); m != nil {
-		c.touchStrong(sp)
+	if m = c.trimToFit(m); m != nil {
+		c.beginStep(sp)
 		sp.r.Receive(from, m)
 	}
 }
 
-// strongFits returns the part of m that this store has capacity for (D3). With a full overlay it accepts
+// trimToFit returns the part of m that this store has capacity for (D3). With a full overlay it accepts
 // no entries or rows. Below the disk reserve it accepts only entries without values, such as deletes. The
 // primary resends whatever is not acked.
-func (c *Core) strongFits(m *strong.Message) *strong.Message {
+func (c *strongDriver) trimToFit(m *strong.Message) *strong.Message {
 	full := c.overlay.bytes > MaxOverlay
 	if !full && !c.lowSpace || len(m.Entries) == 0 && len(m.Rows) == 0 {
 		return m
 	}
 	if m.Kind != strong.MsgAppend {
-		c.strong.stats.NoRoom++
+		c.stats.Strong.NoRoom++
 		return nil
 	}
 	n := 0
@@ -100,7 +100,7 @@ func (c *Core) strongFits(m *strong.Message) *strong.Message {
 	if n == len(m.Entries) {
 		return m
 	}
-	c.strong.stats.NoRoom++
+	c.stats.Strong.NoRoom++
 	short := *m
 	short.Entries = m.Entries[:n]
 	return &short

@@ -25,6 +25,7 @@ const (
 // strongOp is a request to a strong bucket, from a local client or forwarded. It is with the local
 // replica, forwarded to another store, running as a quorum read, or waiting for a store to be available.
 type strongOp struct {
+	c        *strongDriver
 	id       uint64 // key in ops; 0 as long as only the local replica has had it
 	at       int    // index in sp.ops, if id is not 0
 	origin   origin
@@ -58,21 +59,15 @@ type strongCopy struct {
 	sent time.Duration
 }
 
-func (r *Request) isWrite() bool { return r.Op == OpPut || r.Op == OpDelete || r.Op == OpIncrement }
-
 // repeatable reports whether the request can safely be sent more than once.
 func (o *strongOp) repeatable() bool {
 	return !o.req.isWrite() || !o.req.StrongID.IsZero() || plant.Is(plant.StrongResends)
 }
 
-// beginStrong validates and starts a client's request to a strong bucket.
-func (c *Core) beginStrong(to origin, r *Request, bucket *hashring.Bucket) {
-	if r.Op == OpList {
-		c.startList(to, r, bucket)
-		return
-	}
+// begin validates and starts a client's request to a strong bucket.
+func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
 	p := c.ring.PartitionOf(hashring.Hash(bucket.Name, r.Key))
-	sp := c.strong.parts[p]
+	sp := c.partitions[p]
 	switch {
 	case r.HasContext || r.HasAfter:
 		c.refuse(to, r, p, InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
@@ -82,37 +77,37 @@ func (c *Core) beginStrong(to origin, r *Request, bucket *hashring.Bucket) {
 		c.refuse(to, r, p, NotSupported, "values of a strong bucket do not expire")
 	case sp == nil:
 		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no configuration of strong mode yet")
-	case r.OwnerOnly && !c.strongOwner(sp, r):
+	case r.OwnerOnly && !c.servesLocally(sp, r):
 		reply := refusal(r, p, NotOwner, "this node is not the store that the request needs")
 		reply.Owners = c.strongOwners(p)
 		c.answer(to, reply)
 	case r.Op == OpInspect:
-		c.startStrongInspect(to, r, sp, bucket)
+		c.startInspect(to, r, sp, bucket)
 	default:
-		c.startStrong(to, r, sp, bucket)
+		c.start(to, r, sp, bucket)
 	}
 }
 
-// onStrongForward handles a request forwarded to this store as the primary or, for replica reads, as a
+// onForward handles a request forwarded to this store as the primary or, for replica reads, as a
 // member.
-func (c *Core) onStrongForward(m *Message, bucket *hashring.Bucket) {
+func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
 	to, r := origin{from: m.From, id: m.ID}, m.Request
-	sp := c.strong.parts[m.Partition]
+	sp := c.partitions[m.Partition]
 	switch {
 	case c.ring.PartitionOf(hashring.Hash(bucket.Name, r.Key)) != m.Partition, sp == nil:
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
-	case len(c.ops)+c.strong.running >= MaxOps:
+	case len(c.ops)+c.running >= MaxOps:
 		c.decline(to, m.Partition, quorum.ReasonOverloaded)
 	case r.Op != OpGet && !r.isWrite():
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	default:
 		r.Timeout = m.Timeout
-		c.startStrong(to, r, sp, bucket)
+		c.start(to, r, sp, bucket)
 	}
 }
 
-func (c *Core) startStrong(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
-	o := &strongOp{origin: to, req: r, sp: sp, bucket: bucket.ID, level: r.Level, started: c.now.Mono, deadline: c.deadlineOf(r), last: c.lastOp}
+func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
+	o := &strongOp{c: c, origin: to, req: r, sp: sp, bucket: bucket.ID, level: r.Level, started: c.now.Mono, deadline: c.deadlineOf(r), last: c.lastOp}
 	if o.level == LevelDefault {
 		o.level = LevelLeader
 	}
@@ -123,17 +118,17 @@ func (c *Core) startStrong(to origin, r *Request, sp *strongPart, bucket *hashri
 		o.level = LevelLeader
 	}
 	if to.from.IsZero() {
-		c.strong.queue.push(o)
+		c.queue.push(o)
 	}
-	o.try(c)
-	c.strongYield()
+	o.try()
+	c.shed()
 }
 
 // primarys reports whether only the primary can serve the request.
 func (o *strongOp) primarys() bool { return o.level == LevelLeader || o.level == LevelLease }
 
-// strongRoom returns why this store has no capacity for a write, or OK.
-func (c *Core) strongRoom(r *Request) (Code, string) {
+// checkWrite returns why this store has no capacity for a write, or OK.
+func (c *strongDriver) checkWrite(r *Request) (Code, string) {
 	switch {
 	case !r.isWrite():
 	case c.overlay.bytes > MaxOverlay:
@@ -156,74 +151,74 @@ func strongKind(op Op) strong.OpKind {
 
 // try routes the request to a store that can serve it. It fails if the bucket was deleted, since a new
 // bucket of that name may have another mode.
-func (o *strongOp) try(c *Core) {
-	if !c.ring.IsStrong(o.bucket) {
-		o.end(c, refusal(o.req, o.sp.id, BucketNotFound, "the bucket was deleted meanwhile"))
+func (o *strongOp) try() {
+	if !o.c.ring.IsStrong(o.bucket) {
+		o.end(refusal(o.req, o.sp.id, BucketNotFound, "the bucket was deleted meanwhile"))
 		return
 	}
 	switch o.level {
 	case LevelQuorum:
-		o.ask(c)
+		o.ask()
 	case LevelReplica, LevelStale:
-		o.tryMember(c)
+		o.tryMember()
 	default:
-		o.tryPrimary(c)
+		o.tryPrimary()
 	}
 }
 
 // tryPrimary routes the request to the primary. A forwarded request is never forwarded again; it waits
 // here as long as the ring names this store.
-func (o *strongOp) tryPrimary(c *Core) {
-	primary := c.ring.Partitions[o.sp.id].Primary
+func (o *strongOp) tryPrimary() {
+	primary := o.c.ring.Partitions[o.sp.id].Primary
 	switch {
-	case primary == c.cfg.Self && o.sp.r != nil && o.sp.r.Leads():
-		o.submit(c)
-	case primary == c.cfg.Self:
-		o.wait(c)
+	case primary == o.c.cfg.Self && o.sp.r != nil && o.sp.r.Leads():
+		o.submit()
+	case primary == o.c.cfg.Self:
+		o.wait()
 	case !o.origin.from.IsZero():
-		o.drop(c)
-		c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
-	case primary.IsZero() || !c.living(primary) || !o.repeatable() && c.now.Mono < c.strong.downs[primary]:
-		o.wait(c)
+		o.drop()
+		o.c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
+	case primary.IsZero() || !o.c.living(primary) || !o.repeatable() && o.c.now.Mono < o.c.downs[primary]:
+		o.wait()
 	default:
-		o.forward(c, primary)
+		o.forward(primary)
 	}
 }
 
 // tryMember reads at this store if it is a member, else at one that can be reached.
-func (o *strongOp) tryMember(c *Core) {
-	if conf := c.ring.Partitions[o.sp.id].Strong; o.sp.r != nil && conf.Holds(c.cfg.Self) {
-		o.submit(c)
+func (o *strongOp) tryMember() {
+	if conf := o.c.ring.Partitions[o.sp.id].Strong; o.sp.r != nil && conf.Holds(o.c.cfg.Self) {
+		o.submit()
 		return
 	}
 	if !o.origin.from.IsZero() {
-		o.drop(c)
-		c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
+		o.drop()
+		o.c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
 		return
 	}
-	members := c.ring.StrongMembers(o.sp.id)
-	for _, ask := range [2]func(hashring.SID) bool{c.reachable, c.living} {
+	members := o.c.ring.StrongMembers(o.sp.id)
+	for _, ask := range [2]func(hashring.SID) bool{o.c.reachable, o.c.living} {
 		for range members {
 			o.last++
-			if s := members[o.last%uint64(len(members))]; s != c.cfg.Self && ask(s) {
-				o.forward(c, s)
+			if s := members[o.last%uint64(len(members))]; s != o.c.cfg.Self && ask(s) {
+				o.forward(s)
 				return
 			}
 		}
 	}
-	o.wait(c)
+	o.wait()
 }
 
 // submit gives the request to the replica of this store.
-func (o *strongOp) submit(c *Core) {
-	if code, why := c.strongRoom(o.req); code != OK {
-		c.stats.Refused++
-		o.end(c, refusal(o.req, o.sp.id, code, why))
+func (o *strongOp) submit() {
+	if code, why := o.c.checkWrite(o.req); code != OK {
+		o.c.stats.Refused++
+		o.end(refusal(o.req, o.sp.id, code, why))
 		return
 	}
-	c.touchStrong(o.sp)
+	o.c.beginStep(o.sp)
 	o.here = true
-	c.strong.running++
+	o.c.running++
 	if r := o.req; r.isWrite() {
 		o.sp.r.Submit(&strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta,
 			If: r.If, ID: r.StrongID, Deadline: o.deadline, Waiter: o})
@@ -242,39 +237,39 @@ func (o *strongOp) submit(c *Core) {
 }
 
 // wait keeps the request until it can be tried again.
-func (o *strongOp) wait(c *Core) {
-	o.enlist(c)
+func (o *strongOp) wait() {
+	o.enlist()
 	pause := min(strongFirst<<min(o.tries, 10), strongMost)
 	o.tries++
-	c.timers.add(c.now.Mono+pause, o.id, timerRetry)
+	o.c.timers.add(o.c.now.Mono+pause, o.id, timerRetry)
 }
 
 // enlist registers the op and its deadline timer. Requests that only the local replica handles need
 // neither.
-func (o *strongOp) enlist(c *Core) {
+func (o *strongOp) enlist() {
 	if o.id != 0 {
 		return
 	}
-	o.id, o.at = c.addOp(o), len(o.sp.ops)
+	o.id, o.at = o.c.addOp(o), len(o.sp.ops)
 	o.sp.ops = append(o.sp.ops, o)
-	c.timers.add(o.deadline, o.id, timerDeadline)
+	o.c.timers.add(o.deadline, o.id, timerDeadline)
 }
 
 // drop unregisters a finished request.
-func (o *strongOp) drop(c *Core) {
+func (o *strongOp) drop() {
 	o.ended = true
-	c.strong.queue.remove(o)
+	o.c.queue.remove(o)
 	for i := range o.copies {
-		delete(c.ops, o.copies[i].id)
+		delete(o.c.ops, o.copies[i].id)
 	}
 	o.copies = nil
 	if o.q != nil {
-		c.forgetPeeks(o)
+		o.c.forgetPeeks(o)
 	}
 	if o.id == 0 {
 		return
 	}
-	delete(c.ops, o.id)
+	delete(o.c.ops, o.id)
 	list := o.sp.ops
 	last := list[len(list)-1]
 	list[o.at], last.at = last, o.at

@@ -2,11 +2,12 @@ package core
 
 import "github.com/quoratedb/quorate/quorum"
 
-// onStrongScan replies with one slice of the live keys that this member has applied. Slices come from
+// onScan replies with one slice of the live keys that this member has applied. Slices come from
 // disk, so it first syncs deferred and staged writes. The listing then includes every write that this
 // primary has acknowledged.
-func (c *Core) onStrongScan(m, reply *Message) {
-	sp := c.strong.parts[m.Partition]
+func (c *strongDriver) onScan(m *Message) {
+	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
+	sp := c.partitions[m.Partition]
 	switch {
 	case sp == nil || sp.r == nil || !c.ring.Partitions[m.Partition].Strong.Holds(c.cfg.Self):
 		reply.Reason = quorum.ReasonNotOwner

@@ -16,38 +16,38 @@ type strongScrub struct {
 // starve the others.
 const strongScrubSlices = 1 << 14
 
-// strongScrubTick reads the next slice, once a second.
-func (c *Core) strongScrubTick() {
-	s := &c.strong.scrub
+// scrubTick reads the next slice, once a second.
+func (c *strongDriver) scrubTick() {
+	s := &c.scrub
 	if s.walk != nil {
 		if s.slices--; s.slices < 0 || s.walk.r == nil || s.walk.r.Status().Scrubs != s.rounds {
 			s.walk = nil
 		}
 	}
-	if s.walk == nil && !c.strongScrubNext() {
+	if s.walk == nil && !c.scrubNext() {
 		return
 	}
-	c.touchStrong(s.walk)
+	c.beginStep(s.walk)
 	if !s.walk.r.Scrub() {
 		s.walk = nil
 	}
 }
 
-// strongScrubNext starts the next partition if it is due, and reports whether it did.
-func (c *Core) strongScrubNext() bool {
-	s := &c.strong.scrub
-	if len(c.strong.parts) == 0 || !c.confirmed || c.now.Mono < s.next {
+// scrubNext starts the next partition if it is due, and reports whether it did.
+func (c *strongDriver) scrubNext() bool {
+	s := &c.scrub
+	if len(c.partitions) == 0 || !c.confirmed || c.now.Mono < s.next {
 		return false
 	}
 	var at *strongPart
-	ids := sortedKeys(c.strong.parts)
+	ids := sortedKeys(c.partitions)
 	for _, id := range ids {
-		if sp := c.strong.parts[id]; sp.r != nil && (at == nil || id >= s.part && at.id < s.part) {
+		if sp := c.partitions[id]; sp.r != nil && (at == nil || id >= s.part && at.id < s.part) {
 			at = sp
 		}
 	}
 	first := s.next == 0
-	s.next = c.now.Mono + c.repair.scrub.every/time.Duration(len(ids))
+	s.next = c.now.Mono + c.cfg.ScrubEvery/time.Duration(len(ids))
 	if at == nil || first { // skip the first turn after a start
 		return false
 	}

@@ -15,7 +15,7 @@ func TestStrongScrub(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newStrongWorld(t, "abc", 2)
 			for _, n := range w.nodes {
-				n.core.repair.scrub.every = time.Second
+				n.core.cfg.ScrubEvery = time.Second
 			}
 			w.active()
 			w.expect("put", strongShow(w.put("a", "s", "k", "right")), "applied")
@@ -44,13 +44,13 @@ func TestStrongScrub(t *testing.T) {
 				}
 			}
 			w.expect("the disk holds", value(), "right")
-			if victim.core.strong.parts[p].r.Status().Rebuilds == 0 {
+			if victim.core.strong.partitions[p].r.Status().Rebuilds == 0 {
 				t.Error("nothing was pulled anew")
 			}
 			w.expect("leader", strongShow(w.get(victim.name, "s", "k")), "right")
 			w.expect("stale", strongShow(w.get(victim.name, "s", "k", at(LevelStale))), "right")
 			for _, n := range w.nodes {
-				if s := n.core.strong.parts[p].r.Status(); n != victim && s.Rebuilds != 0 || s.Diverged {
+				if s := n.core.strong.partitions[p].r.Status(); n != victim && s.Rebuilds != 0 || s.Diverged {
 					t.Errorf("%s: %+v", n.name, s)
 				}
 			}

@@ -13,10 +13,10 @@ type strongSpread struct {
 	part    uint32               // the next partition to consider
 }
 
-// strongSpreadTick looks, once a second, for members that lead at least two partitions
+// spreadTick looks, once a second, for members that lead at least two partitions
 // fewer than this store.
-func (c *Core) strongSpreadTick() {
-	s := &c.strong.spread
+func (c *strongDriver) spreadTick() {
+	s := &c.spread
 	if !c.confirmed || c.draining || c.ring == nil || !c.ring.HasStrong() {
 		return
 	}
@@ -33,12 +33,12 @@ func (c *Core) strongSpreadTick() {
 		if s.part++; int(id)%c.cfg.Shards != c.cfg.Shard || c.ring.StrongPrimary(id) != c.cfg.Self {
 			continue
 		}
-		sp := c.strong.parts[id]
+		sp := c.partitions[id]
 		to, ok := s.least(c.ring, id)
 		if !ok || sp == nil || sp.r == nil {
 			continue
 		}
-		if c.touchStrong(sp); sp.r.Spare(to) {
+		if c.beginStep(sp); sp.r.Spare(to) {
 			if words++; words == strong.SpreadBatch(int(n)) { // the judge moves no more in a second
 				return
 			}

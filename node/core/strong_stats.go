@@ -41,12 +41,11 @@ type StrongLag struct {
 	Snapshots  int    // partitions in which it needs a snapshot
 }
 
-// strongStats sums up the replicas of the shard.
-func (c *Core) strongStats() StrongStats {
-	n := &c.strong.stats
-	s := StrongStats{EpochChanges: n.Epochs, Commits: n.Commits, CommitTime: n.CommitTime, Refused: n.Refused, NoRoom: n.NoRoom,
-		Broken: n.Broken, InFlight: c.strong.running, Lags: map[hashring.SID]StrongLag{}}
-	for _, sp := range c.strong.parts { // order-free: sums
+// currentStats sums up the replicas of the shard.
+func (c *strongDriver) currentStats() StrongStats {
+	s := c.stats.Strong
+	s.InFlight, s.Lags = c.running, map[hashring.SID]StrongLag{}
+	for _, sp := range c.partitions { // order-free: sums
 		s.Waiting += len(sp.ops)
 		if sp.r == nil {
 			continue
@@ -85,16 +84,6 @@ func (s *StrongStats) add(st *strong.Status) {
 		}
 		s.Lags[l.Store] = lag
 	}
-}
-
-// StrongPicture returns one line of debugging output per strong partition in this shard.
-func (c *Core) StrongPicture() (out []string) {
-	for _, id := range sortedKeys(c.strong.parts) {
-		if sp := c.strong.parts[id]; sp.r != nil || sp.broken || len(sp.ops) > 0 {
-			out = append(out, sp.String())
-		}
-	}
-	return out
 }
 
 func (sp *strongPart) String() string {

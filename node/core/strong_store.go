@@ -11,14 +11,11 @@ import (
 
 var _ strong.Storage = (*strongPart)(nil)
 
-// strongRowSize is the approximate overhead of a staged row, in bytes.
-const strongRowSize = 64
-
 // into puts an effect into the step's batch.
 func (sp *strongPart) into(w strong.Write) *Batch {
 	b := sp.c.open()
 	if b.Strong == nil {
-		b.Strong = make([]StrongWrite, 0, min(sp.c.strong.records, maxSpare)+1)
+		b.Strong = make([]StrongWrite, 0, min(sp.c.lastStrong, maxSpare)+1)
 	}
 	b.Strong = append(b.Strong, StrongWrite{sp.id, w})
 	return b
@@ -55,7 +52,7 @@ func (sp *strongPart) Stage(w strong.Write) {
 
 // Entry reads an applied, durable entry. The replica keeps all others in memory.
 func (sp *strongPart) Entry(index uint64) (*strong.Entry, error) {
-	return sp.c.strong.eng.StrongEntry(sp.id, index)
+	return sp.c.eng.StrongEntry(sp.id, index)
 }
 
 // Value reads a key's value in a generation.
@@ -66,7 +63,7 @@ func (sp *strongPart) Value(generation uint64, b hashring.BucketID, key []byte) 
 			return s.value, nil
 		}
 	}
-	return sp.c.strong.eng.StrongValue(sp.id, generation, b, key)
+	return sp.c.eng.StrongValue(sp.id, generation, b, key)
 }
 
 // Completion reads the completion record of a request.
@@ -77,5 +74,17 @@ func (sp *strongPart) Completion(generation uint64, id strong.RequestID) (*stron
 			return s.done, nil
 		}
 	}
-	return sp.c.strong.eng.StrongCompletion(sp.id, generation, id)
+	return sp.c.eng.StrongCompletion(sp.id, generation, id)
+}
+
+// noteValue checks each stored value, since the log or a snapshot may deliver one after its bucket was
+// deleted. Deleting such a value also truncates the log, which may hold a copy.
+func (sp *strongPart) noteValue(row *strong.Row) {
+	switch {
+	case !sp.c.ring.Deleted(row.Bucket):
+	case row.Value.Live():
+		sp.leftovers.maybe = true
+	default:
+		sp.r.CutSoon(row.Value.Version.Index)
+	}
 }

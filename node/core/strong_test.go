@@ -110,7 +110,7 @@ func (w *strongWorld) atRest() {
 			if s.Ops != 0 || s.OverlayBytes != 0 || len(c.strong.peeks) != 0 || c.strong.running != 0 || len(c.strong.unsynced) != 0 || len(c.overlay.rows) != 0 {
 				w.t.Errorf("%s is at rest: %d ops, %d bytes, %d questions, %d running", n.name, s.Ops, s.OverlayBytes, len(c.strong.peeks), c.strong.running)
 			}
-			for _, sp := range c.strong.parts {
+			for _, sp := range c.strong.partitions {
 				if len(sp.ops) != 0 {
 					w.t.Errorf("%s: partition %d has %d requests", n.name, sp.id, len(sp.ops))
 				}
@@ -309,7 +309,7 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 	p := w.partition("s", "k")
 	for _, m := range []Message{{Kind: MsgWrite, To: sidOf("a"), Object: object}, {Kind: MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")}, {Kind: MsgRead, To: sidOf("a")}} {
 		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Partition = sidOf("b"), 9, w.ring.Version, w.ring.Partitions[p].PlanEpoch(), 5, []byte("k"), p
-		before := w.bySID(m.To).core.strong.stats.Refused
+		before := w.bySID(m.To).core.stats.Strong.Refused
 		var why []string
 		w.fate = func(_, _ *wnode, r *Message) fate { why = append(why, r.Reason.String()); return drop }
 		w.step(w.bySID(m.To), Event{Message: &m})

@@ -10,11 +10,6 @@ import "time"
 // machine.
 const yieldAfter = time.Second
 
-const (
-	defaultWaitCount = 1 << 10
-	defaultWaitBytes = 64 << 20
-)
-
 // strongQueue lists the requests of local clients, oldest first.
 type strongQueue struct {
 	oldest, newest *strongOp
@@ -51,9 +46,9 @@ func (q *strongQueue) remove(o *strongOp) {
 	q.bytes -= len(o.req.Value)
 }
 
-// strongYield fails the oldest requests while too many are waiting.
-func (c *Core) strongYield() {
-	q := &c.strong.queue
+// shed fails the oldest requests while too many are waiting.
+func (c *strongDriver) shed() {
+	q := &c.queue
 	for q.count > c.cfg.WaitCount || q.bytes > c.cfg.WaitBytes {
 		o := q.oldest
 		if !o.waits() && c.now.Mono-o.started < yieldAfter {
@@ -61,6 +56,6 @@ func (c *Core) strongYield() {
 		}
 		r := o.late()
 		r.Detail = "too many requests wait for primaries; this one had waited longest"
-		o.end(c, r)
+		o.end(r)
 	}
 }

@@ -127,39 +127,19 @@ func (t *timers) popHeap() timer {
 	return top
 }
 
-// fireTimers runs the timers that are due, and drops those of finished ops.
-func (c *Core) fireTimers() {
-	for {
-		t, ok := c.timers.due(c.now.Mono)
-		switch {
-		case !ok:
-			return
-		case t.op == 0 && t.kind == timerFill:
-			c.fillTick()
-		case t.kind == timerPace:
-			c.repair.pace.asked = true
-		case t.kind == timerExchange:
-			c.repairTimer(t.op)
-		case t.op == 0:
-			c.tick()
-		default:
-			if o := c.ops[t.op]; o != nil {
-				o.onTimer(c, t.kind)
-			}
-		}
+// deadlineOf returns the time at which the client stops waiting.
+func (k *kernel) deadlineOf(r *Request) time.Duration {
+	t := r.Timeout
+	if t <= 0 {
+		t = DefaultDeadline
 	}
+	return k.now.Mono + min(t, MaxDeadline)
 }
 
-// quantile estimates a stream's 95th percentile by small steps (Robbins-Monro). It is deterministic and
-// stores no samples.
-type quantile struct{ estimate time.Duration }
-
-func (q *quantile) add(d time.Duration) {
-	step := max(q.estimate/32, 10*time.Microsecond)
-	if d > q.estimate {
-		q.estimate += step * 19 / 20
-	} else {
-		q.estimate -= step / 20
+// soonest returns the earlier of two times, where 0 means never.
+func soonest(a, b time.Duration) time.Duration {
+	if a == 0 || b != 0 && b < a {
+		return b
 	}
-	q.estimate = max(q.estimate, 0)
+	return a
 }

@@ -88,6 +88,7 @@ func (t *turns) deadline(now time.Duration) time.Duration {
 
 // turn is a read that waits for budget.
 type turn struct {
+	k        *kernel
 	id       uint64
 	origin   origin
 	req      *Request
@@ -96,77 +97,60 @@ type turn struct {
 }
 
 // keysOf returns how many values a request may hold at a time.
-func (c *Core) keysOf(r *Request) int {
+func (k *kernel) keysOf(r *Request) int {
 	switch {
 	case r.Op == OpGet, r.Op == OpDelete && !r.HasContext:
 		return 1
 	case r.Op == OpList && r.List.Values:
-		return len(c.ring.Partitions)
+		return len(k.ring.Partitions)
 	}
 	return 0
 }
 
 // takeTurn reports whether a client's request can start now, and queues it otherwise.
-func (c *Core) takeTurn(to *origin, r *Request) bool {
-	n := c.keysOf(r)
+func (k *kernel) takeTurn(to *origin, r *Request) bool {
+	n := k.keysOf(r)
 	if n == 0 {
 		return true
 	}
-	if c.turns.waiting.len() == 0 {
-		if p, ok := c.turns.take(n); ok {
+	if k.turns.waiting.len() == 0 {
+		if p, ok := k.turns.take(n); ok {
 			to.place = p
 			return true
 		}
 	}
-	t := &turn{origin: *to, req: r, keys: n, deadline: c.deadlineOf(r)}
-	t.id = c.addOp(t)
-	c.timers.add(t.deadline, t.id, timerDeadline)
-	c.turns.waiting.push(t)
-	c.stats.ReadsWaited++
+	t := &turn{k: k, origin: *to, req: r, keys: n, deadline: k.deadlineOf(r)}
+	t.id = k.addOp(t)
+	k.timers.add(t.deadline, t.id, timerDeadline)
+	k.turns.waiting.push(t)
+	k.stats.ReadsWaited++
 	return false
 }
 
-// nextTurns starts the queued reads that fit the budget.
-func (c *Core) nextTurns() {
-	for q := &c.turns.waiting; q.len() > 0; q.pop() {
-		t := *q.first()
-		if c.ops[t.id] == nil {
-			continue // its deadline has passed
-		}
-		p, ok := c.turns.take(t.keys)
-		if !ok {
-			return
-		}
-		delete(c.ops, t.id)
-		t.origin.place = p
-		c.anew(t.origin, t.req, t.deadline)
-	}
-}
-
 // endTurn releases a request's budget. It is called for every reply to a local client.
-func (c *Core) endTurn(to *origin, r *Reply) {
+func (k *kernel) endTurn(to *origin, r *Reply) {
 	if to.place.keys == 0 {
 		return
 	}
-	c.turns.leave(to.place)
+	k.turns.leave(to.place)
 	switch {
 	case r.Code != OK && r.Code != KeyNotFound: // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil:
-		c.turns.saw(bytesOf(nil, r.Strong.Value))
+		k.turns.saw(bytesOf(nil, r.Strong.Value))
 	default:
-		c.turns.saw(r.Object.Size())
+		k.turns.saw(r.Object.Size())
 	}
 }
 
-func (t *turn) onTimer(c *Core, _ timerKind) {
-	delete(c.ops, t.id)
-	c.refuse(t.origin, t.req, 0, Overloaded, "this node is reading as many large values as it may")
+func (t *turn) onTimer(_ timerKind) {
+	delete(t.k.ops, t.id)
+	t.k.refuse(t.origin, t.req, 0, Overloaded, "this node is reading as many large values as it may")
 }
 
-func (t *turn) onMessage(*Core, *Message)  {}
-func (t *turn) onDurable(*Core)            {}
-func (t *turn) onDown(*Core, hashring.SID) {}
+func (t *turn) onMessage(*Message)  {}
+func (t *turn) onDurable()          {}
+func (t *turn) onDown(hashring.SID) {}
 
 // size returns the approximate size of the row's value.
 func (r *Row) size() int { return bytesOf(r.Object, r.Strong) }

@@ -31,6 +31,7 @@ const (
 // moveOp walks one target's hints in one partition and pushes them to owners.
 type moveOp struct {
 	antientropy.Place
+	c       *handoff
 	id      uint64
 	sweep   bool
 	picker  *antientropy.Picker
@@ -44,7 +45,7 @@ type moveOp struct {
 }
 
 // sweep starts evicting hints if they exceed the budget and no walk is running.
-func (c *Core) sweep() {
+func (c *handoff) sweep() {
 	if c.moving != nil || c.now.Mono < max(c.moveAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
 		return
 	}
@@ -56,11 +57,11 @@ func (c *Core) sweep() {
 		c.sweepAfter = c.now.Mono + sweepAgain
 		return
 	}
-	c.move(&moveOp{Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})
+	c.move(&moveOp{c: c, Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})
 }
 
 // keepers returns the full owners other than target. They must hold a hint before it is evicted.
-func (c *Core) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
+func (c *handoff) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
 	heir, _ := c.heir(p, target)
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
 		if s != target && s != heir {
@@ -71,18 +72,18 @@ func (c *Core) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
 }
 
 // adopt passes the mark and hints of a target that has no successor to all current owners.
-func (c *Core) adopt(p uint32, l *antientropy.HintLine) {
+func (c *handoff) adopt(p uint32, l *antientropy.HintLine) {
 	owners := c.serving(p, len(c.ring.Partitions[p].Replicas))
 	if l.Dirty != 0 && len(owners) > 0 {
 		c.inherit(p, l, owners)
 	}
 	if l.Hints > 0 && c.moving == nil && c.now.Mono >= c.moveAfter && len(owners) > 0 && c.allReachable(owners) {
-		c.move(&moveOp{Place: antientropy.Place{Partition: p, Target: l.Target}})
+		c.move(&moveOp{c: c, Place: antientropy.Place{Partition: p, Target: l.Target}})
 	}
 }
 
 // serving returns those of the first n owners that accept writes.
-func (c *Core) serving(p uint32, n int) (out []hashring.SID) {
+func (c *handoff) serving(p uint32, n int) (out []hashring.SID) {
 	roles := c.ring.Roles(p, n)
 	for i, s := range c.ring.Owners(p, n) {
 		if roles[i] != hashring.Out {
@@ -92,55 +93,55 @@ func (c *Core) serving(p uint32, n int) (out []hashring.SID) {
 	return out
 }
 
-func (c *Core) allReachable(stores []hashring.SID) bool {
+func (c *handoff) allReachable(stores []hashring.SID) bool {
 	return !slices.ContainsFunc(stores, func(s hashring.SID) bool { return !c.reachable(s) })
 }
 
-func (c *Core) move(o *moveOp) {
+func (c *handoff) move(o *moveOp) {
 	o.id = c.addOp(o)
 	c.moving = o
-	o.load(c)
+	o.load()
 }
 
 // load reads the next slice. A sweep reads the whole line first, to find the oldest hints.
-func (o *moveOp) load(c *Core) {
-	if len(c.loads) >= MaxLoads {
+func (o *moveOp) load() {
+	if len(o.c.loads) >= MaxLoads {
 		o.failed++
-		o.end(c)
+		o.end()
 		return
 	}
-	c.pay(antientropy.ClassHandOff, pullCost, func() {
-		c.load(Load{Kind: LoadHints, Partition: o.Partition, Target: o.Target, After: o.cursor, MaxRows: pullRows, MaxBytes: LoadSliceBytes}, o.loaded(c))
+	o.c.pay(antientropy.ClassHandOff, pullCost, func() {
+		o.c.load(Load{Kind: LoadHints, Partition: o.Partition, Target: o.Target, After: o.cursor, MaxRows: pullRows, MaxBytes: LoadSliceBytes}, o.loaded())
 	})
 }
 
-func (o *moveOp) loaded(c *Core) func(l *Loaded) {
+func (o *moveOp) loaded() func(l *Loaded) {
 	return func(l *Loaded) {
-		c.repair.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)-pullCost)
+		o.c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)-pullCost)
 		if o.more = l.More; len(l.Rows) > 0 {
 			o.cursor = l.Rows[len(l.Rows)-1].Cursor
-			l.Rows = c.soundHints(c.part(o.Partition), l.Rows)
+			l.Rows = o.c.soundHints(o.c.part(o.Partition), l.Rows)
 		}
 		switch {
 		case l.Err != nil:
 			o.failed++
-			o.end(c)
+			o.end()
 		case o.sweep:
-			o.pick(c, l.Rows)
+			o.pick(l.Rows)
 		default:
 			o.rows = l.Rows
-			o.push(c)
+			o.push()
 		}
 	}
 }
 
-func (o *moveOp) pick(c *Core, rows []Row) {
+func (o *moveOp) pick(rows []Row) {
 	for i := range rows {
 		r := &rows[i]
 		o.picker.Offer(antientropy.Hint{Bucket: r.Bucket, Key: r.Key, Gen: r.Gen, Size: uint64(r.Object.Size()), KeptMS: version.HLC(r.Gen).MS()})
 	}
 	if o.more {
-		o.load(c)
+		o.load()
 		return
 	}
 	var drop []antientropy.Hint
@@ -149,11 +150,11 @@ func (o *moveOp) pick(c *Core, rows []Row) {
 	for _, h := range drop {
 		o.rows = append(o.rows, Row{Bucket: h.Bucket, Key: h.Key, Gen: h.Gen, Target: o.Target})
 	}
-	o.push(c)
+	o.push()
 }
 
 // push starts pushes, up to maxPushes at a time.
-func (o *moveOp) push(c *Core) {
+func (o *moveOp) push() {
 	if o.pushing {
 		return // re-entered by a push that finished immediately
 	}
@@ -161,27 +162,27 @@ func (o *moveOp) push(c *Core) {
 	for o.open < maxPushes && len(o.rows) > 0 {
 		r := o.rows[0]
 		o.rows = o.rows[1:]
-		o.give(c, &r)
+		o.give(&r)
 	}
 	o.pushing = false
 	switch {
 	case o.open > 0:
 	case o.more:
-		o.load(c)
+		o.load()
 	default:
-		o.end(c)
+		o.end()
 	}
 }
 
 // give sends one hint to the owners that must hold it.
-func (o *moveOp) give(c *Core, r *Row) {
-	p := c.part(o.Partition)
-	bucket, gone := c.bucketOf(r)
+func (o *moveOp) give(r *Row) {
+	p := o.c.part(o.Partition)
+	bucket, gone := o.c.bucketOf(r)
 	if gone || plant.Is(plant.OrphansDropped) && !o.sweep || plant.Is(plant.SweptUnheld) && o.sweep {
-		c.dropHint(p, r, o.sweep && !gone)
+		o.c.dropHint(p, r, o.sweep && !gone)
 		return
 	}
-	object, gen, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target)
+	object, gen, _, err := o.c.hint(p.id, r.Bucket, r.Key, r.Target)
 	if err != nil || bucket == nil {
 		o.stays(r)
 		return
@@ -189,33 +190,33 @@ func (o *moveOp) give(c *Core, r *Row) {
 	if object == nil || gen != r.Gen {
 		return // pulled or rewritten in the meantime
 	}
-	to := c.serving(p.id, c.ring.N(bucket, p.id))
+	to := o.c.serving(p.id, o.c.ring.N(bucket, p.id))
 	if o.sweep {
-		full := c.keepers(p.id, o.Target)
+		full := o.c.keepers(p.id, o.Target)
 		to = slices.DeleteFunc(to, func(s hashring.SID) bool { return !slices.Contains(full, s) })
 	}
-	if len(to) == 0 || o.sweep && slices.ContainsFunc(to, func(s hashring.SID) bool { return c.mayDrop(p.id, s) }) {
+	if len(to) == 0 || o.sweep && slices.ContainsFunc(to, func(s hashring.SID) bool { return o.c.mayDrop(p.id, s) }) {
 		o.stays(r)
 		return
 	}
-	c.repair.pace.charge(antientropy.ClassHandOff, int64(len(to))*sizeOf([]Row{{Key: r.Key, Object: object}}))
-	h := &pushOp{by: o, row: *r, wait: to}
-	h.id = c.addOp(h)
+	o.c.pace.charge(antientropy.ClassHandOff, int64(len(to))*sizeOf([]Row{{Key: r.Key, Object: object}}))
+	h := &pushOp{c: o.c, by: o, row: *r, wait: to}
+	h.id = o.c.addOp(h)
 	o.open++
-	c.timers.add(c.now.Mono+pushTimeout, h.id, timerDeadline)
+	o.c.timers.add(o.c.now.Mono+pushTimeout, h.id, timerDeadline)
 	hash := hashring.Hash(bucket.Name, r.Key)
 	for _, s := range slices.Clone(to) {
-		if s != c.cfg.Self {
-			c.send(&Message{Kind: MsgWrite, To: s, ID: h.id, Partition: p.id, Bucket: bucket.ID, Key: r.Key, Hash: hash, Object: object})
+		if s != o.c.cfg.Self {
+			o.c.send(&Message{Kind: MsgWrite, To: s, ID: h.id, Partition: p.id, Bucket: bucket.ID, Key: r.Key, Hash: hash, Object: object})
 			continue
 		}
-		seq, why := c.mergeRecord(p.id, bucket, r.Key, hash, object)
+		seq, why := o.c.mergeRecord(p.id, bucket, r.Key, hash, object)
 		if why != quorum.ReasonNone {
-			h.fails(c)
+			h.fails()
 			return
 		}
 		h.seq = seq
-		c.awaitSync(seq, h.id)
+		o.c.awaitSync(seq, h.id)
 	}
 }
 
@@ -227,28 +228,29 @@ func (o *moveOp) stays(r *Row) {
 	}
 }
 
-func (o *moveOp) end(c *Core) {
-	delete(c.ops, o.id)
-	c.moving = nil
+func (o *moveOp) end() {
+	delete(o.c.ops, o.id)
+	o.c.moving = nil
 	if o.failed > 0 {
-		c.moveAfter = c.now.Mono + moveAgain
+		o.c.moveAfter = o.c.now.Mono + moveAgain
 	}
 	if o.sweep {
 		if o.picker != nil {
 			o.oldest = 0
 		}
-		c.book.Swept(o.Partition, o.Target, o.oldest)
+		o.c.book.Swept(o.Partition, o.Target, o.oldest)
 	}
-	c.sweep()
+	o.c.sweep()
 }
 
-func (o *moveOp) onMessage(*Core, *Message)  {}
-func (o *moveOp) onTimer(*Core, timerKind)   {}
-func (o *moveOp) onDown(*Core, hashring.SID) {}
-func (o *moveOp) onDurable(*Core)            {}
+func (o *moveOp) onMessage(*Message)  {}
+func (o *moveOp) onTimer(timerKind)   {}
+func (o *moveOp) onDown(hashring.SID) {}
+func (o *moveOp) onDurable()          {}
 
 // pushOp is one hint being pushed to owners.
 type pushOp struct {
+	c    *handoff
 	id   uint64
 	by   *moveOp
 	row  Row
@@ -256,47 +258,47 @@ type pushOp struct {
 	seq  uint64         // the batch that holds the local copy
 }
 
-func (h *pushOp) onMessage(c *Core, m *Message) {
+func (h *pushOp) onMessage(m *Message) {
 	switch {
 	case m.Kind != MsgWriteAck || !slices.Contains(h.wait, m.From):
 	case m.Reason != quorum.ReasonNone:
-		h.fails(c)
+		h.fails()
 	default:
-		h.has(c, m.From)
+		h.has(m.From)
 	}
 }
 
-func (h *pushOp) has(c *Core, store hashring.SID) {
+func (h *pushOp) has(store hashring.SID) {
 	if h.wait = slices.DeleteFunc(h.wait, func(s hashring.SID) bool { return s == store }); len(h.wait) > 0 {
 		return
 	}
-	if c.dropHint(c.part(h.by.Partition), &h.row, h.by.sweep) && !h.by.sweep {
-		c.stats.HintsMoved++
+	if h.c.dropHint(h.c.part(h.by.Partition), &h.row, h.by.sweep) && !h.by.sweep {
+		h.c.stats.HintsMoved++
 	}
-	h.end(c)
+	h.end()
 }
 
-func (h *pushOp) fails(c *Core) {
+func (h *pushOp) fails() {
 	h.by.stays(&h.row)
-	h.end(c)
+	h.end()
 }
 
-func (h *pushOp) end(c *Core) {
-	delete(c.ops, h.id)
+func (h *pushOp) end() {
+	delete(h.c.ops, h.id)
 	h.by.open--
-	h.by.push(c)
+	h.by.push()
 }
 
-func (h *pushOp) onTimer(c *Core, _ timerKind) { h.fails(c) }
+func (h *pushOp) onTimer(_ timerKind) { h.fails() }
 
-func (h *pushOp) onDown(c *Core, store hashring.SID) {
+func (h *pushOp) onDown(store hashring.SID) {
 	if slices.Contains(h.wait, store) {
-		h.fails(c)
+		h.fails()
 	}
 }
 
-func (h *pushOp) onDurable(c *Core) {
-	if h.seq <= c.durable {
-		h.has(c, c.cfg.Self)
+func (h *pushOp) onDurable() {
+	if h.seq <= h.c.durable {
+		h.has(h.c.cfg.Self)
 	}
 }

@@ -44,7 +44,7 @@ func TestLatencies(t *testing.T) {
 func TestPaceFollowsClients(t *testing.T) {
 	c := New(Config{Self: sidOf("a"), Shards: 2, Rand: rand.New(rand.NewPCG(1, 2)), RepairTarget: 10 * time.Millisecond,
 		RepairFloor: 2 << 20, RepairCeiling: 64 << 20}, newDisk())
-	g := &c.repair.pace
+	g := &c.pace
 	now := time.Second
 	window := func(took time.Duration, n int) int64 {
 		for range n {

@@ -23,74 +23,18 @@ import (
 
 // Limits of record repair.
 const (
-	maxDamaged  = 1024 // keys known to be damaged; more are found again
-	maxMends    = 4    // concurrent repairs
+	maxMends    = 4 // concurrent repairs
 	mendTimeout = 2 * time.Second
 	mendAgain   = 10 * time.Second // retry delay after too few answers
 )
 
-// mending is the set of records known to be damaged.
-type mending struct {
-	keys    map[keyName]*damaged
-	order   []*damaged // oldest first
-	running int
-}
-
-type keyName struct {
-	part   uint32
-	bucket hashring.BucketID
-	key    string
-}
-
-// damaged is one quarantined record.
-type damaged struct {
-	name  keyName
-	ready time.Duration // earliest next attempt
-	op    *mendOp       // nil: it waits
-	lost  bool          // no full owner had an intact copy at the last attempt
-}
-
-// quarantined reports whether the record is known to be damaged, even if it is readable.
-func (c *Core) quarantined(p uint32, b hashring.BucketID, key []byte) bool {
-	if len(c.repair.mend.keys) == 0 || plant.Is(plant.MismatchServed) {
-		return false
-	}
-	_, ok := c.repair.mend.keys[keyName{p, b, string(key)}]
-	return ok
-}
-
-// foundDamaged quarantines a record that fails its checksum or does not match its leaf row, unless a new
-// version is already staged.
-func (c *Core) foundDamaged(p uint32, b hashring.BucketID, key []byte) {
-	m := &c.repair.mend
-	if c.overlay.record(p, b, key) != nil || len(m.order) >= maxDamaged || c.quarantined(p, b, key) {
-		return
-	}
-	if m.keys == nil {
-		m.keys = map[keyName]*damaged{}
-	}
-	d := &damaged{name: keyName{p, b, string(key)}, ready: c.now.Mono}
-	m.keys[d.name] = d
-	m.order = append(m.order, d)
-	c.repair.stats.Damaged++
-	c.part(p).forgetActors() // E1: their dots for the key may be lost
-}
-
-// healed ends the quarantine.
-func (c *Core) healed(d *damaged) {
-	m := &c.repair.mend
-	delete(m.keys, d.name)
-	m.order = slices.DeleteFunc(m.order, func(o *damaged) bool { return o == d })
-}
-
 // mendNext starts the record repairs that are due.
-func (c *Core) mendNext() {
-	m := &c.repair.mend
-	for _, d := range slices.Clone(m.order) {
-		if m.running >= maxMends {
+func (c *repair) mendNext() {
+	for _, d := range slices.Clone(c.quarantine.order) {
+		if c.repairing >= maxMends {
 			return
 		}
-		if d.op == nil && c.now.Mono >= d.ready {
+		if !d.busy && c.now.Mono >= d.ready {
 			d.ready = c.now.Mono + mendAgain
 			c.mend(d)
 		}
@@ -99,6 +43,7 @@ func (c *Core) mendNext() {
 
 // mendOp fetches one key from its other full owners.
 type mendOp struct {
+	c       *repair
 	id      uint64
 	d       *damaged
 	bucket  *hashring.Bucket
@@ -113,7 +58,7 @@ type mendOp struct {
 	leaf    uint64            // the version in the leaf row; 0: no row
 }
 
-func (c *Core) mend(d *damaged) {
+func (c *repair) mend(d *damaged) {
 	bucket, ok := c.ring.BucketByID(d.name.bucket)
 	n := 0
 	if ok {
@@ -124,7 +69,7 @@ func (c *Core) mend(d *damaged) {
 		c.healed(d) // this store does not serve it; a later read detects the damage again
 		return
 	}
-	o := &mendOp{d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
+	o := &mendOp{c: c, d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
 	o.hash = hashring.Hash(bucket.Name, o.key)
 	n = c.ring.Counted(bucket, d.name.part)
 	for _, s := range c.ring.Full(d.name.part, n) {
@@ -144,11 +89,11 @@ func (c *Core) mend(d *damaged) {
 		return
 	}
 	if len(o.waiting) < o.need {
-		c.repair.stats.MendsPutOff++
+		c.stats.Repair.MendsPutOff++
 		return
 	}
-	d.op = o
-	c.repair.mend.running++
+	d.busy = true
+	c.repairing++
 	o.id = c.addOp(o)
 	c.timers.add(c.now.Mono+mendTimeout, o.id, timerDeadline)
 	c.readLeafRow(o, func() {
@@ -159,7 +104,7 @@ func (c *Core) mend(d *damaged) {
 }
 
 // readLeafRow finds the version under which the tree counts the record.
-func (c *Core) readLeafRow(o *mendOp, then func()) {
+func (c *repair) readLeafRow(o *mendOp, then func()) {
 	at := antientropy.Pos{Leaf: antientropy.LeafOf(o.hash), Bucket: o.bucket.ID, Key: o.key}
 	c.whenDurable(c.lastSeq, func() {
 		c.load(Load{Kind: LoadLeafRows, Partition: o.d.name.part, Leaves: []uint16{at.Leaf}, LeafUpto: at, MaxRows: antientropy.ScanRows, MaxBytes: LoadSliceBytes}, func(l *Loaded) {
@@ -173,7 +118,7 @@ func (c *Core) readLeafRow(o *mendOp, then func()) {
 	})
 }
 
-func (o *mendOp) onMessage(c *Core, m *Message) {
+func (o *mendOp) onMessage(m *Message) {
 	if m.Kind != MsgReadReply || m.Fallback || !slices.Contains(o.waiting, m.From) {
 		return
 	}
@@ -183,54 +128,54 @@ func (o *mendOp) onMessage(c *Core, m *Message) {
 	case quorum.ReasonCorrupt:
 		o.damaged++
 	}
-	o.answered(c, m.From)
+	o.answered(m.From)
 }
 
-func (o *mendOp) answered(c *Core, s hashring.SID) {
+func (o *mendOp) answered(s hashring.SID) {
 	o.waiting = slices.DeleteFunc(o.waiting, func(w hashring.SID) bool { return w == s })
 	if len(o.waiting) == 0 {
-		o.finish(c)
+		o.finish()
 	}
 }
 
-func (o *mendOp) onDown(c *Core, store hashring.SID) {
+func (o *mendOp) onDown(store hashring.SID) {
 	if slices.Contains(o.waiting, store) {
-		o.answered(c, store)
+		o.answered(store)
 	}
 }
 
-func (o *mendOp) onTimer(c *Core, _ timerKind) { o.finish(c) }
-func (o *mendOp) onDurable(*Core)              {}
+func (o *mendOp) onTimer(_ timerKind) { o.finish() }
+func (o *mendOp) onDurable()          {}
 
 // finish replaces the damaged record with the joined object, if enough owners have answered.
-func (o *mendOp) finish(c *Core) {
-	if c.ops[o.id] == nil {
+func (o *mendOp) finish() {
+	if o.c.ops[o.id] == nil {
 		return
 	}
-	delete(c.ops, o.id)
-	o.d.op, o.d.lost = nil, o.damaged == o.others
-	c.repair.mend.running--
+	delete(o.c.ops, o.id)
+	o.d.busy, o.d.lost = false, o.damaged == o.others
+	o.c.repairing--
 	p := o.d.name.part
-	if !o.enough() || c.ring.Partitions[p].PlanEpoch() != o.epoch {
-		c.repair.stats.MendsPutOff++
+	if !o.enough() || o.c.ring.Partitions[p].PlanEpoch() != o.epoch {
+		o.c.stats.Repair.MendsPutOff++
 		return
 	}
 	if len(o.objects) < o.need {
-		c.repair.stats.MendedShort++
+		o.c.stats.Repair.MendedShort++
 	}
 	var object *version.Object
 	for _, x := range o.objects {
 		object = version.Join(object, x)
 	}
 	if o.bucket.Conflict == hashring.LWW {
-		object = c.reduce(object)
+		object = o.c.reduce(object)
 	}
-	if clock := c.purgeClock(p); len(clock) > 0 { // do not restore what the others are about to purge
-		if antientropy.Purgeable(antientropy.Expire(object, c.ring.Purge(p).TimeMS), clock) {
+	if clock := o.c.purgeClock(p); len(clock) > 0 { // do not restore what the others are about to purge
+		if antientropy.Purgeable(antientropy.Expire(object, o.c.ring.Purge(p).TimeMS), clock) {
 			object = nil
 		}
 	}
-	c.stageMended(o, object)
+	o.c.stageMended(o, object)
 }
 
 // enough reports whether a read quorum, or every owner with an intact copy, has answered.
@@ -240,10 +185,10 @@ func (o *mendOp) enough() bool {
 
 // mendAlone handles a key with no other full owner. If the record's checksum is valid, it rewrites the
 // leaf row. Otherwise the record stays quarantined until an operator acts.
-func (c *Core) mendAlone(o *mendOp) {
+func (c *repair) mendAlone(o *mendOp) {
 	object, err := c.eng.Record(o.d.name.part, o.bucket.ID, o.key)
 	if err != nil {
-		c.repair.stats.Unmendable++
+		c.stats.Repair.Unmendable++
 		o.d.lost = true
 		return
 	}
@@ -253,9 +198,9 @@ func (c *Core) mendAlone(o *mendOp) {
 // stageMended is stageRecord for an unreadable old object. The leaf row supplies the old version for the
 // tree. The counters use another replica's copy of that version, if one exists and has a fixed form.
 // Otherwise they overcount by one record, which is safe, until the scrub recounts the partition.
-func (c *Core) stageMended(o *mendOp, now *version.Object) {
+func (c *repair) stageMended(o *mendOp, now *version.Object) {
 	name := o.d.name
-	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.repair.mend.keys[name] != o.d || c.ring.Deleted(name.bucket) {
+	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.quarantine.keys[name] != o.d || c.ring.Deleted(name.bucket) {
 		return
 	}
 	if c.ring.Partitions[name.part].PlanEpoch() != o.epoch {
@@ -283,7 +228,7 @@ func (c *Core) stageMended(o *mendOp, now *version.Object) {
 	}
 	p.staged++
 	c.touch(p)
-	c.repair.stats.Mended++
+	c.stats.Repair.Mended++
 	c.healed(o.d)
 }
 

@@ -45,8 +45,8 @@ func newPacing(cfg *Config) pacing {
 
 // pay runs do once the pacer grants the estimated bytes, possibly later in this step. The caller corrects
 // the estimate afterwards with charge.
-func (c *Core) pay(class antientropy.Class, bytes int64, do func()) {
-	g := &c.repair.pace
+func (k *kernel) pay(class antientropy.Class, bytes int64, do func()) {
+	g := &k.pace
 	g.tickets++
 	if !g.pacer.Ask(class, g.tickets, bytes) {
 		do() // the queue is full, though it is hundreds of times larger than the other limits need
@@ -59,18 +59,18 @@ func (c *Core) pay(class antientropy.Class, bytes int64, do func()) {
 func (g *pacing) charge(class antientropy.Class, more int64) { g.pacer.Charge(class, more) }
 
 // grant runs the work that the pacer allows now, and sets a timer for the rest.
-func (c *Core) grant() {
-	g := &c.repair.pace
+func (k *kernel) grant() {
+	g := &k.pace
 	g.asked = false
-	ids, wake := g.pacer.Grants(c.now.Mono)
+	ids, wake := g.pacer.Grants(k.now.Mono)
 	for _, id := range ids {
 		do := g.work[id]
 		delete(g.work, id)
 		do()
 	}
-	if wake > 0 && (g.wake <= c.now.Mono || wake < g.wake) {
+	if wake > 0 && (g.wake <= k.now.Mono || wake < g.wake) {
 		g.wake = wake
-		c.timers.add(wake, 0, timerPace)
+		k.timers.add(wake, 0, timerPace)
 	}
 }
 
@@ -122,3 +122,8 @@ func upperEnd(at int) time.Duration {
 	top := at/4 + 1
 	return time.Duration(uint64(at%4+5)<<(top-2)) * time.Microsecond
 }
+
+// RowCost is the pacer's surcharge in bytes for each record read, merged or dropped in the background,
+// since small records cost much more than their size suggests. At half this value, moves at the pacer's
+// floor more than doubled the clients' p99.
+const RowCost = 2 << 10

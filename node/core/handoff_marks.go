@@ -8,7 +8,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/plant"
 )
 
 // A mark records that a target missed writes for which no hint exists (E3). The holder notifies the
@@ -37,18 +36,8 @@ const (
 	owingAgain = 2 * time.Minute // delay before requesting unfinished exchanges again
 )
 
-// missed records that target missed a write in p, unless a mark already covers it.
-func (c *Core) missed(p *part, target hashring.SID) {
-	if c.book.Covered(p.id, target) || plant.Is(plant.MarkNotRenewed) && c.book.Dirty(p.id, target) != 0 {
-		return
-	}
-	c.book.Missed(p.id, target, c.generation())
-	c.stats.MarksMade++
-	c.rehint(p)
-}
-
 // markGen returns the generation of the mark that covers a hint dropped now.
-func (c *Core) markGen(p uint32, target hashring.SID) uint64 {
+func (c *handoff) markGen(p uint32, target hashring.SID) uint64 {
 	if c.book.Covered(p, target) {
 		return c.book.Dirty(p, target)
 	}
@@ -57,13 +46,13 @@ func (c *Core) markGen(p uint32, target hashring.SID) uint64 {
 }
 
 // inherit transfers a mark to the owners that replaced its target.
-func (c *Core) inherit(p uint32, l *antientropy.HintLine, heirs []hashring.SID) {
+func (c *handoff) inherit(p uint32, l *antientropy.HintLine, heirs []hashring.SID) {
 	c.book.Inherit(p, l.Target, heirs, c.generation())
 	c.rehint(c.part(p))
 }
 
 // tellMark notifies a mark's target.
-func (c *Core) tellMark(p uint32, l *antientropy.HintLine) {
+func (c *handoff) tellMark(p uint32, l *antientropy.HintLine) {
 	if role, ok := c.ring.Role(p, l.Target); !c.repair.on || !ok || role != hashring.Full || !c.reachable(l.Target) {
 		return
 	}
@@ -81,7 +70,7 @@ type owing struct {
 }
 
 // onMark starts catching up. The missed writes are at another full owner, or in hints for one.
-func (c *Core) onMark(m *Message) {
+func (c *handoff) onMark(m *Message) {
 	key := pullKey{m.Partition, m.From}
 	o := c.owing[key]
 	_, known := c.ring.Store(m.From)
@@ -95,7 +84,7 @@ func (c *Core) onMark(m *Message) {
 }
 
 // beginOwing requests the exchanges, if they are possible now.
-func (c *Core) beginOwing(key pullKey, o *owing) {
+func (c *handoff) beginOwing(key pullKey, o *owing) {
 	o.began, o.epoch, o.asked, o.tickets = c.now.Mono, c.ring.Partitions[key.partition].PlanEpoch(), false, nil
 	list := len(c.ring.Partitions[key.partition].Replicas)
 	full := c.ring.Full(key.partition, list)
@@ -105,13 +94,13 @@ func (c *Core) beginOwing(key pullKey, o *owing) {
 	o.asked = true
 	for _, peer := range full {
 		if peer != c.cfg.Self {
-			o.tickets = append(o.tickets, c.wantExchange(key.partition, peer)...)
+			o.tickets = append(o.tickets, c.repair.wantExchange(key.partition, peer)...)
 		}
 	}
 }
 
 // makeUp tells the holders of marks whose exchanges are all complete.
-func (c *Core) makeUp() {
+func (c *handoff) makeUp() {
 	if len(c.owing) == 0 {
 		return
 	}
@@ -121,9 +110,9 @@ func (c *Core) makeUp() {
 		switch {
 		case !owns || role != hashring.Full:
 			delete(c.owing, key) // the holder will notify the new owner
-		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain || c.lapsed(o.tickets):
+		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain || c.repair.lapsed(o.tickets):
 			c.beginOwing(key, o)
-		case c.exchangesMet(o.tickets):
+		case c.repair.exchangesMet(o.tickets):
 			delete(c.owing, key)
 			c.send(&Message{Kind: MsgMarkMet, To: key.holder, Partition: key.partition, Gen: o.gen})
 		}
@@ -131,7 +120,7 @@ func (c *Core) makeUp() {
 }
 
 // onMarkMet clears the mark, unless it has been renewed.
-func (c *Core) onMarkMet(m *Message) {
+func (c *handoff) onMarkMet(m *Message) {
 	p := c.part(m.Partition)
 	if c.book.Clear(m.Partition, m.From, m.Gen) {
 		c.stats.MarksCleared++

@@ -52,7 +52,7 @@ func TestASliceOfAnOldStageIsRefused(t *testing.T) {
 	b, _ := w.ring.Bucket("strict")
 	rows := []antientropy.Row{{Bucket: b.ID, Key: []byte("k"), Hash: hashring.Hash("strict", []byte("k")), Object: valueOf(7, 1, "v")}}
 	pair := antientropy.Pair{Partition: 0, N: w.ring.N(b, 0), Peer: sidOf("b")}
-	a.core.exchangeApply(pair, antientropy.ClassExchange, rows, func() bool { return true }, func(r antientropy.Reason) { why = r })
+	a.core.repair.exchangeApply(pair, antientropy.ClassExchange, rows, func() bool { return true }, func(r antientropy.Reason) { why = r })
 	w.place(hashring.PlaceCopy, "b", "d")
 	for _, token := range sortedKeys(a.core.loads) {
 		w.step(a, Event{Loaded: &Loaded{Token: token}})

@@ -1,0 +1,120 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum"
+)
+
+// onClient handles a request from one of this node's front ends.
+func (c *Core) onClient(r *Request) {
+	to := origin{waiter: r.Waiter}
+	if r.Op == OpGet || r.Op == OpPut || r.Op == OpDelete {
+		to.began = c.now.Mono
+	}
+	switch {
+	case c.draining:
+		c.refuse(to, r, 0, Draining, "this node is stopping")
+	case c.ring == nil || !c.ring.HasRing():
+		c.refuse(to, r, 0, Starting, "this node has just started and does not serve yet")
+	case len(c.ops)+c.strong.running >= MaxOps:
+		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
+	case c.takeTurn(&to, r):
+		c.route(to, r)
+	}
+}
+
+// route passes a client's request to the component for its bucket's mode. Listings work the same way
+// in both modes.
+func (c *Core) route(to origin, r *Request) {
+	switch bucket, ok := c.ring.Bucket(r.Bucket); {
+	case !ok:
+		c.refuse(to, r, 0, BucketNotFound, "there is no such bucket")
+	case r.Op == OpList:
+		c.requests.startList(to, r, bucket)
+	case bucket.Mode == hashring.Strong:
+		c.strong.begin(to, r, bucket)
+	default:
+		c.requests.begin(to, r, bucket)
+	}
+}
+
+// routeForward is like route, for a request that another node could not coordinate itself.
+func (c *Core) routeForward(m *Message) {
+	switch bucket, ok := c.ring.Bucket(m.Request.Bucket); {
+	case ok && former(m, bucket.ID): // the earlier bucket may have had another mode
+		c.decline(origin{from: m.From, id: m.ID}, m.Partition, quorum.ReasonStaleEpoch)
+	case ok && bucket.Mode == hashring.Strong:
+		c.strong.onForward(m, bucket)
+	default:
+		c.requests.onForward(m, bucket)
+	}
+}
+
+// onMessage checks the header that all messages share, then routes the message.
+func (c *Core) onMessage(m *Message) {
+	delete(c.suspects, m.From)
+	delete(c.strong.downs, m.From)
+	if c.ring == nil || m.RingVersion > c.ring.Version {
+		c.heard = max(c.heard, m.RingVersion)
+		c.want(m.RingVersion, m.From)
+	}
+	switch m.Kind {
+	case MsgStrong:
+		c.strong.onMessage(m)
+		return
+	case MsgBeats:
+		c.strong.onBeats(m)
+		return
+	}
+	if m.Kind.IsReply() {
+		if o := c.ops[m.ID]; o != nil {
+			o.onMessage(m)
+		}
+		return
+	}
+	if c.ring == nil || !c.ring.HasRing() || c.ahead(m) {
+		c.park(m)
+		return
+	}
+	if int(m.Partition) >= len(c.ring.Partitions) {
+		return
+	}
+	c.dispatch(m)
+}
+
+func (c *Core) dispatch(m *Message) {
+	switch m.Kind {
+	case MsgWrite:
+		c.requests.onWrite(m)
+	case MsgHint:
+		c.requests.onHint(m)
+	case MsgRead:
+		c.requests.onRead(m)
+	case MsgForward:
+		c.routeForward(m)
+	case MsgScan:
+		if b, ok := c.ring.BucketByID(m.Bucket); ok && b.Mode == hashring.Strong {
+			c.strong.onScan(m)
+		} else {
+			c.requests.onScan(m)
+		}
+	case MsgHintNotice:
+		c.handoff.onHintNotice(m)
+	case MsgHintPull:
+		c.handoff.onHintPull(m)
+	case MsgHintDone:
+		c.handoff.onHintDone(m)
+	case MsgExchange:
+		c.repair.onExchange(m)
+	case MsgRoundAsk:
+		c.purge.onRoundAsk(m)
+	case MsgRoundWord:
+		c.purge.onRoundWord(m)
+	case MsgMark:
+		c.handoff.onMark(m)
+	case MsgMarkMet:
+		c.handoff.onMarkMet(m)
+	}
+}
