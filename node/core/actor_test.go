@@ -9,7 +9,7 @@ import (
 )
 
 // E1: the coordinator crashes with its mint unsynced; the others have it and the
-// client was answered. After the restart it mints anew, knowing nothing of it: the
+// client was answered. After the restart it mints again, knowing nothing of it: the
 // acked sibling survives.
 func TestACrashTakesNoAckedSiblingWithIt(t *testing.T) {
 	w := newWorld(t, "abc", 1)
@@ -154,7 +154,7 @@ func TestAllCopiesCorrupt(t *testing.T) {
 }
 
 // An owner that takes another's copy of a corrupt record refuses it, and the hint of
-// it finds a stand-in.
+// it finds a fallback.
 func TestAWriteToACorruptRecordFindsAStandIn(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.node("c").disk.corrupt[rowKey{bucket: 2, key: "k"}] = true

@@ -56,8 +56,8 @@ func (k *kernel) hint(p uint32, b hashring.BucketID, key []byte, target hashring
 	return o, gen, 0, err
 }
 
-// open returns this step's batch, creating it if necessary.
-func (k *kernel) open() *Batch {
+// openBatch returns this step's batch, creating it if necessary.
+func (k *kernel) openBatch() *Batch {
 	if k.batch == nil {
 		k.lastSeq++
 		k.batch = &Batch{Seq: k.lastSeq}
@@ -78,7 +78,7 @@ func (k *kernel) stamp(seen version.HLC) version.HLC {
 	}
 	h, reserve := k.clock.Next(k.now.ClusterMS, near)
 	if reserve {
-		batch := k.open()
+		batch := k.openBatch()
 		batch.HLCBound, k.boundSeq = k.clock.Bound(), batch.Seq
 	}
 	return max(h, seen+1)
@@ -101,7 +101,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 	if plant.Is(plant.TombstoneDropped) && now != nil && onlyTombstones(now) {
 		now = nil
 	}
-	batch := k.open()
+	batch := k.openBatch()
 	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq)})
 	k.overlay.putRecord(p.id, b, key, now, batch.Seq)
 	p.staged++
@@ -115,7 +115,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 // stageGone drops a record that is in no tree, because this store left its partition or its bucket was
 // deleted. The caller updates the counters.
 func (k *kernel) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) uint64 {
-	batch := k.open()
+	batch := k.openBatch()
 	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
 	k.overlay.putRecord(p.id, b, key, nil, batch.Seq)
 	p.staged++
@@ -124,41 +124,41 @@ func (k *kernel) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16
 
 // stageHint is like stageRecord, for a hint.
 func (k *kernel) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
-	batch := k.open()
+	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
 	k.noteRow(p, w.Bucket)
-	k.book.Kept(p.id, w.Target, uint64(w.Object.Size()), uint64(old.Size()), version.HLC(w.Gen).MS())
-	k.rehint(p)
+	k.hintIndex.Kept(p.id, w.Target, uint64(w.Object.Size()), uint64(old.Size()), version.HLC(w.Gen).MS())
+	k.touchHints(p)
 	return batch.Seq
 }
 
 // stageDrop drops a hint. If it was not delivered, mark is the generation of the mark that covers it.
 func (k *kernel) stageDrop(p *part, w HintWrite, old *version.Object, mark uint64) {
-	batch := k.open()
+	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
 	if size := uint64(old.Size()); mark != 0 {
-		k.book.Dropped(p.id, w.Target, size, mark)
+		k.hintIndex.Dropped(p.id, w.Target, size, mark)
 	} else {
-		k.book.Delivered(p.id, w.Target, size)
+		k.hintIndex.Delivered(p.id, w.Target, size)
 	}
-	k.rehint(p)
+	k.touchHints(p)
 }
 
 // stageDamaged drops an unreadable hint, covered by the mark of the given generation.
 func (k *kernel) stageDamaged(p *part, w HintWrite, mark uint64) {
-	batch := k.open()
+	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
-	k.book.Damaged(p.id, w.Target, mark)
-	k.rehint(p)
+	k.hintIndex.Damaged(p.id, w.Target, mark)
+	k.touchHints(p)
 }
 
-// rehint makes this batch save the partition's hint lines with its counters.
-func (k *kernel) rehint(p *part) {
-	k.open()
-	p.rehinted = true
+// touchHints makes this batch save the partition's hint lines with its counters.
+func (k *kernel) touchHints(p *part) {
+	k.openBatch()
+	p.hintsDirty = true
 	k.touch(p)
 }
 
@@ -176,8 +176,8 @@ func (k *kernel) closeBatch() {
 	}
 	for _, p := range k.touched {
 		p.dirty = false
-		if p.rehinted {
-			p.counters.Hints, p.rehinted = k.book.Lines(p.id), false
+		if p.hintsDirty {
+			p.counters.Hints, p.hintsDirty = k.hintIndex.Lines(p.id), false
 		}
 		if !p.counters.equal(&p.written) { // an overwrite of the same size changes no counter
 			k.batch.Counters = append(k.batch.Counters, CountersWrite{p.id, p.counters})
@@ -198,12 +198,12 @@ func (k *kernel) generation() uint64 {
 	return uint64(k.stamp(0))
 }
 
-// missed records that target missed a write in p, unless a mark already covers it.
-func (k *kernel) missed(p *part, target hashring.SID) {
-	if k.book.Covered(p.id, target) || plant.Is(plant.MarkNotRenewed) && k.book.Dirty(p.id, target) != 0 {
+// markMissed records that target missed a write in p, unless a mark already covers it.
+func (k *kernel) markMissed(p *part, target hashring.SID) {
+	if k.hintIndex.Covered(p.id, target) || plant.Is(plant.MarkNotRenewed) && k.hintIndex.Dirty(p.id, target) != 0 {
 		return
 	}
-	k.book.Missed(p.id, target, k.generation())
+	k.hintIndex.Missed(p.id, target, k.generation())
 	k.stats.MarksMade++
-	k.rehint(p)
+	k.touchHints(p)
 }

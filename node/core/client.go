@@ -12,16 +12,16 @@ type requests struct {
 	route      func(origin, *Request) // restarts a request, whose bucket may have another mode by now
 	overBudget func()                 // called when the hints exceed their budget
 
-	standIns       *hashring.FallbackCache // derived from the ring
+	fallbackOrder  *hashring.FallbackCache // derived from the ring
 	echoes         map[hashring.SID]Echo   // the last clock reading from each store
-	hedger         pace
+	hedger         hedger
 	stalled        []stalled      // at most one per op
 	order, waiting []hashring.SID // scratch for readOrder and getOp.waiting
 }
 
 // resetPeers refreshes the per-store state after a ring change.
 func (c *requests) resetPeers() {
-	c.standIns = c.ring.FallbackCache()
+	c.fallbackOrder = c.ring.FallbackCache()
 	clear(c.echoes)
 	c.hedger.forget(c.ring)
 }
@@ -117,7 +117,7 @@ func (c *requests) nextTurns() {
 			return
 		}
 		delete(c.ops, t.id)
-		t.origin.place = p
-		c.anew(t.origin, t.req, t.deadline)
+		t.origin.reserved = p
+		c.restart(t.origin, t.req, t.deadline)
 	}
 }

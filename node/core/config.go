@@ -12,16 +12,16 @@ import (
 
 // Limits of a shard. A test reaches each of them.
 const (
-	MaxOps       = 16 << 10 // requests in flight; more are Overloaded
-	MaxOverlay   = 64 << 20 // bytes staged and not yet durable; more writes are Overloaded
-	MaxParked    = 1024     // peer messages waiting for a newer ring
-	MaxLoads     = 16 << 10 // slices being read for listings and hand-offs; more are refused
-	parkedFor    = 2 * time.Second
-	suspectFor   = time.Second            // how long a suspicion lasts
-	lateAfter    = 500 * time.Millisecond // an owner that has not acked by then gets a fallback
-	finishFor    = 5 * time.Second        // how long an answered write waits for the other owners
-	inspectAfter = time.Second            // how long an inspection waits for a store
-	tickEvery    = time.Second
+	MaxOps         = 16 << 10 // requests in flight; more are Overloaded
+	MaxOverlay     = 64 << 20 // bytes staged and not yet durable; more writes are Overloaded
+	MaxParked      = 1024     // peer messages waiting for a newer ring
+	MaxLoads       = 16 << 10 // slices being read for listings and hand-offs; more are refused
+	parkedFor      = 2 * time.Second
+	suspectFor     = time.Second            // how long a suspicion lasts
+	lateAfter      = 500 * time.Millisecond // an owner that has not acked by then gets a fallback
+	finishFor      = 5 * time.Second        // how long an answered write waits for the other owners
+	inspectTimeout = time.Second            // how long an inspection waits for a store
+	tickEvery      = time.Second
 
 	// defaultHintAge covers a typical outage. After a longer one, exchanges read less than delivering all
 	// the hints would.

@@ -14,13 +14,13 @@ type Core struct {
 	strong   strongDriver
 
 	// Convergence.
-	repair  repair
+	repair  repairer
 	handoff handoff
-	purge   purge
-	fill    fills
-	leave   leaving
+	purge   purger
+	fill    filler
+	leave   leaver
 
-	reclaim reclaim
+	reclaim reclaimer
 }
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
@@ -28,14 +28,14 @@ func New(cfg Config, eng Engine) *Core {
 	cfg.setDefaults()
 	c := &Core{kernel: newKernel(cfg, eng)}
 	k := &c.kernel
-	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newPace()}
+	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger()}
 	c.strong = newStrongDriver(k)
-	c.repair = repair{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
-	c.handoff = handoff{kernel: k, repair: &c.repair, owing: map[pullKey]*owing{}}
-	c.purge = purge{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
-	c.fill = fills{kernel: k, repair: &c.repair}
-	c.leave = leaving{kernel: k, repair: &c.repair}
-	c.reclaim = reclaim{kernel: k, repair: &c.repair, handoff: &c.handoff, strong: &c.strong}
+	c.repair = repairer{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
+	c.handoff = handoff{kernel: k, repair: &c.repair, catchUps: map[pullKey]*catchUp{}}
+	c.purge = purger{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
+	c.fill = filler{kernel: k, repair: &c.repair}
+	c.leave = leaver{kernel: k, repair: &c.repair}
+	c.reclaim = reclaimer{kernel: k, repair: &c.repair, handoff: &c.handoff, strong: &c.strong}
 	return c
 }
 
@@ -120,7 +120,7 @@ func (c *Core) onSynced(seq uint64) {
 }
 
 func (c *Core) onDown(store hashring.SID) {
-	c.lose(store)
+	c.markGone(store)
 	c.strong.downs[store] = c.now.Mono + strongDownFor
 	c.repair.onDown(store)
 	c.purge.onDown(store)
@@ -142,10 +142,10 @@ func (c *Core) onRing(r *hashring.Ring) {
 	st, known := r.Store(c.cfg.Self)
 	c.out = known && (st.State == hashring.StoreSuspect || st.State == hashring.StoreRetired)
 	if old != nil {
-		c.forgetRoles(old)
+		c.renewActors(old)
 	}
 	if old == nil || !old.HasRing() && r.HasRing() {
-		c.begins(r)
+		c.loadPartitions(r)
 	}
 	c.repair.onRing(old)
 	c.purge.onRing(old)
@@ -202,7 +202,7 @@ func (c *Core) tick() {
 	c.purge.tick()
 	c.reclaim.tick()
 	c.handoff.sweep()
-	c.handoff.makeUp()
+	c.handoff.checkCatchUps()
 }
 
 // runBackground starts the exchanges that are due and runs the work that the pacer grants.

@@ -71,7 +71,7 @@ func (d *disk) loadObjects(l Load) (out Loaded) {
 	return out
 }
 
-// wrong tells whether a record is corrupt or not what its leaf row says.
+// wrong reports whether a record is corrupt or not what its leaf row says.
 func (d *disk) wrong(p uint32, r Row) bool {
 	k := rowKey{partition: p, bucket: r.Bucket, key: string(r.Key)}
 	return d.corrupt[k] || d.records[k].Hash() != d.leaves[k].version

@@ -29,7 +29,7 @@ type lead struct {
 }
 
 // leadNext starts the exchanges that are due.
-func (c *repair) leadNext() {
+func (c *repairer) leadNext() {
 	c.due = false
 	for {
 		due, ok := c.sched.Next(c.now.Mono)
@@ -40,7 +40,7 @@ func (c *repair) leadNext() {
 	}
 }
 
-func (c *repair) lead(due antientropy.Due) {
+func (c *repairer) lead(due antientropy.Due) {
 	tree := c.part(due.Partition).treeOf(due.N)
 	if tree == nil || !tree.Known() {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
@@ -59,11 +59,11 @@ func (c *repair) lead(due antientropy.Due) {
 	l.x = x
 	c.leads = append(c.leads, l)
 	c.stats.Repair.Led++
-	c.carry(l, do)
+	c.driveLead(l, do)
 }
 
-// carry performs the action that an exchange asks for.
-func (c *repair) carry(l *lead, do antientropy.Do) {
+// driveLead performs the action that an exchange asks for.
+func (c *repairer) driveLead(l *lead, do antientropy.Do) {
 	if l.over {
 		return
 	}
@@ -76,9 +76,9 @@ func (c *repair) carry(l *lead, do antientropy.Do) {
 	case do.Done != nil:
 		c.endLead(l, do)
 	case do.Load != nil:
-		c.exchangeLoad(l.pair, l.class, do.Load, alive, func(in *antientropy.Loaded) { c.carry(l, l.x.Loaded(c.now.Mono, in)) })
+		c.exchangeLoad(l.pair, l.class, do.Load, alive, func(in *antientropy.Loaded) { c.driveLead(l, l.x.Loaded(c.now.Mono, in)) })
 	case do.Apply != nil:
-		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) { c.carry(l, l.x.Applied(c.now.Mono, why)) })
+		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) { c.driveLead(l, l.x.Applied(c.now.Mono, why)) })
 	case do.Send != nil && !l.sending:
 		l.sending = true
 		c.pay(l.class, shipCost(do.Send), func() {
@@ -99,7 +99,7 @@ func shipCost(m *antientropy.Message) int64 {
 
 // endLead ends an exchange. Its result counts once everything it covers is durable here, as it already is
 // at the peer.
-func (c *repair) endLead(l *lead, do antientropy.Do) {
+func (c *repairer) endLead(l *lead, do antientropy.Do) {
 	l.over = true
 	c.leads = slices.DeleteFunc(c.leads, func(o *lead) bool { return o == l })
 	if do.Send != nil {
@@ -113,26 +113,26 @@ func (c *repair) endLead(l *lead, do antientropy.Do) {
 	c.whenDurable(c.lastSeq, func() { c.ended(l.pair, result) })
 }
 
-func (c *repair) ended(pair antientropy.Pair, result antientropy.Result) {
+func (c *repairer) ended(pair antientropy.Pair, result antientropy.Result) {
 	c.sched.End(c.now.Mono, pair, result)
 	c.due = true
 	c.onEnded(pair.Partition)
 }
 
 // leadChanged stops an exchange whose epoch, purge generation or tree is out of date.
-func (c *repair) leadChanged(l *lead) {
+func (c *repairer) leadChanged(l *lead) {
 	switch {
 	case int(l.pair.Partition) >= len(c.ring.Partitions):
 	case c.part(l.pair.Partition).treeOf(l.pair.N) != l.tree:
-		c.carry(l, l.x.Stop(antientropy.ReasonRebuilding))
+		c.driveLead(l, l.x.Stop(antientropy.ReasonRebuilding))
 	default:
-		c.carry(l, l.x.Changed(c.ring.Partitions[l.pair.Partition].PlanEpoch(), c.ring.Purge(l.pair.Partition).Generation))
+		c.driveLead(l, l.x.Changed(c.ring.Partitions[l.pair.Partition].PlanEpoch(), c.ring.Purge(l.pair.Partition).Generation))
 	}
 }
 
 // sendExchange sends m once everything it reveals, including digests, is durable. Otherwise two replicas
 // could agree on data that one of them then loses.
-func (c *repair) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
+func (c *repairer) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	c.stats.Repair.OutBytes += m.Size()
 	seq := c.lastSeq
 	if plant.Is(plant.ExchangeBeforeSync) {
@@ -142,13 +142,13 @@ func (c *repair) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 }
 
 // onExchange handles an exchange message, whichever side leads.
-func (c *repair) onExchange(m *Message) {
+func (c *repairer) onExchange(m *Message) {
 	x := m.Exchange
 	pair := antientropy.Pair{Partition: m.Partition, N: int(m.N), Peer: m.From}
 	c.stats.Repair.InBytes += x.Size()
-	known, sound := c.nameRows(pair, x.Rows)
+	known, intact := c.hashRows(pair, x.Rows)
 	if !x.Kind.IsReply() {
-		c.serveRequest(pair, x, known, sound)
+		c.serveRequest(pair, x, known, intact)
 		return
 	}
 	for _, l := range c.leads {
@@ -156,22 +156,22 @@ func (c *repair) onExchange(m *Message) {
 			continue
 		}
 		switch {
-		case !sound:
-			c.carry(l, l.x.Stop(antientropy.ReasonGarbled))
+		case !intact:
+			c.driveLead(l, l.x.Stop(antientropy.ReasonGarbled))
 		case !known:
-			c.carry(l, l.x.Stop(antientropy.ReasonEpoch))
+			c.driveLead(l, l.x.Stop(antientropy.ReasonEpoch))
 		default:
-			c.carry(l, l.x.Receive(c.now.Mono, x))
+			c.driveLead(l, l.x.Receive(c.now.Mono, x))
 			c.sched.Progress(pair, l.x.Estimate())
 		}
 		return
 	}
 }
 
-// nameRows fills in the rows' placement hashes. It reports whether all their buckets are known, and
+// hashRows fills in the rows' placement hashes. It reports whether all their buckets are known, and
 // whether the rows belong to the pair's tree.
-func (c *repair) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known, sound bool) {
-	known, sound = true, true
+func (c *repairer) hashRows(pair antientropy.Pair, rows []antientropy.Row) (known, intact bool) {
+	known, intact = true, true
 	for i := range rows {
 		r := &rows[i]
 		bucket, ok := c.ring.BucketByID(r.Bucket)
@@ -180,7 +180,7 @@ func (c *repair) nameRows(pair antientropy.Pair, rows []antientropy.Row) (known,
 			continue
 		}
 		r.Hash = hashring.Hash(bucket.Name, r.Key)
-		sound = sound && c.ring.Width(bucket, pair.Partition) == pair.N && c.ring.PartitionOf(r.Hash) == pair.Partition
+		intact = intact && c.ring.Width(bucket, pair.Partition) == pair.N && c.ring.PartitionOf(r.Hash) == pair.Partition
 	}
-	return known, sound
+	return known, intact
 }

@@ -14,7 +14,7 @@ var errTooManyLoads = errors.New("too many slices are being read")
 // The tree is ahead of the disk, so leaf rows are read only once its current contents are durable. Any
 // write they miss has changed the tree since and is detected that way. An object that was staged when the
 // read began, or is staged now, may be stale in the result and is looked up again.
-func (c *repair) exchangeLoad(pair antientropy.Pair, class antientropy.Class, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
+func (c *repairer) exchangeLoad(pair antientropy.Pair, class antientropy.Class, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
 	cost := c.loadCost(pair, l)
 	c.pay(class, cost, func() {
 		if !alive() {
@@ -44,7 +44,7 @@ func (c *repair) exchangeLoad(pair antientropy.Pair, class antientropy.Class, l 
 }
 
 // loadCost estimates the bytes that a load will read.
-func (c *repair) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
+func (c *repairer) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.part(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
 		each := int64(p.counters.Bytes/max(1, p.counters.Keys+p.counters.Tombstones)) + leafRowBytes
@@ -59,7 +59,7 @@ func (c *repair) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	return min(cost, int64(l.MaxBytes))
 }
 
-func (c *repair) loadObjects(pair antientropy.Pair, class antientropy.Class, cost int64, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
+func (c *repairer) loadObjects(pair antientropy.Pair, class antientropy.Class, cost int64, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
 	keys := make([]Row, len(l.Keys))
 	staged := make([]bool, len(l.Keys))
 	for i := range l.Keys {
@@ -82,7 +82,7 @@ func (c *repair) loadObjects(pair antientropy.Pair, class antientropy.Class, cos
 }
 
 // newest returns a key's current object, given the row that was loaded for it.
-func (c *repair) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool) antientropy.Row {
+func (c *repairer) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool) antientropy.Row {
 	out := antientropy.Row{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Object: read.Object, Damaged: read.Damaged}
 	if s := c.overlay.record(p, key.Bucket, key.Key); s != nil || wasStaged || c.quarantined(p, key.Bucket, key.Key) {
 		o, _, err := c.record(p, key.Bucket, key.Key)
@@ -95,7 +95,7 @@ func (c *repair) newest(p uint32, key *antientropy.Row, read *Row, wasStaged boo
 }
 
 // exchangeApply merges rows received in an exchange and calls then when they are durable.
-func (c *repair) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
+func (c *repairer) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
 	cost, keys := int64(0), make([]Row, len(rows))
 	for i := range rows {
 		cost += int64(rows[i].RecordSize()) + RowCost
@@ -128,7 +128,7 @@ func (c *repair) exchangeApply(pair antientropy.Pair, class antientropy.Class, r
 // applyRows merges as many rows as the store accepts. A building or absent store skips the purge guard,
 // because the rows come from a full owner in the current session (E6b). So does a store that takes over
 // from a key's only owner, because no other store ever held the key.
-func (c *repair) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uint64, why antientropy.Reason) {
+func (c *repairer) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq uint64, why antientropy.Reason) {
 	sole := pair.N == 1 && isIn(c.ring.Partitions[pair.Partition].Absent, pair.Peer)
 	for i := range rows {
 		r := &rows[i]
@@ -137,7 +137,7 @@ func (c *repair) applyRows(pair antientropy.Pair, rows []antientropy.Row) (seq u
 			continue // deleted in the meantime
 		}
 		merge := c.mergeRecord
-		if sole || c.lacks(pair.Partition, bucket) {
+		if sole || c.incomplete(pair.Partition, bucket) {
 			merge = c.mergeRaw
 		}
 		at, refused := merge(pair.Partition, bucket, r.Key, r.Hash, r.Object)

@@ -18,7 +18,7 @@ type serving struct {
 }
 
 // serveRequest handles a request or MsgEnd. It ignores duplicates of a request in progress.
-func (c *repair) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, sound bool) {
+func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, intact bool) {
 	if !c.on {
 		return
 	}
@@ -37,7 +37,7 @@ func (c *repair) serveRequest(pair antientropy.Pair, m *antientropy.Message, kno
 		view.Epoch, view.Generation = m.Epoch, m.Generation
 	}
 	switch {
-	case !sound:
+	case !intact:
 		view.Refuse = antientropy.ReasonGarbled
 	case !known:
 		view.Refuse = antientropy.ReasonEpoch
@@ -56,16 +56,16 @@ func (c *repair) serveRequest(pair antientropy.Pair, m *antientropy.Message, kno
 	v.s = s
 	c.serve = append(c.serve, v)
 	c.stats.Repair.Served++
-	c.carryServing(v, do)
+	c.driveServing(v, do)
 }
 
 // admitExchange decides whether a peer may lead. If both sides have started, this one may have to yield.
-func (c *repair) admitExchange(pair antientropy.Pair) antientropy.Reason {
+func (c *repairer) admitExchange(pair antientropy.Pair) antientropy.Reason {
 	why, yield := c.sched.Admit(c.now.Mono, pair)
 	if yield {
 		for _, l := range slices.Clone(c.leads) {
 			if l.pair == pair {
-				c.carry(l, l.x.Stop(antientropy.ReasonYielded))
+				c.driveLead(l, l.x.Stop(antientropy.ReasonYielded))
 			}
 		}
 	}
@@ -73,10 +73,10 @@ func (c *repair) admitExchange(pair antientropy.Pair) antientropy.Reason {
 }
 
 // exchangeView returns this store's current view of the partition.
-func (c *repair) exchangeView(pair antientropy.Pair) antientropy.View {
+func (c *repairer) exchangeView(pair antientropy.Pair) antientropy.View {
 	v := antientropy.View{Epoch: c.ring.Partitions[pair.Partition].PlanEpoch(), Generation: c.ring.Purge(pair.Partition).Generation,
 		Tree: c.part(pair.Partition).treeOf(pair.N)}
-	role, owns := c.place(pair.Partition, pair.N)
+	role, owns := c.ownRole(pair.Partition, pair.N)
 	peer, ok := c.ring.Role(pair.Partition, pair.Peer)
 	switch {
 	case !owns || role == hashring.Out || !c.confirmed:
@@ -87,7 +87,7 @@ func (c *repair) exchangeView(pair antientropy.Pair) antientropy.View {
 	return v
 }
 
-func (c *repair) dropServing(pair antientropy.Pair) {
+func (c *repairer) dropServing(pair antientropy.Pair) {
 	c.serve = slices.DeleteFunc(c.serve, func(v *serving) bool {
 		gone := v.pair == pair
 		v.over = v.over || gone
@@ -95,7 +95,7 @@ func (c *repair) dropServing(pair antientropy.Pair) {
 	})
 }
 
-func (c *repair) carryServing(v *serving, do antientropy.Do) {
+func (c *repairer) driveServing(v *serving, do antientropy.Do) {
 	if v.over {
 		return
 	}
@@ -103,10 +103,10 @@ func (c *repair) carryServing(v *serving, do antientropy.Do) {
 	switch {
 	case do.Load != nil:
 		c.exchangeLoad(v.pair, v.class, do.Load, alive, func(in *antientropy.Loaded) {
-			c.carryServing(v, v.s.Loaded(c.exchangeView(v.pair), in))
+			c.driveServing(v, v.s.Loaded(c.exchangeView(v.pair), in))
 		})
 	case do.Apply != nil:
-		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.carryServing(v, v.s.Applied(why)) })
+		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.driveServing(v, v.s.Applied(why)) })
 	case do.Send != nil:
 		c.pay(v.class, shipCost(do.Send), func() { c.sendServed(v, do.Send) })
 	}
@@ -114,7 +114,7 @@ func (c *repair) carryServing(v *serving, do antientropy.Do) {
 
 // sendServed sends the reply. If the open was refused or found no difference, this also ends the exchange
 // on this side.
-func (c *repair) sendServed(v *serving, m *antientropy.Message) {
+func (c *repairer) sendServed(v *serving, m *antientropy.Message) {
 	if v.over {
 		return
 	}

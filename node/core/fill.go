@@ -25,20 +25,20 @@ import (
 // it up. That store skips step 1, because it hands over only its own copy. An absent store whose place was
 // reassigned is compared once with the source, which then has all its data (V13).
 const (
-	maxFills    = 16                     // concurrent fills per shard; equals the exchanges it may lead
-	fillEvery   = 100 * time.Millisecond // polling interval while there is something to fill
-	fillAgain   = time.Second            // delay before repeating a proposal that was not applied
-	fillLost    = 15 * time.Second       // timeout for a proposal's result or the resulting ring
-	fillAccord  = 30 * time.Second       // after this, agreement with a read quorum suffices
-	fillTurn    = 5 * time.Minute        // after this, a fill yields to a waiting partition
-	wishAgain   = 30 * time.Second       // delay before requesting an unfinished exchange again
-	wishLongest = 16 * wishAgain
+	maxFills            = 16                     // concurrent fills per shard; equals the exchanges it may lead
+	fillEvery           = 100 * time.Millisecond // polling interval while there is something to fill
+	fillRetry           = time.Second            // delay before repeating a proposal that was not applied
+	fillProposalTimeout = 15 * time.Second       // timeout for a proposal's result or the resulting ring
+	fillAgreeTimeout    = 30 * time.Second       // after this, agreement with a read quorum suffices
+	fillTurn            = 5 * time.Minute        // after this, a fill yields to a waiting partition
+	exchangeRetry       = 30 * time.Second       // delay before requesting an unfinished exchange again
+	exchangeRetryMax    = 16 * exchangeRetry
 )
 
-// fills runs the fills whose source is this store.
-type fills struct {
+// filler runs the fills whose source is this store.
+type filler struct {
 	*kernel
-	repair *repair
+	repair *repairer
 
 	todo    []uint32 // partitions where this store is full and another needs a fill
 	at      int      // next index in todo
@@ -48,32 +48,32 @@ type fills struct {
 
 // fill is the source's state for filling one store in one partition.
 type fill struct {
-	place  hashring.Place
-	kind   hashring.PlaceKind // the change to propose; empty: that the store is full
-	began  time.Duration
-	peers  []fillPeer // the other full owners
-	agreed bool
-	pass   wish          // exchange with the new store, once the peers agree
-	token  uint64        // identifies the pending proposal; 0: none
-	rest   time.Duration // with a token, its timeout; otherwise the earliest retry
+	place     hashring.Place
+	kind      hashring.PlaceKind // the change to propose; empty: that the store is full
+	began     time.Duration
+	peers     []fillPeer // the other full owners
+	agreed    bool
+	pass      wantedExchange // exchange with the new store, once the peers agree
+	token     uint64         // identifies the pending proposal; 0: none
+	notBefore time.Duration  // with a token, its timeout; otherwise the earliest retry
 }
 
 type fillPeer struct {
 	sid hashring.SID
-	wish
-	after wish // second exchange, used when the number of owners changes
+	wantedExchange
+	after wantedExchange // second exchange, used when the number of owners changes
 }
 
-// wish tracks a request for one complete exchange. Once met, it stays met.
-type wish struct {
+// wantedExchange tracks a request for one complete exchange. Once met, it stays met.
+type wantedExchange struct {
 	tickets []ticket
 	met     bool
-	again   time.Duration // when to request it again
-	gap     time.Duration
+	retryAt time.Duration // when to request it again
+	backoff time.Duration
 }
 
 // onRing finds the partitions that need a fill under the new ring.
-func (c *fills) onRing() {
+func (c *filler) onRing() {
 	c.todo = c.todo[:0]
 	for p := range c.ring.Partitions {
 		part := &c.ring.Partitions[p]
@@ -95,7 +95,7 @@ func (c *fills) onRing() {
 }
 
 // tick advances the running fills and starts new ones, up to maxFills.
-func (c *fills) tick() {
+func (c *filler) tick() {
 	if c.ticking = len(c.todo) > 0; !c.ticking {
 		return
 	}
@@ -125,7 +125,7 @@ func (c *fills) tick() {
 }
 
 // startNext starts the first fill in p that this store can run now.
-func (c *fills) startNext(p uint32) {
+func (c *filler) startNext(p uint32) {
 	part := &c.ring.Partitions[p]
 	place := hashring.Place{Partition: p, Epoch: part.PlanEpoch(), Session: part.Session}
 	for _, sid := range part.Building {
@@ -157,7 +157,7 @@ func (c *fills) startNext(p uint32) {
 	}
 }
 
-func (c *fills) start(place hashring.Place, kind hashring.PlaceKind) bool {
+func (c *filler) start(place hashring.Place, kind hashring.PlaceKind) bool {
 	if !c.mayFill(place) {
 		return false
 	}
@@ -165,29 +165,29 @@ func (c *fills) start(place hashring.Place, kind hashring.PlaceKind) bool {
 		c.running = map[uint32]*fill{}
 	}
 	r := &fill{place: place, kind: kind, began: c.now.Mono}
-	r.agreed = kind != "" && !r.amongAll()
+	r.agreed = kind != "" && !r.changesOwnerCount()
 	c.running[place.Partition] = r
 	c.advance(r)
 	return true
 }
 
 // mayFill reports whether place matches the current ring and this store is its source.
-func (c *fills) mayFill(place hashring.Place) bool {
+func (c *filler) mayFill(place hashring.Place) bool {
 	part := &c.ring.Partitions[place.Partition]
-	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.lost(place)) && c.repair.sourceOf(place.Partition, place.SID) == c.cfg.Self
+	return part.PlanEpoch() == place.Epoch && part.Session == place.Session && (c.alive(place.SID) || c.leaverRetired(place)) && c.repair.sourceOf(place.Partition, place.SID) == c.cfg.Self
 }
 
-// lost reports whether the store giving up the place is retired, so that nothing waits for it.
-func (c *fills) lost(place hashring.Place) bool {
+// leaverRetired reports whether the store giving up the place is retired, so that nothing waits for it.
+func (c *filler) leaverRetired(place hashring.Place) bool {
 	st, ok := c.ring.Store(place.SID)
 	return ok && st.State == hashring.StoreRetired && c.ring.Partitions[place.Partition].Leaving
 }
 
 // advance advances a fill.
-func (c *fills) advance(r *fill) {
+func (c *filler) advance(r *fill) {
 	p := r.place.Partition
 	if r.token != 0 {
-		if c.now.Mono < r.rest {
+		if c.now.Mono < r.notBefore {
 			return
 		}
 		r.token = 0
@@ -197,28 +197,28 @@ func (c *fills) advance(r *fill) {
 			return
 		}
 	}
-	if r.amongAll() && !c.spread(r) {
+	if r.changesOwnerCount() && !c.spread(r) {
 		return
 	}
-	if r.amongAll() && c.leavesOneCopy(p) && !c.repair.verified(c.part(p)) { // exchanges compare hashes and cannot see damage
+	if r.changesOwnerCount() && c.leavesOneCopy(p) && !c.repair.verified(c.part(p)) { // exchanges compare hashes and cannot see damage
 		return
 	}
-	if !c.lost(r.place) && !c.had(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.rest {
+	if !c.leaverRetired(r.place) && !c.exchanged(&r.pass, p, r.place.SID) && !r.unproven() || c.now.Mono < r.notBefore {
 		return
 	}
-	r.token, r.rest = c.nextID(), c.now.Mono+fillLost
+	r.token, r.notBefore = c.nextID(), c.now.Mono+fillProposalTimeout
 	c.ready.Proposals = append(c.ready.Proposals, r.proposal(c.cfg.Self))
 }
 
 // leavesOneCopy reports whether keys of p have a single owner after the current stage.
-func (c *fills) leavesOneCopy(p uint32) bool {
+func (c *filler) leavesOneCopy(p uint32) bool {
 	part := &c.ring.Partitions[p]
 	return part.Leaving && len(part.Replicas) == 2 || part.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
 }
 
-// amongAll reports whether the step changes the number of owners. If so, every owner must receive what any
+// changesOwnerCount reports whether the step changes the number of owners. If so, every owner must receive what any
 // of them holds (V12, V15).
-func (r *fill) amongAll() bool {
+func (r *fill) changesOwnerCount() bool {
 	return r.kind == hashring.PlaceShorter || r.kind == hashring.PlaceResized
 }
 
@@ -242,7 +242,7 @@ func (r *fill) proposal(self hashring.SID) Proposal {
 }
 
 // agreed reports whether this store holds every write that the full owners have acked.
-func (c *fills) agreed(r *fill) bool {
+func (c *filler) agreed(r *fill) bool {
 	p := r.place.Partition
 	all, everybody, had := true, true, []hashring.SID{c.cfg.Self}
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
@@ -254,42 +254,42 @@ func (c *fills) agreed(r *fill) bool {
 			r.peers = append(r.peers, fillPeer{sid: s})
 			i = len(r.peers) - 1
 		}
-		if i >= 0 && c.had(&r.peers[i].wish, p, s) {
+		if i >= 0 && c.exchanged(&r.peers[i].wantedExchange, p, s) {
 			had = append(had, s)
 			continue
 		}
 		everybody = false
 		all = all && !c.alive(s)
 	}
-	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.amongAll() {
+	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.changesOwnerCount() {
 		return true
 	}
-	if r.amongAll() {
+	if r.changesOwnerCount() {
 		return everybody // V12: every owner must take part
 	}
-	return (all || c.now.Mono >= r.began+fillAccord) && c.readQuorums(r, had)
+	return (all || c.now.Mono >= r.began+fillAgreeTimeout) && c.readQuorums(r, had)
 }
 
 // spread reports whether every peer has completed a second exchange, after this store collected all their
 // data. The remaining owners then hold every write that a leaving store acked.
-func (c *fills) spread(r *fill) bool {
+func (c *filler) spread(r *fill) bool {
 	if plant.Is(plant.LeavingUnproven) {
 		return true
 	}
 	all := true
 	for i := range r.peers {
 		f := &r.peers[i]
-		all = c.had(&f.after, r.place.Partition, f.sid) && all
+		all = c.exchanged(&f.after, r.place.Partition, f.sid) && all
 	}
 	return all
 }
 
 // shares reports whether this store and s have a tree of p in common.
-func (c *fills) shares(p uint32, s hashring.SID) bool { return len(c.repair.sharedWith(p, s)) > 0 }
+func (c *filler) shares(p uint32, s hashring.SID) bool { return len(c.repair.sharedWith(p, s)) > 0 }
 
 // readQuorums reports whether the given stores form a read quorum of full owners for every n at which the
 // building store is an owner.
-func (c *fills) readQuorums(r *fill, some []hashring.SID) bool {
+func (c *filler) readQuorums(r *fill, some []hashring.SID) bool {
 	p := r.place.Partition
 	for _, n := range c.repair.sharedWith(p, r.place.SID) {
 		count := 0
@@ -305,20 +305,20 @@ func (c *fills) readQuorums(r *fill, some []hashring.SID) bool {
 	return true
 }
 
-// had reports whether the exchange is complete. It requests it on the first call, and again with backoff.
-func (c *fills) had(w *wish, p uint32, peer hashring.SID) bool {
+// exchanged reports whether the exchange is complete. It requests it on the first call, and again with backoff.
+func (c *filler) exchanged(w *wantedExchange, p uint32, peer hashring.SID) bool {
 	if w.met {
 		return true
 	}
 	if c.repair.lapsed(w.tickets) {
-		w.again, w.gap = c.now.Mono, 0
+		w.retryAt, w.backoff = c.now.Mono, 0
 	}
-	if c.now.Mono >= w.again {
-		w.gap = min(max(2*w.gap, wishAgain), wishLongest)
-		w.again = c.now.Mono + w.gap
+	if c.now.Mono >= w.retryAt {
+		w.backoff = min(max(2*w.backoff, exchangeRetry), exchangeRetryMax)
+		w.retryAt = c.now.Mono + w.backoff
 		w.tickets = c.repair.wantExchange(p, peer)
-		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.wish == never }) {
-			w.again, w.gap = c.now.Mono+fillAgain, 0 // the pair is not scheduled yet
+		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.id == never }) {
+			w.retryAt, w.backoff = c.now.Mono+fillRetry, 0 // the pair is not scheduled yet
 		}
 	}
 	w.met = c.repair.exchangesMet(w.tickets)
@@ -327,13 +327,13 @@ func (c *fills) had(w *wish, p uint32, peer hashring.SID) bool {
 
 // onDecided handles a proposal's result and reports whether it belonged to a fill. An applied proposal
 // arrives as a new ring. Any other is repeated, because its exchanges remain valid.
-func (c *fills) onDecided(d *Decided) bool {
+func (c *filler) onDecided(d *Decided) bool {
 	for _, r := range c.running { // order-free: tokens are unique
 		if r.token != d.Token {
 			continue
 		}
 		if !d.Applied {
-			r.token, r.rest = 0, c.now.Mono+fillAgain
+			r.token, r.notBefore = 0, c.now.Mono+fillRetry
 		} else {
 			c.stats.Filled++
 		}

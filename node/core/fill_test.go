@@ -189,7 +189,7 @@ func TestAReadQuorumsAgreementIsEnough(t *testing.T) {
 	w.apart["ad"] = true
 	began := w.now
 	w.until("full", w.settled)
-	if took := w.now - began; took < fillAccord {
+	if took := w.now - began; took < fillAgreeTimeout {
 		t.Errorf("did not wait for d: %v", took)
 	}
 	w.expect("z has it", w.has("z", "strict", "k"), "v")
@@ -212,7 +212,7 @@ func TestTwoReplacedAtOnce(t *testing.T) {
 	w.until("full", w.settled)
 }
 
-// E7: a change of stage begins a fill anew; the proof of the older stage is not used.
+// E7: a change of stage begins a fill again; the proof of the older stage is not used.
 func TestAStageBeginsTheFillAnew(t *testing.T) {
 	w := newFillWorld(t, "abcde", 1, 5)
 	w.put("a", "strict", "k", "v", wOf(All))

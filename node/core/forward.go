@@ -22,23 +22,23 @@ type forwardOp struct {
 	origin   origin
 	req      *Request
 	plan     plan
-	left     []hashring.SID // owners not tried
+	untried  []hashring.SID // owners not tried
 	to       hashring.SID   // the current owner; zero: waiting for outstanding copies to expire
 	copies   []forwardCopy  // at most one for each owner
 	reply    *Reply         // an owner's reply, held until no copy is outstanding
 	deadline time.Duration
-	// maybe is set if an earlier owner may have applied the write, which rules out not_applied.
-	maybe   bool
-	why     []quorum.Failure
-	stalled bool // waiting for a newer ring; no copy is outstanding
+	// maybeApplied is set if an earlier owner may have applied the write, which rules out not_applied.
+	maybeApplied bool
+	why          []quorum.Failure
+	stalled      bool // waiting for a newer ring; no copy is outstanding
 }
 
 func (c *requests) startForward(to origin, r *Request, pl plan) {
 	c.stats.Forwards++
-	o := &forwardOp{c: c, origin: to, maybe: to.maybe, req: r, plan: pl, deadline: c.deadlineOf(r)}
+	o := &forwardOp{c: c, origin: to, maybeApplied: to.maybeApplied, req: r, plan: pl, deadline: c.deadlineOf(r)}
 	for _, s := range pl.full {
 		if s != c.cfg.Self {
-			o.left = append(o.left, s)
+			o.untried = append(o.untried, s)
 		}
 	}
 	o.id = c.addOp(o)
@@ -49,9 +49,9 @@ func (c *requests) startForward(to origin, r *Request, pl plan) {
 // next tries the next owner.
 func (o *forwardOp) next() {
 	assert.That(o.over(), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
-	if i := o.c.next(o.left); i >= 0 {
-		s := o.left[i]
-		o.left = slices.Delete(o.left, i, i+1)
+	if i := o.c.pickStore(o.untried); i >= 0 {
+		s := o.untried[i]
+		o.untried = slices.Delete(o.untried, i, i+1)
 		f := o.copyTo(s)
 		if f == nil {
 			o.copies = append(o.copies, forwardCopy{to: s})
@@ -60,10 +60,10 @@ func (o *forwardOp) next() {
 		o.send(f)
 		return
 	}
-	for _, s := range o.left {
+	for _, s := range o.untried {
 		o.why = append(o.why, quorum.Failure{Store: s, Reason: quorum.ReasonUnreachable})
 	}
-	o.left = nil
+	o.untried = nil
 	o.exhausted()
 }
 
@@ -92,7 +92,7 @@ func (o *forwardOp) exhausted() {
 	if o.stalled {
 		return
 	}
-	if refusedAsOld(o.why) || o.c.outdated(&o.plan) {
+	if refusedAsStale(o.why) || o.c.outdated(&o.plan) {
 		o.stalled = true
 		o.c.stall(o, o.id, &o.plan)
 		return
@@ -100,36 +100,36 @@ func (o *forwardOp) exhausted() {
 	policy, err := o.c.writePolicy(&o.plan, o.req)
 	if err != nil {
 		delete(o.c.ops, o.id)
-		o.origin.maybe = o.maybe
+		o.origin.maybeApplied = o.maybeApplied
 		o.c.impossible(o.origin, o.req, &o.plan, err)
 		return
 	}
 	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out {
-		o.insist()
+		o.retryOwners()
 		return
 	}
 	delete(o.c.ops, o.id)
 	r := *o.req
 	r.Timeout = max(o.deadline-o.c.now.Mono, time.Millisecond)
-	o.origin.maybe = o.maybe
+	o.origin.maybeApplied = o.maybeApplied
 	o.c.coordinateWrite(o.origin, &r, o.plan, false)
 }
 
-// insist keeps trying when no fallback is allowed: a slow owner may still answer by the deadline.
-func (o *forwardOp) insist() {
+// retryOwners keeps trying when no fallback is allowed: a slow owner may still answer by the deadline.
+func (o *forwardOp) retryOwners() {
 	waits := false
 	for i := range o.copies {
 		f := &o.copies[i]
 		waits = waits || !f.done && !f.lost
-		if f.done && f.tardy {
-			f.tardy, f.again = false, false
-			o.left = append(o.left, f.to)
+		if f.done && f.lateTwice {
+			f.lateTwice, f.lateOnce = false, false
+			o.untried = append(o.untried, f.to)
 		}
 	}
 	switch {
 	case plant.Is(plant.LateIsGone):
 		o.fail(QuorumUnavailable, noOwner)
-	case len(o.left) > 0:
+	case len(o.untried) > 0:
 		o.next()
 	case !waits:
 		o.fail(QuorumUnavailable, noOwner)
@@ -144,7 +144,7 @@ func (o *forwardOp) onMessage(m *Message) {
 	f := o.copyTo(m.From)
 	switch {
 	case f == nil:
-	case m.Reply != nil && former(m, o.plan.bucket.ID):
+	case m.Reply != nil && predatesBucket(m, o.plan.bucket.ID):
 		f.done = true
 		o.giveUp(f.to, quorum.ReasonStaleEpoch)
 	case m.Reply != nil: // any owner's reply counts, even after giving up on it
@@ -155,11 +155,11 @@ func (o *forwardOp) onMessage(m *Message) {
 		}
 		o.finish()
 	case f.done, f.before(m.Echo):
-	case m.Reason == quorum.ReasonLate && !f.again && o.to == f.to:
-		f.again = true
+	case m.Reason == quorum.ReasonLate && !f.lateOnce && o.to == f.to:
+		f.lateOnce = true
 		o.send(f)
 	default:
-		f.done, f.tardy = true, m.Reason == quorum.ReasonLate
+		f.done, f.lateTwice = true, m.Reason == quorum.ReasonLate
 		o.giveUp(f.to, m.Reason)
 	}
 }
@@ -193,7 +193,7 @@ func (o *forwardOp) finish() {
 		}
 	case o.reply != nil:
 		delete(o.c.ops, o.id)
-		o.origin.maybe = o.maybe
+		o.origin.maybeApplied = o.maybeApplied
 		o.c.answer(o.origin, o.reply)
 	case o.to.IsZero():
 		o.next()
@@ -202,7 +202,7 @@ func (o *forwardOp) finish() {
 
 func (o *forwardOp) onDown(store hashring.SID) {
 	if f := o.copyTo(store); f != nil && !f.done {
-		o.maybe, f.lost = true, true
+		o.maybeApplied, f.lost = true, true
 		o.giveUp(store, quorum.ReasonUnreachable)
 	}
 }
@@ -215,12 +215,12 @@ func (o *forwardOp) onTimer(k timerKind) {
 	case k == timerDeadline && o.stalled:
 		o.fail(QuorumUnavailable, noOwner)
 	case k == timerDeadline:
-		o.maybe = true
+		o.maybeApplied = true
 		o.fail(WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.left) > 0 && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
-		o.maybe = true
+	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
+		o.maybeApplied = true
 		o.c.suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)
 	}
@@ -228,7 +228,7 @@ func (o *forwardOp) onTimer(k timerKind) {
 
 func (o *forwardOp) fail(code Code, detail string) {
 	delete(o.c.ops, o.id)
-	o.origin.maybe = o.maybe
+	o.origin.maybeApplied = o.maybeApplied
 	o.c.answer(o.origin, &Reply{Code: code, Outcome: NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
 		Receipt: quorum.Receipt{N: len(o.plan.full)}, RetryAfter: retryAfter})
 }

@@ -13,28 +13,28 @@ import (
 // getOp is a read in progress. It joins R replies and repairs stale replicas; a strict read repairs them
 // before it answers (E11).
 type getOp struct {
-	c        *requests
-	id       uint64
-	origin   origin
-	plan     plan
-	req      *Request
-	key      []byte
-	policy   quorum.Policy
-	tally    *quorum.Get
-	patient  bool // late stores are asked too, because the quorum needs them
-	stalled  bool // waits for a newer ring
-	strict   bool
-	round    uint64          // purge generation when the read was planned
-	heard    uint64          // highest ring version among the replies
-	own      *version.Object // the local copy; it counts once its batch is durable
-	started  time.Duration
-	deadline time.Duration
-	hedged   bool
-	spare    hashring.SID // the store asked by the hedge
-	repair   *quorum.Put  // E11: the write-back that the answer waits for
-	repairAt uint64       // the batch that holds the local write-back
-	object   *version.Object
-	done     func(g *getOp, code Code)
+	c          *requests
+	id         uint64
+	origin     origin
+	plan       plan
+	req        *Request
+	key        []byte
+	policy     quorum.Policy
+	tally      *quorum.Get
+	patient    bool // late stores are asked too, because the quorum needs them
+	stalled    bool // waits for a newer ring
+	strict     bool
+	round      uint64          // purge generation when the read was planned
+	newestRing uint64          // highest ring version among the replies
+	own        *version.Object // the local copy; it counts once its batch is durable
+	started    time.Duration
+	deadline   time.Duration
+	hedged     bool
+	spare      hashring.SID // the store asked by the hedge
+	repair     *quorum.Put  // E11: the write-back that the answer waits for
+	repairAt   uint64       // the batch that holds the local write-back
+	object     *version.Object
+	done       func(g *getOp, code Code)
 }
 
 func (c *requests) startGet(to origin, r *Request, pl plan) {
@@ -43,15 +43,15 @@ func (c *requests) startGet(to origin, r *Request, pl plan) {
 		c.impossible(to, r, &pl, err)
 		return
 	}
-	if policy.Need == 1 && !r.HasAfter && c.readHere(to, r, &pl, policy) {
+	if policy.Need == 1 && !r.HasAfter && c.readLocal(to, r, &pl, policy) {
 		return
 	}
 	c.stats.Reads++
 	c.read(to, r, pl, policy, nil)
 }
 
-// readHere is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
-func (c *requests) readHere(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
+// readLocal is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
+func (c *requests) readLocal(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
 	if !c.confirmed || len(pl.missing) > 0 || !pl.leads(c.cfg.Self) || pl.joint.From == c.cfg.Self && !plant.Is(plant.JointHalfAnswers) {
 		return false
 	}
@@ -116,7 +116,7 @@ func (c *requests) readOrder(pl *plan) []hashring.SID {
 		}
 	}
 	c.order = append(append(c.order[:0], pl.full[at:]...), pl.full[:at]...)
-	c.hedger.shun(c.order)
+	c.hedger.demoteSlow(c.order)
 	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
 			c.order = append(slices.Delete(c.order, i, i+1), from)
@@ -165,7 +165,7 @@ func (g *getOp) unless(fallback bool) uint64 {
 func (g *getOp) readOwn(fallback bool) {
 	o, seq, why := g.c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
 	g.own = o
-	g.c.turns.saw(o.Size()) // record the size before more reads are admitted
+	g.c.turns.observe(o.Size()) // record the size before more reads are admitted
 	switch {
 	case why != quorum.ReasonNone:
 		g.tally.Fail(g.c.cfg.Self, why)
@@ -199,9 +199,9 @@ func (g *getOp) onMessage(m *Message) {
 	case m.Reason != quorum.ReasonNone:
 		g.tally.Fail(m.From, m.Reason)
 	default:
-		g.heard = max(g.heard, m.RingVersion)
+		g.newestRing = max(g.newestRing, m.RingVersion)
 		if m.From != g.spare { // the spare was asked later, so its latency is unknown
-			g.c.hedger.took(m.From, g.c.now.Mono-g.started)
+			g.c.hedger.observe(m.From, g.c.now.Mono-g.started)
 		}
 		if m.Same {
 			g.tally.Reply(m.From, g.own)
@@ -264,7 +264,7 @@ func (g *getOp) hedge() {
 	waiting := g.waiting()
 	for _, s := range waiting {
 		if s != g.c.cfg.Self {
-			g.c.hedger.took(s, g.c.now.Mono-g.started+1) // a lower bound: the read may end before s replies
+			g.c.hedger.observe(s, g.c.now.Mono-g.started+1) // a lower bound: the read may end before s replies
 		}
 	}
 	if len(waiting) == 0 || !g.c.hedger.spend() {
@@ -313,7 +313,7 @@ func (g *getOp) settle() {
 func (g *getOp) lost(code Code, failed []quorum.Failure) {
 	switch {
 	case g.stalled:
-	case refusedAsOld(failed):
+	case refusedAsStale(failed):
 		g.stalled = true
 		g.c.stall(g, g.id, &g.plan)
 	case !g.patient && g.c.patienceHelps(&g.plan, failed):
@@ -335,10 +335,10 @@ func (g *getOp) won() {
 		g.replan()
 		return
 	}
-	if g.strict && g.heard > g.c.ring.Version { // the newer ring may contain such a purge
+	if g.strict && g.newestRing > g.c.ring.Version { // the newer ring may contain such a purge
 		if !g.stalled {
 			g.stalled = true
-			g.c.wait(stalled{g.id, &g.plan, g.heard})
+			g.c.wait(stalled{g.id, &g.plan, g.newestRing})
 		}
 		return
 	}
@@ -423,7 +423,7 @@ func (g *getOp) reply(code Code) *Reply {
 	case code == StaleReplica:
 		r.Detail = "no replica that answered has what Quorate-Read-After asks for"
 	default:
-		r.Detail = "too few replicas that may answer can be reached"
+		r.Detail = "too few eligible replicas can be reached"
 	}
 	return r
 }

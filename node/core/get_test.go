@@ -157,7 +157,7 @@ func TestReadAfter(t *testing.T) {
 	w.expect("with b", w.show(w.get("e", "sloppy", "k2", rOf(1), readAfter(token))), "v")
 }
 
-// ... and a stand-in's hint may be what it asks for (F46).
+// ... and a fallback's hint may be what it asks for (F46).
 func TestReadAfterASloppyWrite(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.view("", "de")

@@ -48,15 +48,15 @@ func (k *kernel) guard(p uint32, b *hashring.Bucket, in, local *version.Object) 
 		return in, quorum.ReasonNone
 	}
 	k.stats.Guarded++
-	if k.lacks(p, b) && !plant.Is(plant.BuilderStrips) {
+	if k.incomplete(p, b) && !plant.Is(plant.BuilderStrips) {
 		return nil, quorum.ReasonBuilding
 	}
 	return out, quorum.ReasonNone
 }
 
-// lacks reports whether this store may be missing live values of b: it is building, is being filled with
+// incomplete reports whether this store may be missing live values of b: it is building, is being filled with
 // b, or is absent.
-func (k *kernel) lacks(p uint32, b *hashring.Bucket) bool {
+func (k *kernel) incomplete(p uint32, b *hashring.Bucket) bool {
 	_, building := k.ring.Building(p, k.cfg.Self)
 	return building || k.ring.Filling(b, p, k.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(k.ring.Partitions[p].Absent, k.cfg.Self)
 }

@@ -108,7 +108,7 @@ func TestPurgedStaysGone(t *testing.T) {
 }
 
 // F52: a hint with the old value that was kept all the time delivers nothing, and is
-// dropped as done. A stand-in takes it raw, and a read does not show it (E6).
+// dropped as done. A fallback takes it raw, and a read does not show it (E6).
 func TestALateHintStaysDead(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.put("a", "sloppy", "k", "v", wOf(3))
@@ -129,7 +129,7 @@ func TestALateHintStaysDead(t *testing.T) {
 	w.expect("in the end", w.settle("sloppy", "k"), "key_not_found")
 }
 
-// F53: a key that was purged is made anew, by a client that has no context, one that has
+// F53: a key that was purged is made again, by a client that has no context, one that has
 // the context of its delete, and one whose context is from before; then the old objects
 // arrive. The new values stay.
 func TestAPurgedKeyIsMadeAnew(t *testing.T) {

@@ -23,19 +23,19 @@ const (
 // handoff delivers the hints and marks that this store holds, and fetches those held for it.
 type handoff struct {
 	*kernel
-	repair *repair
+	repair *repairer
 
-	pulls      int                // pulls in progress
-	noticed    []pullKey          // queued pulls
-	moving     *moveOp            // the running walk over hints
-	moveAfter  time.Duration      // earliest retry after a failed walk
-	sweepAfter time.Duration      // earliest retry after finding nothing to sweep
-	owing      map[pullKey]*owing // the marks whose target is this store
+	pulls      int                  // pulls in progress
+	noticed    []pullKey            // queued pulls
+	walk       *hintWalk            // the running walk over hints
+	walkAfter  time.Duration        // earliest retry after a failed walk
+	sweepAfter time.Duration        // earliest retry after finding nothing to sweep
+	catchUps   map[pullKey]*catchUp // the marks whose target is this store
 }
 
 func (c *handoff) offerAll() {
-	for _, id := range c.book.Partitions() {
-		for _, l := range c.book.Lines(id) {
+	for _, id := range c.hintIndex.Partitions() {
+		for _, l := range c.hintIndex.Lines(id) {
 			c.offer(id, &l)
 		}
 	}
@@ -43,18 +43,18 @@ func (c *handoff) offerAll() {
 
 // offer notifies a line's target, or its successor, of the hints and the mark.
 func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
-	heir, ok := c.heir(p, l.Target)
+	recipient, ok := c.recipient(p, l.Target)
 	switch {
 	case !ok:
 		c.adopt(p, l)
 		return
-	case l.Dirty != 0 && heir != l.Target:
-		c.inherit(p, l, []hashring.SID{heir})
+	case l.Dirty != 0 && recipient != l.Target:
+		c.inherit(p, l, []hashring.SID{recipient})
 	case l.Dirty != 0:
-		c.tellMark(p, l)
+		c.sendMark(p, l)
 	}
-	if role, _ := c.ring.Role(p, heir); l.Hints > 0 && role != hashring.Out && c.reachable(heir) && !c.mayDrop(p, heir) {
-		c.send(&Message{Kind: MsgHintNotice, To: heir, Partition: p})
+	if role, _ := c.ring.Role(p, recipient); l.Hints > 0 && role != hashring.Out && c.reachable(recipient) && !c.mayDrop(p, recipient) {
+		c.send(&Message{Kind: MsgHintNotice, To: recipient, Partition: p})
 	}
 }
 
@@ -69,15 +69,15 @@ func (c *handoff) mayDrop(p uint32, s hashring.SID) bool {
 	return (moves || resizes || s == c.ring.Leaving(p, hashring.MaxReplicas)) && !plant.Is(plant.JointPullsHints)
 }
 
-// heir returns the owner that should receive target's hints: target itself or its successor. It returns
+// recipient returns the owner that should receive target's hints: target itself or its successor. It returns
 // false if neither owns the partition.
-func (c *handoff) heir(p uint32, target hashring.SID) (hashring.SID, bool) {
-	heir, ok := c.targetNow(target)
+func (c *handoff) recipient(p uint32, target hashring.SID) (hashring.SID, bool) {
+	recipient, ok := c.currentTarget(target)
 	if !ok {
 		return hashring.SID{}, false
 	}
-	_, owns := c.ring.Role(p, heir)
-	return heir, owns
+	_, owns := c.ring.Role(p, recipient)
+	return recipient, owns
 }
 
 // pullKey identifies a partition's hints or mark at one holder.
@@ -178,14 +178,14 @@ func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
 		var cursor []byte
 		if n := len(l.Rows); n > 0 {
 			cursor = l.Rows[n-1].Cursor
-			l.Rows = c.ownHints(p, from, line, c.soundHints(c.part(p), l.Rows))
+			l.Rows = c.ownHints(p, from, line, c.intactHints(c.part(p), l.Rows))
 		}
 		switch n := len(l.Rows); {
 		case l.Err != nil: // the target asks again
 		case n == 0 && l.More:
 			c.sendHints(m, line, cursor)
 		case n == 0 && more:
-			c.sendHints(m, following(line), nil)
+			c.sendHints(m, nextSID(line), nil)
 		default:
 			if n > 0 {
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
@@ -211,10 +211,10 @@ func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row 
 			own = append(own, rows[i])
 		}
 	}
-	if len(strays) > 0 && c.moving == nil && c.now.Mono >= c.moveAfter {
-		o := &moveOp{c: c, Place: antientropy.Place{Partition: p, Target: line}, rows: strays}
+	if len(strays) > 0 && c.walk == nil && c.now.Mono >= c.walkAfter {
+		o := &hintWalk{c: c, Place: antientropy.Place{Partition: p, Target: line}, rows: strays}
 		o.id = c.addOp(o)
-		c.moving = o
+		c.walk = o
 		o.push()
 	}
 	return own
@@ -223,8 +223,8 @@ func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row 
 // lineFor returns the first target, at or after from, whose hints store may pull, and whether another
 // follows.
 func (c *handoff) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, more bool) {
-	for _, l := range c.book.Lines(p) {
-		if heir, ok := c.heir(p, l.Target); l.Hints == 0 || !ok || heir != store || slices.Compare(l.Target[:], from[:]) < 0 {
+	for _, l := range c.hintIndex.Lines(p) {
+		if recipient, ok := c.recipient(p, l.Target); l.Hints == 0 || !ok || recipient != store || slices.Compare(l.Target[:], from[:]) < 0 {
 			continue
 		}
 		if !line.IsZero() {
@@ -235,8 +235,8 @@ func (c *handoff) lineFor(p uint32, store, from hashring.SID) (line hashring.SID
 	return line, false
 }
 
-// following returns the next SID in byte order.
-func following(s hashring.SID) hashring.SID {
+// nextSID returns the next SID in byte order.
+func nextSID(s hashring.SID) hashring.SID {
 	for i := len(s) - 1; i >= 0; i-- {
 		if s[i]++; s[i] != 0 {
 			break
@@ -314,7 +314,7 @@ func (c *handoff) onHintDone(m *Message) {
 	p := c.part(m.Partition)
 	for i := range m.Rows {
 		r := &m.Rows[i]
-		if heir, ok := c.heir(p.id, r.Target); r.Target == m.From || ok && heir == m.From {
+		if recipient, ok := c.recipient(p.id, r.Target); r.Target == m.From || ok && recipient == m.From {
 			c.dropHint(p, r, false)
 		}
 	}
@@ -347,20 +347,20 @@ func (c *handoff) dropHint(p *part, r *Row, lost bool) bool {
 		c.stats.HintsDropped++
 	}
 	c.stageDrop(p, HintWrite{p.id, r.Bucket, r.Key, r.Target, gen, nil}, old, mark)
-	if p.stoodIn && !plant.Is(plant.FallbackKeepsActor) {
+	if p.wasFallback && !plant.Is(plant.FallbackKeepsActor) {
 		p.forgetActors() // E1b: in the batch that drops what they may have minted
 	}
 	return true
 }
 
-// soundHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
+// intactHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
 // they can never be delivered and their line would never empty (D4, E3).
-func (c *handoff) soundHints(p *part, rows []Row) (sound []Row) {
-	sound = rows[:0]
+func (c *handoff) intactHints(p *part, rows []Row) (intact []Row) {
+	intact = rows[:0]
 	for i := range rows {
 		r := &rows[i]
 		if !r.Damaged {
-			sound = append(sound, *r)
+			intact = append(intact, *r)
 			continue
 		}
 		if _, _, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target); err == nil {
@@ -370,13 +370,13 @@ func (c *handoff) soundHints(p *part, rows []Row) (sound []Row) {
 		c.stageDamaged(p, HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
 		p.forgetActors() // E1: their dots for the key are lost
 	}
-	return sound
+	return intact
 }
 
-// targetNow returns the store that receives the hints for sid: sid itself or its successor. If there is
+// currentTarget returns the store that receives the hints for sid: sid itself or its successor. If there is
 // none, it returns false and the hints go to the current owners. Hints for a suspect store wait for its
 // replacement.
-func (c *handoff) targetNow(sid hashring.SID) (hashring.SID, bool) {
+func (c *handoff) currentTarget(sid hashring.SID) (hashring.SID, bool) {
 	now, ok := c.ring.Successor(sid)
 	if !ok {
 		return hashring.SID{}, false

@@ -32,36 +32,36 @@ import (
 // notified as usual, and its exchanges find equal trees at the cost of one message each.
 
 const (
-	maxOwing   = 4096            // marks that a target handles at a time; holders repeat the rest
-	owingAgain = 2 * time.Minute // delay before requesting unfinished exchanges again
+	maxCatchUps  = 4096            // marks that a target handles at a time; holders repeat the rest
+	catchUpRetry = 2 * time.Minute // delay before requesting unfinished exchanges again
 )
 
 // markGen returns the generation of the mark that covers a hint dropped now.
 func (c *handoff) markGen(p uint32, target hashring.SID) uint64 {
-	if c.book.Covered(p, target) {
-		return c.book.Dirty(p, target)
+	if c.hintIndex.Covered(p, target) {
+		return c.hintIndex.Dirty(p, target)
 	}
 	c.stats.MarksMade++
 	return c.generation()
 }
 
 // inherit transfers a mark to the owners that replaced its target.
-func (c *handoff) inherit(p uint32, l *antientropy.HintLine, heirs []hashring.SID) {
-	c.book.Inherit(p, l.Target, heirs, c.generation())
-	c.rehint(c.part(p))
+func (c *handoff) inherit(p uint32, l *antientropy.HintLine, recipients []hashring.SID) {
+	c.hintIndex.Inherit(p, l.Target, recipients, c.generation())
+	c.touchHints(c.part(p))
 }
 
-// tellMark notifies a mark's target.
-func (c *handoff) tellMark(p uint32, l *antientropy.HintLine) {
+// sendMark notifies a mark's target.
+func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
 	if role, ok := c.ring.Role(p, l.Target); !c.repair.on || !ok || role != hashring.Full || !c.reachable(l.Target) {
 		return
 	}
-	c.book.Told(p, l.Target)
+	c.hintIndex.Told(p, l.Target)
 	c.send(&Message{Kind: MsgMark, To: l.Target, Partition: p, Gen: l.Dirty})
 }
 
-// owing tracks the exchanges that this store, as a mark's target, must complete.
-type owing struct {
+// catchUp tracks the exchanges that this store, as a mark's target, must complete.
+type catchUp struct {
 	gen     uint64
 	began   time.Duration
 	epoch   uint64 // the partition's epoch when they were requested
@@ -72,19 +72,19 @@ type owing struct {
 // onMark starts catching up. The missed writes are at another full owner, or in hints for one.
 func (c *handoff) onMark(m *Message) {
 	key := pullKey{m.Partition, m.From}
-	o := c.owing[key]
+	o := c.catchUps[key]
 	_, known := c.ring.Store(m.From)
 	switch {
-	case m.Gen == 0, !known, !c.confirmed, !c.repair.on, o != nil && o.gen == m.Gen, o == nil && len(c.owing) >= maxOwing:
+	case m.Gen == 0, !known, !c.confirmed, !c.repair.on, o != nil && o.gen == m.Gen, o == nil && len(c.catchUps) >= maxCatchUps:
 		return // the holder repeats the notification
 	}
-	o = &owing{gen: m.Gen}
-	c.owing[key] = o
-	c.beginOwing(key, o)
+	o = &catchUp{gen: m.Gen}
+	c.catchUps[key] = o
+	c.beginCatchUp(key, o)
 }
 
-// beginOwing requests the exchanges, if they are possible now.
-func (c *handoff) beginOwing(key pullKey, o *owing) {
+// beginCatchUp requests the exchanges, if they are possible now.
+func (c *handoff) beginCatchUp(key pullKey, o *catchUp) {
 	o.began, o.epoch, o.asked, o.tickets = c.now.Mono, c.ring.Partitions[key.partition].PlanEpoch(), false, nil
 	list := len(c.ring.Partitions[key.partition].Replicas)
 	full := c.ring.Full(key.partition, list)
@@ -99,21 +99,21 @@ func (c *handoff) beginOwing(key pullKey, o *owing) {
 	}
 }
 
-// makeUp tells the holders of marks whose exchanges are all complete.
-func (c *handoff) makeUp() {
-	if len(c.owing) == 0 {
+// checkCatchUps tells the holders of marks whose exchanges are all complete.
+func (c *handoff) checkCatchUps() {
+	if len(c.catchUps) == 0 {
 		return
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(c.owing), pullKey.compare) {
-		o := c.owing[key]
+	for _, key := range slices.SortedFunc(maps.Keys(c.catchUps), pullKey.compare) {
+		o := c.catchUps[key]
 		role, owns := c.ring.Role(key.partition, c.cfg.Self)
 		switch {
 		case !owns || role != hashring.Full:
-			delete(c.owing, key) // the holder will notify the new owner
-		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+owingAgain || c.repair.lapsed(o.tickets):
-			c.beginOwing(key, o)
+			delete(c.catchUps, key) // the holder will notify the new owner
+		case !o.asked || o.epoch != c.ring.Partitions[key.partition].PlanEpoch() || c.now.Mono >= o.began+catchUpRetry || c.repair.lapsed(o.tickets):
+			c.beginCatchUp(key, o)
 		case c.repair.exchangesMet(o.tickets):
-			delete(c.owing, key)
+			delete(c.catchUps, key)
 			c.send(&Message{Kind: MsgMarkMet, To: key.holder, Partition: key.partition, Gen: o.gen})
 		}
 	}
@@ -122,9 +122,9 @@ func (c *handoff) makeUp() {
 // onMarkMet clears the mark, unless it has been renewed.
 func (c *handoff) onMarkMet(m *Message) {
 	p := c.part(m.Partition)
-	if c.book.Clear(m.Partition, m.From, m.Gen) {
+	if c.hintIndex.Clear(m.Partition, m.From, m.Gen) {
 		c.stats.MarksCleared++
-		c.rehint(p)
+		c.touchHints(p)
 	}
 }
 

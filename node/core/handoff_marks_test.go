@@ -20,7 +20,7 @@ func (w *world) line(at, target string) antientropy.HintLine {
 	return antientropy.HintLine{}
 }
 
-// marks draws who owes what to whom: "holder>target", by holder.
+// marks formats who owes what to whom: "holder>target", by holder.
 func (w *world) marks() string {
 	var out []string
 	for _, n := range w.nodes {
@@ -185,12 +185,12 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	w.fate = cut(drop, "abc", "abc", MsgExchange)
 	met := w.count("c", "a", MsgMarkMet)
 	mark(0)
-	if len(c.core.handoff.owing) != 0 {
+	if len(c.core.handoff.catchUps) != 0 {
 		t.Fatal("a mark without a generation")
 	}
 	mark(7)
 	key := pullKey{0, sidOf("a")}
-	o := c.core.handoff.owing[key]
+	o := c.core.handoff.catchUps[key]
 	if o == nil || !o.asked {
 		t.Fatalf("%+v", o)
 	}
@@ -202,21 +202,21 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 		t.Fatalf("exchanges with %v", peers)
 	}
 	mark(7)
-	if c.core.handoff.owing[key] != o {
+	if c.core.handoff.catchUps[key] != o {
 		t.Error("asked anew for the same mark")
 	}
 	mark(9)
-	if now := c.core.handoff.owing[key]; now == o || now.gen != 9 {
+	if now := c.core.handoff.catchUps[key]; now == o || now.gen != 9 {
 		t.Error("not asked anew for a renewed mark")
 	}
 	w.step(c, Event{Message: &Message{Kind: MsgMark, From: sidOf("z"), RingVersion: 10, Epoch: 5, Gen: 3}})
-	if len(c.core.handoff.owing) != 1 {
+	if len(c.core.handoff.catchUps) != 1 {
 		t.Error("a mark of a store that is none of the cluster")
 	}
-	c.core.handoff.owing[key].tickets = nil // as if all were met
+	c.core.handoff.catchUps[key].tickets = nil // as if all were met
 	w.run(2 * time.Second)
-	if met.n != 1 || met.last.Gen != 9 || len(c.core.handoff.owing) != 0 {
-		t.Errorf("said %d times that %d is met, %d are left", met.n, met.last.Gen, len(c.core.handoff.owing))
+	if met.n != 1 || met.last.Gen != 9 || len(c.core.handoff.catchUps) != 0 {
+		t.Errorf("said %d times that %d is met, %d are left", met.n, met.last.Gen, len(c.core.handoff.catchUps))
 	}
 }
 

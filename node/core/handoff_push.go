@@ -22,14 +22,14 @@ import (
 // If one of them is unreachable, the hint stays. A store over its budget then refuses new hints, which
 // endangers no acked write.
 const (
-	maxPushes   = 32 // hints being pushed at a time
-	pushTimeout = 5 * time.Second
-	moveAgain   = 30 * time.Second       // retry delay after a walk that could not move every hint
-	sweepAgain  = 100 * time.Millisecond // delay after finding nothing to sweep
+	maxPushes     = 32 // hints being pushed at a time
+	pushTimeout   = 5 * time.Second
+	hintWalkRetry = 30 * time.Second       // retry delay after a walk that could not move every hint
+	sweepRetry    = 100 * time.Millisecond // delay after finding nothing to sweep
 )
 
-// moveOp walks one target's hints in one partition and pushes them to owners.
-type moveOp struct {
+// hintWalk walks one target's hints in one partition and pushes them to owners.
+type hintWalk struct {
 	antientropy.Place
 	c       *handoff
 	id      uint64
@@ -46,25 +46,25 @@ type moveOp struct {
 
 // sweep starts evicting hints if they exceed the budget and no walk is running.
 func (c *handoff) sweep() {
-	if c.moving != nil || c.now.Mono < max(c.moveAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
+	if c.walk != nil || c.now.Mono < max(c.walkAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
 		return
 	}
-	s, ok := c.book.Sweep(c.now.ClusterMS, func(p uint32, target hashring.SID) bool {
+	s, ok := c.hintIndex.Sweep(c.now.ClusterMS, func(p uint32, target hashring.SID) bool {
 		to := c.keepers(p, target)
 		return len(to) > 0 && c.allReachable(to) || plant.Is(plant.SweptUnheld)
 	})
 	if !ok {
-		c.sweepAfter = c.now.Mono + sweepAgain
+		c.sweepAfter = c.now.Mono + sweepRetry
 		return
 	}
-	c.move(&moveOp{c: c, Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})
+	c.startWalk(&hintWalk{c: c, Place: antientropy.Place{Partition: s.Partition, Target: s.Target}, sweep: true, picker: antientropy.NewPicker(s)})
 }
 
 // keepers returns the full owners other than target. They must hold a hint before it is evicted.
 func (c *handoff) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
-	heir, _ := c.heir(p, target)
+	recipient, _ := c.recipient(p, target)
 	for _, s := range c.ring.Full(p, len(c.ring.Partitions[p].Replicas)) {
-		if s != target && s != heir {
+		if s != target && s != recipient {
 			out = append(out, s)
 		}
 	}
@@ -77,8 +77,8 @@ func (c *handoff) adopt(p uint32, l *antientropy.HintLine) {
 	if l.Dirty != 0 && len(owners) > 0 {
 		c.inherit(p, l, owners)
 	}
-	if l.Hints > 0 && c.moving == nil && c.now.Mono >= c.moveAfter && len(owners) > 0 && c.allReachable(owners) {
-		c.move(&moveOp{c: c, Place: antientropy.Place{Partition: p, Target: l.Target}})
+	if l.Hints > 0 && c.walk == nil && c.now.Mono >= c.walkAfter && len(owners) > 0 && c.allReachable(owners) {
+		c.startWalk(&hintWalk{c: c, Place: antientropy.Place{Partition: p, Target: l.Target}})
 	}
 }
 
@@ -97,14 +97,14 @@ func (c *handoff) allReachable(stores []hashring.SID) bool {
 	return !slices.ContainsFunc(stores, func(s hashring.SID) bool { return !c.reachable(s) })
 }
 
-func (c *handoff) move(o *moveOp) {
+func (c *handoff) startWalk(o *hintWalk) {
 	o.id = c.addOp(o)
-	c.moving = o
+	c.walk = o
 	o.load()
 }
 
 // load reads the next slice. A sweep reads the whole line first, to find the oldest hints.
-func (o *moveOp) load() {
+func (o *hintWalk) load() {
 	if len(o.c.loads) >= MaxLoads {
 		o.failed++
 		o.end()
@@ -115,12 +115,12 @@ func (o *moveOp) load() {
 	})
 }
 
-func (o *moveOp) loaded() func(l *Loaded) {
+func (o *hintWalk) loaded() func(l *Loaded) {
 	return func(l *Loaded) {
 		o.c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)-pullCost)
 		if o.more = l.More; len(l.Rows) > 0 {
 			o.cursor = l.Rows[len(l.Rows)-1].Cursor
-			l.Rows = o.c.soundHints(o.c.part(o.Partition), l.Rows)
+			l.Rows = o.c.intactHints(o.c.part(o.Partition), l.Rows)
 		}
 		switch {
 		case l.Err != nil:
@@ -135,7 +135,7 @@ func (o *moveOp) loaded() func(l *Loaded) {
 	}
 }
 
-func (o *moveOp) pick(rows []Row) {
+func (o *hintWalk) pick(rows []Row) {
 	for i := range rows {
 		r := &rows[i]
 		o.picker.Offer(antientropy.Hint{Bucket: r.Bucket, Key: r.Key, Gen: r.Gen, Size: uint64(r.Object.Size()), KeptMS: version.HLC(r.Gen).MS()})
@@ -154,7 +154,7 @@ func (o *moveOp) pick(rows []Row) {
 }
 
 // push starts pushes, up to maxPushes at a time.
-func (o *moveOp) push() {
+func (o *hintWalk) push() {
 	if o.pushing {
 		return // re-entered by a push that finished immediately
 	}
@@ -175,7 +175,7 @@ func (o *moveOp) push() {
 }
 
 // give sends one hint to the owners that must hold it.
-func (o *moveOp) give(r *Row) {
+func (o *hintWalk) give(r *Row) {
 	p := o.c.part(o.Partition)
 	bucket, gone := o.c.bucketOf(r)
 	if gone || plant.Is(plant.OrphansDropped) && !o.sweep || plant.Is(plant.SweptUnheld) && o.sweep {
@@ -200,7 +200,7 @@ func (o *moveOp) give(r *Row) {
 		return
 	}
 	o.c.pace.charge(antientropy.ClassHandOff, int64(len(to))*sizeOf([]Row{{Key: r.Key, Object: object}}))
-	h := &pushOp{c: o.c, by: o, row: *r, wait: to}
+	h := &pushOp{c: o.c, walk: o, row: *r, wait: to}
 	h.id = o.c.addOp(h)
 	o.open++
 	o.c.timers.add(o.c.now.Mono+pushTimeout, h.id, timerDeadline)
@@ -212,7 +212,7 @@ func (o *moveOp) give(r *Row) {
 		}
 		seq, why := o.c.mergeRecord(p.id, bucket, r.Key, hash, object)
 		if why != quorum.ReasonNone {
-			h.fails()
+			h.fail()
 			return
 		}
 		h.seq = seq
@@ -221,38 +221,38 @@ func (o *moveOp) give(r *Row) {
 }
 
 // stays records that a hint could not be moved.
-func (o *moveOp) stays(r *Row) {
+func (o *hintWalk) stays(r *Row) {
 	o.failed++
 	if at := version.HLC(r.Gen).MS(); o.oldest == 0 || at < o.oldest {
 		o.oldest = at
 	}
 }
 
-func (o *moveOp) end() {
+func (o *hintWalk) end() {
 	delete(o.c.ops, o.id)
-	o.c.moving = nil
+	o.c.walk = nil
 	if o.failed > 0 {
-		o.c.moveAfter = o.c.now.Mono + moveAgain
+		o.c.walkAfter = o.c.now.Mono + hintWalkRetry
 	}
 	if o.sweep {
 		if o.picker != nil {
 			o.oldest = 0
 		}
-		o.c.book.Swept(o.Partition, o.Target, o.oldest)
+		o.c.hintIndex.Swept(o.Partition, o.Target, o.oldest)
 	}
 	o.c.sweep()
 }
 
-func (o *moveOp) onMessage(*Message)  {}
-func (o *moveOp) onTimer(timerKind)   {}
-func (o *moveOp) onDown(hashring.SID) {}
-func (o *moveOp) onDurable()          {}
+func (o *hintWalk) onMessage(*Message)  {}
+func (o *hintWalk) onTimer(timerKind)   {}
+func (o *hintWalk) onDown(hashring.SID) {}
+func (o *hintWalk) onDurable()          {}
 
 // pushOp is one hint being pushed to owners.
 type pushOp struct {
 	c    *handoff
 	id   uint64
-	by   *moveOp
+	walk *hintWalk
 	row  Row
 	wait []hashring.SID // owners that have not synced it yet
 	seq  uint64         // the batch that holds the local copy
@@ -262,43 +262,43 @@ func (h *pushOp) onMessage(m *Message) {
 	switch {
 	case m.Kind != MsgWriteAck || !slices.Contains(h.wait, m.From):
 	case m.Reason != quorum.ReasonNone:
-		h.fails()
+		h.fail()
 	default:
-		h.has(m.From)
+		h.acked(m.From)
 	}
 }
 
-func (h *pushOp) has(store hashring.SID) {
+func (h *pushOp) acked(store hashring.SID) {
 	if h.wait = slices.DeleteFunc(h.wait, func(s hashring.SID) bool { return s == store }); len(h.wait) > 0 {
 		return
 	}
-	if h.c.dropHint(h.c.part(h.by.Partition), &h.row, h.by.sweep) && !h.by.sweep {
+	if h.c.dropHint(h.c.part(h.walk.Partition), &h.row, h.walk.sweep) && !h.walk.sweep {
 		h.c.stats.HintsMoved++
 	}
 	h.end()
 }
 
-func (h *pushOp) fails() {
-	h.by.stays(&h.row)
+func (h *pushOp) fail() {
+	h.walk.stays(&h.row)
 	h.end()
 }
 
 func (h *pushOp) end() {
 	delete(h.c.ops, h.id)
-	h.by.open--
-	h.by.push()
+	h.walk.open--
+	h.walk.push()
 }
 
-func (h *pushOp) onTimer(_ timerKind) { h.fails() }
+func (h *pushOp) onTimer(_ timerKind) { h.fail() }
 
 func (h *pushOp) onDown(store hashring.SID) {
 	if slices.Contains(h.wait, store) {
-		h.fails()
+		h.fail()
 	}
 }
 
 func (h *pushOp) onDurable() {
 	if h.seq <= h.c.durable {
-		h.has(h.c.cfg.Self)
+		h.acked(h.c.cfg.Self)
 	}
 }

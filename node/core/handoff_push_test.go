@@ -93,7 +93,7 @@ func TestASweepThatFailsIsMadeAgain(t *testing.T) {
 	w.run(20 * time.Second)
 	w.expect("d keeps", w.keys("d"), "k0 k1 k2 k3")
 	w.fate = nil
-	w.run(moveAgain)
+	w.run(hintWalkRetry)
 	w.expect("later", w.keys("d"), "k1 k2 k3")
 }
 
@@ -147,7 +147,7 @@ func TestASuccessorPullsTheHintsOfTheStoreBefore(t *testing.T) {
 		w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
 	}
 	d := w.node("d")
-	d.core.missed(d.core.part(0), sidOf("c"))
+	d.core.markMissed(d.core.part(0), sidOf("c"))
 	w.node("e").holdSync = true
 	w.turn(replaced("abcde", true))
 	w.put("a", "sloppy", "k0", "w", wOf(1))
@@ -189,7 +189,7 @@ func TestAPullGoesOnIntoTheNextLine(t *testing.T) {
 	}
 }
 
-// When nobody stands in the target's place, its hints go to all owners of now, and each
+// When nobody stands in the target's place, its hints go to all current owners, and each
 // goes only once all of them have synced it; its mark is theirs.
 func TestOrphanedHintsGoToTheOwnersOfNow(t *testing.T) { orphans(t) }
 
@@ -199,14 +199,14 @@ func orphans(t testing.TB) {
 	w.expect("v1", w.show(w.put("d", "sloppy", "k", "v1", wOf(1))), "applied") // hints are all there is of it
 	w.fate = cut(drop, "d", "ab", MsgHintNotice)
 	d := w.node("d")
-	d.core.missed(d.core.part(0), sidOf("c"))
+	d.core.markMissed(d.core.part(0), sidOf("c"))
 	w.node("e").holdSync = true
 	w.turn(replaced("abcde", false))
 	w.view("", "abde")
 	w.run(3 * time.Second)
 	w.expect("while e's disk hangs", w.keeps("d"), "a=v1 c=v1")
 	w.release(w.node("e"))
-	w.run(moveAgain + 10*time.Second)
+	w.run(hintWalkRetry + 10*time.Second)
 	w.expect("orphans are gone", w.keeps("d"), "a=v1")
 	w.expect("they are at all owners", w.has("a", "sloppy", "k")+w.has("b", "sloppy", "k")+w.has("e", "sloppy", "k"), "v1v1v1")
 	w.expect("the mark is theirs", w.marks(), "d>a d>b d>e")

@@ -13,26 +13,26 @@ const (
 	hedgeMin   = 2 * time.Millisecond // minimum delay; a hedge costs as much as a read
 	hedgeShare = 20                   // reads per hedge
 	hedgeBurst = 10                   // hedges that can be saved up
-	// An owner is demoted if its p95 exceeds shunFactor times the next owner's, plus shunFrom.
-	shunFactor = 2
-	shunFrom   = time.Millisecond
-	// One read in lookAgain ignores demotions, to notice when an owner has recovered.
-	lookAgain = 16
+	// An owner is demoted if its p95 exceeds demoteFactor times the next owner's, plus demoteMargin.
+	demoteFactor = 2
+	demoteMargin = time.Millisecond
+	// One read in probeEvery ignores demotions, to notice when an owner has recovered.
+	probeEvery = 16
 )
 
-// pace tracks the other stores' read latencies and the budget for hedges.
-type pace struct {
+// hedger tracks the other stores' read latencies and the budget for hedges.
+type hedger struct {
 	p95    map[hashring.SID]*quantile // only stores in the ring
 	credit int                        // a hedge costs hedgeShare
 	reads  uint64
 }
 
-func newPace() pace {
-	return pace{p95: map[hashring.SID]*quantile{}, credit: hedgeShare * hedgeBurst}
+func newHedger() hedger {
+	return hedger{p95: map[hashring.SID]*quantile{}, credit: hedgeShare * hedgeBurst}
 }
 
 // forget drops the stores that are not in the ring.
-func (p *pace) forget(r *hashring.Ring) {
+func (p *hedger) forget(r *hashring.Ring) {
 	for s := range p.p95 { // order-free: it only drops
 		if _, in := r.Store(s); !in {
 			delete(p.p95, s)
@@ -40,8 +40,8 @@ func (p *pace) forget(r *hashring.Ring) {
 	}
 }
 
-// took records that s answered after d, or has not answered for d.
-func (p *pace) took(s hashring.SID, d time.Duration) {
+// observe records that s answered after d, or has not answered for d.
+func (p *hedger) observe(s hashring.SID, d time.Duration) {
 	q := p.p95[s]
 	if q == nil {
 		q = &quantile{}
@@ -50,7 +50,7 @@ func (p *pace) took(s hashring.SID, d time.Duration) {
 	q.add(d)
 }
 
-func (p *pace) of(s hashring.SID) time.Duration {
+func (p *hedger) of(s hashring.SID) time.Duration {
 	if q := p.p95[s]; q != nil {
 		return q.estimate
 	}
@@ -58,13 +58,13 @@ func (p *pace) of(s hashring.SID) time.Duration {
 }
 
 // began counts a read.
-func (p *pace) began() {
+func (p *hedger) began() {
 	p.reads++
 	p.credit = min(p.credit+1, hedgeShare*hedgeBurst)
 }
 
 // spend takes one hedge from the budget and reports whether one was available.
-func (p *pace) spend() bool {
+func (p *hedger) spend() bool {
 	if p.credit < hedgeShare {
 		return false
 	}
@@ -73,7 +73,7 @@ func (p *pace) spend() bool {
 }
 
 // hedgeAfter returns how long to wait for these stores before hedging.
-func (p *pace) hedgeAfter(waiting []hashring.SID) time.Duration {
+func (p *hedger) hedgeAfter(waiting []hashring.SID) time.Duration {
 	d := hedgeMin
 	for _, s := range waiting {
 		d = max(d, p.of(s))
@@ -81,13 +81,13 @@ func (p *pace) hedgeAfter(waiting []hashring.SID) time.Duration {
 	return d
 }
 
-// shun swaps each store with the next if it is much slower. The first store keeps its position.
-func (p *pace) shun(order []hashring.SID) {
-	if p.reads%lookAgain == 0 {
+// demoteSlow swaps each store with the next if it is much slower. The first store keeps its position.
+func (p *hedger) demoteSlow(order []hashring.SID) {
+	if p.reads%probeEvery == 0 {
 		return
 	}
 	for i := len(order) - 2; i > 0; i-- {
-		if p.of(order[i]) > shunFactor*p.of(order[i+1])+shunFrom {
+		if p.of(order[i]) > demoteFactor*p.of(order[i+1])+demoteMargin {
 			order[i], order[i+1] = order[i+1], order[i]
 		}
 	}

@@ -86,7 +86,7 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	lag = 30 * time.Millisecond
 	reads(4000)
 	reads(320)
-	if asked[b] > 320/lookAgain*2 || asked[c] < 300 {
+	if asked[b] > 320/probeEvery*2 || asked[c] < 300 {
 		t.Errorf("of 320 reads the slow store got %d, the other %d", asked[b], asked[c])
 	}
 	lag = 0
@@ -98,12 +98,12 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 }
 
 func TestPaceIsBoundedByTheRing(t *testing.T) {
-	p := newPace()
+	p := newHedger()
 	ring := hashring.NewRing(ringState("abc", 1, 3))
 	for i := range 1000 {
-		p.took(hashring.SID{byte(i), byte(i >> 8), 1}, time.Second)
+		p.observe(hashring.SID{byte(i), byte(i >> 8), 1}, time.Second)
 	}
-	p.took(sidOf("b"), time.Second)
+	p.observe(sidOf("b"), time.Second)
 	if p.forget(ring); len(p.p95) != 1 || p.of(sidOf("b")) == 0 {
 		t.Errorf("%d stores are remembered", len(p.p95))
 	}

@@ -25,13 +25,13 @@ func (c *requests) mergeHint(p uint32, b *hashring.Bucket, key []byte, target ha
 		c.stats.Strong.Refused++ // S15
 		return 0, quorum.ReasonNotOwner
 	}
-	if why := c.room(in); why != quorum.ReasonNone {
+	if why := c.checkCapacity(in); why != quorum.ReasonNone {
 		return 0, why
 	}
-	switch c.book.Admit(uint64(in.Size())) {
+	switch c.hintIndex.Admit(uint64(in.Size())) {
 	case antientropy.Refuse:
 		c.stats.HintsRefused++
-		c.missed(c.part(p), target)
+		c.markMissed(c.part(p), target)
 		return 0, quorum.ReasonHintBudget
 	case antientropy.KeepAndSweep:
 		c.overBudget()
@@ -57,7 +57,7 @@ func (c *requests) mergeHint(p uint32, b *hashring.Bucket, key []byte, target ha
 // hintsOf returns the join of all hints that this store holds for a key.
 func (c *requests) hintsOf(pl *plan, key []byte) (o *version.Object, seq uint64, err error) {
 	c.part(pl.partition)
-	for _, l := range c.book.Lines(pl.partition) { // including hints for replaced stores
+	for _, l := range c.hintIndex.Lines(pl.partition) { // including hints for replaced stores
 		if l.Hints == 0 {
 			continue
 		}

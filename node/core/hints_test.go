@@ -13,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// No owner can be reached: a fallback coordinates, two stand-ins count apart, reads
+// No owner can be reached: a fallback coordinates, two fallbacks count apart, reads
 // find the value at them, and when the owners are back they pull it.
 func TestSloppyWriteAndHandOff(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
@@ -134,12 +134,12 @@ func TestHintsOutliveACrashOfTheirHolder(t *testing.T) {
 	w.run(10 * time.Second)
 	w.expect("d", w.keeps("d"), "")
 	w.expect("c", w.has("c", "sloppy", "k000")+w.has("c", "sloppy", "k299"), "vv")
-	if s := d.core.Stats(); s.Hints != 0 || s.HintBytes != 0 || d.core.book.Bytes() != 0 {
-		t.Errorf("handed off: %+v, %d bytes held", s, d.core.book.Bytes())
+	if s := d.core.Stats(); s.Hints != 0 || s.HintBytes != 0 || d.core.hintIndex.Bytes() != 0 {
+		t.Errorf("handed off: %+v, %d bytes held", s, d.core.hintIndex.Bytes())
 	}
 }
 
-// A pull whose slice is lost ends by itself, and begins anew; one whose holder goes
+// A pull whose slice is lost ends by itself, and begins again; one whose holder goes
 // down ends at once. At most maxPulls are under way.
 func TestPullsEndAndAreBounded(t *testing.T) {
 	const partitions = 12
@@ -226,7 +226,7 @@ func TestAWriteThatWasKeptNowhereHandsOutNoContext(t *testing.T) {
 }
 
 // A budget that is full refuses the hint and says so; the write finds another
-// stand-in or fails; nothing that was kept is lost, and drops make room again.
+// fallback or fails; nothing that was kept is lost, and drops make room again.
 func TestHintBudget(t *testing.T) {
 	w := emptyWorld(t, "abcd", 1)
 	w.ring = hashring.NewRing(ringState("abcd", 1, 3))
@@ -361,8 +361,8 @@ func TestADamagedHintGoesUnderAMark(t *testing.T) {
 	w.expect("d keeps", w.keeps("d"), "")
 	w.expect("c has", w.has("c", "sloppy", "k0")+w.has("c", "sloppy", "k3")+w.has("c", "sloppy", "k4"), "-vv")
 	w.expect("marks", w.marks(), "d>c")
-	if s := d.core.Stats(); s.HintBytes != 0 || d.core.book.Bytes() != 0 {
-		t.Errorf("%+v, %d bytes", s, d.core.book.Bytes())
+	if s := d.core.Stats(); s.HintBytes != 0 || d.core.hintIndex.Bytes() != 0 {
+		t.Errorf("%+v, %d bytes", s, d.core.hintIndex.Bytes())
 	}
 	w.fate = nil
 	w.until("exchanges have made up for them", func() bool { return w.marks() == "" })
@@ -417,7 +417,7 @@ func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
 	w.run(2 * time.Minute)
 	for _, n := range w.nodes {
 		if n.core != nil && n.core.part(0).counters.Hints != nil {
-			for _, l := range n.core.book.Lines(0) {
+			for _, l := range n.core.hintIndex.Lines(0) {
 				if l.Hints > 0 {
 					t.Errorf("%s still keeps %d hints for %s", n.name, l.Hints, l.Target.Short())
 				}

@@ -21,13 +21,13 @@ type inspectOp struct {
 func (c *requests) startInspect(to origin, r *Request, pl plan) {
 	o := &inspectOp{c: c, origin: to, plan: pl}
 	o.id = c.addOp(o)
-	stores := append(append([]hashring.SID{}, pl.owners...), c.standIns.Of(pl.partition, pl.n)...)
+	stores := append(append([]hashring.SID{}, pl.owners...), c.fallbackOrder.Of(pl.partition, pl.n)...)
 	for i, s := range stores {
 		o.rows = append(o.rows, InspectRow{Store: s, Fallback: i >= len(pl.owners), State: Unreachable})
 		o.objects = append(o.objects, nil)
 		o.open = append(o.open, true)
 	}
-	c.timers.add(min(c.deadlineOf(r), c.now.Mono+inspectAfter), o.id, timerDeadline)
+	c.timers.add(min(c.deadlineOf(r), c.now.Mono+inspectTimeout), o.id, timerDeadline)
 	for i, s := range stores {
 		switch {
 		case i < len(pl.roles) && pl.roles[i] == hashring.Out:
@@ -40,7 +40,7 @@ func (c *requests) startInspect(to origin, r *Request, pl plan) {
 			} else {
 				o.set(i, obj, why)
 			}
-		case c.living(s):
+		case c.notGone(s):
 			c.send(&Message{Kind: MsgRead, To: s, ID: o.id, Partition: pl.partition, Bucket: pl.bucket.ID, Key: r.Key, Hash: pl.hash, Fallback: o.rows[i].Fallback})
 		default:
 			o.open[i] = false

@@ -17,21 +17,21 @@ type kernel struct {
 	eng Engine
 	now Now
 
-	ring      *hashring.Ring
-	heard     uint64 // the highest ring version seen in any message
-	parked    []parkedMessage
-	view      *View
-	suspects  map[hashring.SID]suspicion
-	confirmed bool // this store may answer as an owner (D6)
-	lowSpace  bool // free space is below the reserve (D3)
-	out       bool // the ring marks this store as suspect or retired (D2)
-	draining  bool
+	ring       *hashring.Ring
+	newestRing uint64 // the highest ring version seen in any message
+	parked     []parkedMessage
+	view       *View
+	suspects   map[hashring.SID]suspicion
+	confirmed  bool // this store may answer as an owner (D6)
+	lowSpace   bool // free space is below the reserve (D3)
+	out        bool // the ring marks this store as suspect or retired (D2)
+	draining   bool
 
 	parts      map[uint32]*part
 	overlay    overlay
-	quarantine mending
+	quarantine quarantine
 	clock      version.Clock
-	book       *antientropy.HintIndex // the hints and marks held for other stores (E3)
+	hintIndex  *antientropy.HintIndex // the hints and marks held for other stores (E3)
 
 	ops       map[uint64]op
 	lastOp    uint64
@@ -56,16 +56,16 @@ type kernel struct {
 func newKernel(cfg Config, eng Engine) kernel {
 	return kernel{
 		cfg: cfg, eng: eng,
-		suspects: map[hashring.SID]suspicion{},
-		parts:    map[uint32]*part{},
-		overlay:  newOverlay(),
-		clock:    version.NewClock(cfg.HLCBound),
-		book:     antientropy.NewHintIndex(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
-		ops:      map[uint64]op{},
-		lastOp:   cfg.Rand.Uint64() >> 16, // late replies to the previous process must not match an op
-		loads:    map[uint64]func(*Loaded){},
-		turns:    newTurns(cfg.Shards),
-		pace:     newPacing(&cfg),
+		suspects:  map[hashring.SID]suspicion{},
+		parts:     map[uint32]*part{},
+		overlay:   newOverlay(),
+		clock:     version.NewClock(cfg.HLCBound),
+		hintIndex: antientropy.NewHintIndex(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
+		ops:       map[uint64]op{},
+		lastOp:    cfg.Rand.Uint64() >> 16, // late replies to the previous process must not match an op
+		loads:     map[uint64]func(*Loaded){},
+		turns:     newTurns(cfg.Shards),
+		pace:      newPacing(&cfg),
 	}
 }
 

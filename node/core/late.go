@@ -44,13 +44,13 @@ func (c *requests) late(m *Message) bool {
 
 // forwardCopy is one copy of a forwarded write, sent to one owner.
 type forwardCopy struct {
-	to    hashring.SID
-	sent  time.Duration
-	echo  Echo // the echo it carried
-	done  bool // answered or declined
-	lost  bool // its connection was lost
-	again bool // declined as late once before
-	tardy bool // declined as late twice in a row
+	to        hashring.SID
+	sent      time.Duration
+	echo      Echo // the echo it carried
+	done      bool // answered or declined
+	lost      bool // its connection was lost
+	lateOnce  bool // declined as late once before
+	lateTwice bool // declined as late twice in a row
 }
 
 // before reports whether an answer with echo e predates this copy, and so duplicates an earlier answer.

@@ -15,15 +15,15 @@ import (
 //
 // Hints stay, because they belong to other stores.
 const (
-	leaveRows  = 256              // records per slice
-	leaveAgain = 5 * time.Second  // retry delay after a failed read
-	leaveLost  = 15 * time.Second // timeout for a proposal
+	leaveRows            = 256              // records per slice
+	leaveRetry           = 5 * time.Second  // retry delay after a failed read
+	leaveProposalTimeout = 15 * time.Second // timeout for a proposal
 )
 
-// leaving drops the records that this store no longer owns.
-type leaving struct {
+// leaver drops the records that this store no longer owns.
+type leaver struct {
 	*kernel
-	repair *repair
+	repair *repairer
 
 	todo []uint32 // partitions that this store has left
 	walk *leaveWalk
@@ -31,7 +31,7 @@ type leaving struct {
 
 // leaveWalk drops one partition.
 type leaveWalk struct {
-	c      *leaving
+	c      *leaver
 	id     uint64
 	part   *part
 	bucket hashring.BucketID // the bucket to drop; 0: all
@@ -44,7 +44,7 @@ type leaveWalk struct {
 }
 
 // onRing finds the partitions to drop under the new ring.
-func (c *leaving) onRing() {
+func (c *leaver) onRing() {
 	c.todo = c.todo[:0]
 	for p := c.cfg.Shard; p < len(c.ring.Partitions); p += c.cfg.Shards {
 		if _, ok := c.toDrop(uint32(p)); ok {
@@ -60,7 +60,7 @@ func (c *leaving) onRing() {
 }
 
 // toDrop reports whether this store must drop records of p, and of which bucket (0: all).
-func (c *leaving) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
+func (c *leaver) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
 	if c.clears(p) {
 		return c.ring.Resizing, true
 	}
@@ -69,7 +69,7 @@ func (c *leaving) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
 }
 
 // startNext starts dropping the next partition.
-func (c *leaving) startNext() {
+func (c *leaver) startNext() {
 	if c.walk != nil || len(c.todo) == 0 || !c.confirmed {
 		return
 	}
@@ -86,7 +86,7 @@ func (w *leaveWalk) read() {
 		switch {
 		case w.c.walk != w:
 		case len(w.c.loads) >= MaxLoads:
-			w.again(leaveAgain)
+			w.retryIn(leaveRetry)
 		default:
 			w.c.load(Load{Kind: LoadLeafRows, Partition: w.part.id, LeafAfter: w.after, LeafUpto: antientropy.End, MaxRows: leaveRows, MaxBytes: LoadSliceBytes},
 				func(l *Loaded) { w.loaded(l) })
@@ -99,7 +99,7 @@ func (w *leaveWalk) loaded(l *Loaded) {
 	case w.c.walk != w:
 		return
 	case l.Err != nil:
-		w.again(leaveAgain)
+		w.retryIn(leaveRetry)
 		return
 	}
 	w.after, w.more = l.Last, l.More
@@ -141,7 +141,7 @@ func (w *leaveWalk) dropAll(rows []Row) {
 	}
 	if n := &w.part.counters; !w.more && n.Keys+n.Tombstones+n.Bytes+n.Expiring > 0 {
 		n.Keys, n.Tombstones, n.Bytes, n.Expiring = 0, 0, 0, 0
-		seq = w.c.open().Seq
+		seq = w.c.openBatch().Seq
 		w.c.touch(w.part)
 	}
 	w.c.awaitSync(seq, w.id)
@@ -161,7 +161,7 @@ func (w *leaveWalk) onDurable() {
 
 func (w *leaveWalk) propose() {
 	w.token = w.c.nextID()
-	w.again(leaveLost)
+	w.retryIn(leaveProposalTimeout)
 	kind := hashring.PlaceDropped
 	if w.bucket != 0 {
 		kind = hashring.PlaceCleared
@@ -171,13 +171,13 @@ func (w *leaveWalk) propose() {
 }
 
 // onDecided handles a proposal's result and reports whether it belonged to the walk.
-func (c *leaving) onDecided(d *Decided) bool {
+func (c *leaver) onDecided(d *Decided) bool {
 	w := c.walk
 	if w == nil || w.token != d.Token {
 		return false
 	}
 	if !d.Applied { // usually the ring has changed; if applied, the new ring ends the walk
-		w.again(fillEvery)
+		w.retryIn(fillEvery)
 	}
 	return true
 }
@@ -189,7 +189,7 @@ func (w *leaveWalk) end() {
 	}
 }
 
-func (w *leaveWalk) again(in time.Duration) {
+func (w *leaveWalk) retryIn(in time.Duration) {
 	w.wake = w.c.now.Mono + in
 	w.c.timers.add(w.wake, w.id, timerDeadline)
 }

@@ -14,9 +14,9 @@ import (
 // slices, and asks again when one runs out. Frames are coalesced, so asking per partition costs little
 // more than asking per node.
 
-// scanAfter is how long to wait for an owner before trying the next. The last owner has until just before
+// scanTimeout is how long to wait for an owner before trying the next. The last owner has until just before
 // the deadline; then the page is returned without its partition.
-const scanAfter = 700 * time.Millisecond
+const scanTimeout = 700 * time.Millisecond
 
 // A page with values ends early once it has both ListPageRows and ListPageBytes. With values
 // at their hard cap it stays under 64 MiB.
@@ -57,7 +57,7 @@ func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
 	o.slice = max(8, 2*r.List.Limit/n+1)
 	o.id = c.addOp(o)
 	c.timers.add(o.deadline, o.id, timerDeadline)
-	c.timers.add(c.now.Mono+scanAfter, o.id, timerLate)
+	c.timers.add(c.now.Mono+scanTimeout, o.id, timerLate)
 	for i := range o.parts {
 		p := &o.parts[i]
 		if bucket.Mode == hashring.Strong {
@@ -93,7 +93,7 @@ func (o *listOp) ask(i int) {
 	if p.from.IsZero() {
 		o.open++
 	}
-	next := o.c.next(p.owners)
+	next := o.c.pickStore(p.owners)
 	if next < 0 {
 		p.from, p.more, o.complete = hashring.SID{}, false, false
 		o.open--
@@ -111,7 +111,7 @@ func (c *requests) onScan(m *Message) {
 	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone {
-		why = c.answers(m.Partition, bucket)
+		why = c.checkOwner(m.Partition, bucket)
 	}
 	switch {
 	case why != quorum.ReasonNone:
@@ -162,7 +162,7 @@ func (o *listOp) onMessage(m *Message) {
 	p.rows, p.more = m.Rows, m.More
 	for i := range p.rows {
 		if o.req.List.Values {
-			o.c.turns.saw(p.rows[i].size())
+			o.c.turns.observe(p.rows[i].size())
 		}
 	}
 	if len(m.Cursor) > 0 {
@@ -271,10 +271,10 @@ func (o *listOp) onTimer(k timerKind) {
 		o.c.answer(o.origin, &Reply{Code: ReadTimeout, Detail: "not every partition had answered by the deadline"})
 		return
 	}
-	o.c.timers.add(o.c.now.Mono+scanAfter, o.id, timerLate)
-	last := o.c.now.Mono+scanAfter >= o.deadline || plant.Is(plant.LateIsGone)
+	o.c.timers.add(o.c.now.Mono+scanTimeout, o.id, timerLate)
+	last := o.c.now.Mono+scanTimeout >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.parts {
-		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+scanAfter && (last || o.c.next(p.owners[1:]) >= 0) {
+		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+scanTimeout && (last || o.c.pickStore(p.owners[1:]) >= 0) {
 			o.retry(i)
 		}
 	}

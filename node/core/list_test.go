@@ -135,7 +135,7 @@ func TestListsWithOwnersDown(t *testing.T) {
 	if !slices.Equal(got, keys) {
 		t.Errorf("%d of %d keys", len(got), len(keys))
 	}
-	if took := w.now - begin; took > 2*scanAfter {
+	if took := w.now - begin; took > 2*scanTimeout {
 		t.Errorf("took %v", took)
 	}
 	w.fate = nil
@@ -197,7 +197,7 @@ func TestListsDoNotSkipCorruptRecords(t *testing.T) {
 	}
 }
 
-// inspect shows every owner and every stand-in that keeps something, in all states,
+// inspect shows every owner and every fallback that keeps something, in all states,
 // repairs nothing, and compares with the join of the owners that answered.
 func TestInspect(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
@@ -246,7 +246,7 @@ func TestInspect(t *testing.T) {
 	if got := look("e", "k"); !strings.HasPrefix(got, "a:unreachable b:suspect c:unreachable") {
 		t.Errorf("a is silent: %s", got)
 	}
-	if took := w.now - begin; took != inspectAfter {
+	if took := w.now - begin; took != inspectTimeout {
 		t.Errorf("took %v", took)
 	}
 	c := w.ask(w.node("e"), &Request{Op: OpInspect, Bucket: "sloppy", Key: []byte("k")})

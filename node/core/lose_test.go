@@ -14,7 +14,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// TestHintsAndMarksLoseNothing plays random lives with hint budgets and ages that are
+// TestHintsAndMarksLoseNothing plays random runs with hint budgets and ages that are
 // soon used up, lost messages, views that lie and crashes. At any moment when no request
 // is open, whoever is up or down then:
 //
@@ -23,10 +23,10 @@ import (
 //     or a mark.
 //
 // And when all is healed, without any read, nothing is kept or owed any more and all
-// owners are alike.
+// owners are in sync.
 //
 //	go test ./node/core -run TestHintsAndMarksLoseNothing
-//	CORE_SEED=17 ... -v    one life, told in full;  CORE_RUNS=10000  more of them
+//	CORE_SEED=17 ... -v    one run, with its full log;  CORE_RUNS=10000  more of them
 func TestHintsAndMarksLoseNothing(t *testing.T) {
 	first, runs := uint64(1), uint64(120)
 	one := os.Getenv("CORE_SEED")
@@ -84,7 +84,7 @@ type losingWrite struct {
 
 func newLosing(seed uint64, logs bool) *losing {
 	names := "abcdef"[:3+seed%3]
-	w := emptyWorld(storyT{}, names, seed)
+	w := emptyWorld(panicT{}, names, seed)
 	l := &losing{w: w, lossy: []float64{0, 0.02, 0.1}[seed%3]}
 	if logs {
 		w.log = []string{}
@@ -188,7 +188,7 @@ func (l *losing) note(n *wnode) {
 	l.refused += s.HintsRefused
 }
 
-// kept tells whether some disk has a hint that covers the write, for a target or any.
+// kept reports whether some disk has a hint that covers the write, for a target or any.
 func (l *losing) kept(a *losingWrite, target hashring.SID) bool {
 	for _, n := range l.w.nodes {
 		for k, h := range n.disk.hints {

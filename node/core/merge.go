@@ -29,10 +29,10 @@ func (k *kernel) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in
 	if k.out {
 		return 0, quorum.ReasonSuspect // an ack would let other stores drop their copies
 	}
-	if _, owns := k.place(p, k.ring.N(b, p)); !owns {
+	if _, owns := k.ownRole(p, k.ring.N(b, p)); !owns {
 		return 0, quorum.ReasonNotOwner // planned before this store left; its data is being dropped (V10)
 	}
-	if why := k.room(in); why != quorum.ReasonNone {
+	if why := k.checkCapacity(in); why != quorum.ReasonNone {
 		return 0, why
 	}
 	local, seq, err := k.summaryIf(p, b.ID, key, in.Replaces)
@@ -61,8 +61,8 @@ func (k *kernel) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in
 	return k.stageRecord(k.part(p), b.ID, key, hash, local, merged), quorum.ReasonNone
 }
 
-// room returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).
-func (k *kernel) room(in *version.Object) quorum.Reason {
+// checkCapacity returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).
+func (k *kernel) checkCapacity(in *version.Object) quorum.Reason {
 	switch {
 	case k.overlay.bytes > MaxOverlay:
 		return quorum.ReasonOverloaded

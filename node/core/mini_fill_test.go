@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// TestMiniFills plays short random lives in which stores lose their disks amid all the
+// TestMiniFills plays short random runs in which stores lose their disks amid all the
 // rest: never more at a time than a write's other copies bear. Strict reads miss nothing
 // and never go backwards, whatever the stages of their partitions, and in the end every
 // store is full and nothing that was acked is lost.
@@ -77,7 +77,7 @@ func playFills(seed uint64, logs, moving bool) (m *mini, w *miniFills, err error
 	if moving {
 		names = "abcdefgh"[:n+1+int(seed/3)%3]
 	}
-	fw := &fillWorld{world: emptyWorld(storyT{}, names, seed), apart: map[string]bool{}}
+	fw := &fillWorld{world: emptyWorld(panicT{}, names, seed), apart: map[string]bool{}}
 	w = &miniFills{fillWorld: fw, most: n / 2, moving: moving, began: map[uint64]time.Duration{}}
 	m = &mini{w: fw.world, tokens: map[string]*token{}, blocked: map[[2]*wnode]fate{}}
 	if logs {
@@ -115,7 +115,7 @@ func playFills(seed uint64, logs, moving bool) (m *mini, w *miniFills, err error
 	return m, w, m.end()
 }
 
-// begin gives the lives a ring state that takes commands, strict writes, and exchanges.
+// begin gives the runs a ring state that takes commands, strict writes, and exchanges.
 func (w *miniFills) begin(names string, n int, m *mini) {
 	m.bucket = "strict"
 	s := ringState(names, len(w.ring.Partitions), n)

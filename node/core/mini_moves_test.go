@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// TestMiniMoves plays short random lives in which places move between stores amid all the
+// TestMiniMoves plays short random runs in which places move between stores amid all the
 // rest: they are begun, given up, and end, while stores lose their disks and others take
 // their places. Strict reads miss nothing and never go backwards, and in the end nothing
 // moves any more, nobody holds what is not its own, and nothing that was acked is lost.

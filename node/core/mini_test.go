@@ -17,13 +17,13 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// TestMiniSim plays many short random lives of a small cluster: clients with
+// TestMiniSim plays many short random runs of a small cluster: clients with
 // contexts, crashes that lose what was not synced, lost and late messages, liveness
 // views that lie. In the end all is healed, handed off and read twice from all
 // owners, and held against the causal ground truth.
 //
 //	go test ./node/core -run TestMiniSim                  the usual seeds
-//	CORE_SEED=17 go test ./node/core -run TestMiniSim -v  one of them, told in full
+//	CORE_SEED=17 go test ./node/core -run TestMiniSim -v  one of them, with its full log
 //	CORE_RUNS=100000 go test ./node/core -run TestMiniSim more of them
 func TestMiniSim(t *testing.T) {
 	if s := os.Getenv("CORE_SEED"); s != "" {
@@ -107,7 +107,7 @@ func (r *reached) check(t *testing.T) {
 	}
 }
 
-// mini is one random life.
+// mini is one random run.
 type mini struct {
 	w       *world
 	truth   *truth
@@ -125,17 +125,17 @@ type mini struct {
 	quiet   func() // what else must come to its end when all is healed
 }
 
-// storyT turns a failed world into a panic that names it.
-type storyT struct{ testing.TB }
+// panicT turns a failed world into a panic that names it.
+type panicT struct{ testing.TB }
 
-func (storyT) Helper()                           {}
-func (storyT) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
-func (storyT) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) }
-func (storyT) Errorf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+func (panicT) Helper()                           {}
+func (panicT) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+func (panicT) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) }
+func (panicT) Errorf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
 func play(seed uint64, logs, traced bool) (m *mini, err error) {
 	names := "abcdef"[:3+seed%4]
-	w := emptyWorld(storyT{}, names, seed)
+	w := emptyWorld(panicT{}, names, seed)
 	m = &mini{w: w, tokens: map[string]*token{}, blocked: map[[2]*wnode]fate{}}
 	if logs {
 		w.log = []string{}

@@ -8,10 +8,10 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Each bug of moving places shows in its story.
+// Each bug of moving places shows in its scenario.
 func TestPlantedMoves(t *testing.T) {
 	defer plant.Set(plant.None)
-	for _, s := range moveStories {
+	for _, s := range moveScenarios {
 		for _, bug := range s.bugs {
 			t.Run(string(bug), func(t *testing.T) {
 				plant.Set(bug)
@@ -23,7 +23,7 @@ func TestPlantedMoves(t *testing.T) {
 						t.Log(p)
 					}
 				}()
-				s.tell(newMoveWorld(storyT{}))
+				s.tell(newMoveWorld(panicT{}))
 			})
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// moveStories run in a world in which a, b and c own partition 0, and d and e own nothing. Each fails with
+// moveScenarios run in a world in which a, b and c own partition 0, and d and e own nothing. Each fails with
 // the planted bugs that it lists.
-var moveStories = []struct {
+var moveScenarios = []struct {
 	name string
 	tell func(w *fillWorld)
 	bugs []plant.Bug
@@ -51,7 +51,7 @@ var moveStories = []struct {
 }
 
 func TestMoveStories(t *testing.T) {
-	for _, s := range moveStories {
+	for _, s := range moveScenarios {
 		t.Run(s.name, func(t *testing.T) { s.tell(newMoveWorld(t)) })
 	}
 }
@@ -130,7 +130,7 @@ func underWrites(w *fillWorld) {
 }
 
 // underAnotherN: the pass that was asked for is of a tree that nobody keeps any more, and is
-// asked for anew at once.
+// asked for again at once.
 func underAnotherN(w *fillWorld) {
 	w.put("a", "strict", "k", "v", wOf(All))
 	w.place(hashring.PlaceCopy, "a", "d")

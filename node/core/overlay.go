@@ -19,14 +19,14 @@ type overlay struct {
 }
 
 type staged struct {
-	object *version.Object // nil: dropped
-	value  *strong.Value   // of a strong partition, nil: dropped
-	done   *strong.Completion
-	gen    uint64
-	seq    uint64
-	name   string
-	times  int // references: one per queue entry, plus one while deferred
-	held   int // 1-based index among its strong partition's deferred rows; 0: not deferred
+	object   *version.Object // nil: dropped
+	value    *strong.Value   // of a strong partition, nil: dropped
+	done     *strong.Completion
+	gen      uint64
+	seq      uint64
+	name     string
+	refs     int // references: one per queue entry, plus one while deferred
+	deferred int // 1-based index among its strong partition's deferred rows; 0: not deferred
 }
 
 type settling struct {
@@ -129,7 +129,7 @@ func (o *overlay) row() *staged {
 
 func (o *overlay) push(r *staged, seq uint64, size int) {
 	r.seq = seq
-	r.times++
+	r.refs++
 	o.queue.push(settling{seq, r, size})
 	o.bytes += size
 }
@@ -142,7 +142,7 @@ func (o *overlay) settle(durable uint64) {
 		if q.row == nil {
 			continue
 		}
-		if q.row.times--; q.row.times > 0 {
+		if q.row.refs--; q.row.refs > 0 {
 			continue // a newer version is still staged
 		}
 		delete(o.rows, q.row.name)

@@ -12,15 +12,15 @@ import (
 
 // part is a shard's in-memory state for one partition.
 type part struct {
-	id       uint32
-	counters Counters // includes staged writes; Hints is updated when the batch closes
-	written  Counters // as last put into a batch
-	dirty    bool
-	staged   uint64  // records staged since the process started
-	rehinted bool    // the hint lines changed in this step
-	actors   []actor // they mint this store's dots in the partition
-	stoodIn  bool    // minted as a fallback since the actors were drawn (E1b)
-	trees    []treeOf
+	id          uint32
+	counters    Counters // includes staged writes; Hints is updated when the batch closes
+	written     Counters // as last put into a batch
+	dirty       bool
+	staged      uint64  // records staged since the process started
+	hintsDirty  bool    // the hint lines changed in this step
+	actors      []actor // they mint this store's dots in the partition
+	wasFallback bool    // minted as a fallback since the actors were drawn (E1b)
+	trees       []partTree
 
 	scrubbedIn uint64 // epoch in which the last complete scrub began
 
@@ -51,7 +51,7 @@ func (k *kernel) part(id uint32) *part {
 			if l.Hints > 0 && l.OldestMS == 0 { // written by an older build
 				l.OldestMS = k.now.ClusterMS
 			}
-			k.book.Restore(id, l)
+			k.hintIndex.Restore(id, l)
 		}
 		k.parts[id] = p
 	}
@@ -60,7 +60,7 @@ func (k *kernel) part(id uint32) *part {
 
 // forgetActors makes later writes use new actors. Every start does the same, since a crash may lose dots
 // that other stores have seen (E1). So does a fallback that hands off what it minted (E1b).
-func (p *part) forgetActors() { p.actors, p.stoodIn = p.actors[:0], false }
+func (p *part) forgetActors() { p.actors, p.wasFallback = p.actors[:0], false }
 
 func (p *part) countRecord(o *version.Object, sign int64) { p.counters.count(o, sign) }
 
@@ -95,9 +95,9 @@ func add(n *uint64, d int64) {
 	*n += uint64(d)
 }
 
-// treeOf is the hash tree over a partition's records in buckets with n owners. It includes staged writes
+// partTree is the hash tree over a partition's records in buckets with n owners. It includes staged writes
 // (D5).
-type treeOf struct {
+type partTree struct {
 	n    int
 	tree *antientropy.Tree
 	// from is the newest batch when the tree was created. The tree missed the writes up to then, so they

@@ -58,7 +58,7 @@ func (pl *plan) leads(s hashring.SID) bool {
 // fallbacks returns the stores that may hold hints for the key. It filters out unreachable ones only when
 // a fallback is likely to be needed, so the common write does not allocate.
 func (c *requests) fallbacks(pl *plan, patient bool) []hashring.SID {
-	all := c.standIns.Of(pl.partition, pl.n)
+	all := c.fallbackOrder.Of(pl.partition, pl.n)
 	if patient || slices.ContainsFunc(pl.owners, func(o hashring.SID) bool { return !c.reachable(o) }) {
 		return only(all, c.askable(patient))
 	}
@@ -152,30 +152,30 @@ func contextOf(pl *plan, h version.HLC, seen version.Vector) version.Context {
 // askable returns the predicate for the stores that a request may ask.
 func (c *requests) askable(patient bool) func(hashring.SID) bool {
 	if patient {
-		return c.living
+		return c.notGone
 	}
 	return c.reachable
 }
 
 func (c *requests) mayAsk(s hashring.SID, patient bool) bool {
-	return c.reachable(s) || patient && c.living(s)
+	return c.reachable(s) || patient && c.notGone(s)
 }
 
-// next returns the index of the first reachable store, or else of the first late one, or -1.
-func (c *requests) next(stores []hashring.SID) int {
+// pickStore returns the index of the first reachable store, or else of the first late one, or -1.
+func (c *requests) pickStore(stores []hashring.SID) int {
 	if i := slices.IndexFunc(stores, c.reachable); i >= 0 {
 		return i
 	}
-	return slices.IndexFunc(stores, c.living)
+	return slices.IndexFunc(stores, c.notGone)
 }
 
 // patienceHelps reports whether a request without a quorum should become patient: a skipped store is not
 // gone, or a store that could hold the key is late.
 func (c *requests) patienceHelps(pl *plan, failed []quorum.Failure) bool {
 	for _, f := range failed {
-		if f.Reason == quorum.ReasonUnreachable && c.living(f.Store) {
+		if f.Reason == quorum.ReasonUnreachable && c.notGone(f.Store) {
 			return true
 		}
 	}
-	return len(c.suspects) > 0 && (slices.ContainsFunc(pl.owners, c.isLate) || slices.ContainsFunc(c.standIns.Of(pl.partition, pl.n), c.isLate))
+	return len(c.suspects) > 0 && (slices.ContainsFunc(pl.owners, c.isLate) || slices.ContainsFunc(c.fallbackOrder.Of(pl.partition, pl.n), c.isLate))
 }

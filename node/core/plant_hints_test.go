@@ -18,7 +18,7 @@ func TestPlantedOrphans(t *testing.T) {
 			t.Log(p)
 		}
 	}()
-	orphans(storyT{})
+	orphans(panicT{})
 }
 
 // The random runs catch each planted bug in E3's marks and drops.

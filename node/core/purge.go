@@ -19,22 +19,22 @@ import (
 //
 // Nothing else drops a tombstone, and in particular no timer (E5).
 const (
-	maxRounds    = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
-	waves        = 8               // per PurgeEvery; rounds that start together can share one ring command
-	idleMost     = 4               // maximum doublings of the delay after rounds that purged nothing
-	abortsMost   = 4               // the same after failed rounds
-	purgeRows    = 256             // rows per slice
-	passPatience = 2 * time.Minute // delay before requesting an unfinished exchange again
+	maxRounds       = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
+	waves           = 8               // per PurgeEvery; rounds that start together can share one ring command
+	maxIdleBackoff  = 4               // maximum doublings of the delay after rounds that purged nothing
+	maxAbortBackoff = 4               // the same after failed rounds
+	purgeRows       = 256             // rows per slice
+	passTimeout     = 2 * time.Minute // delay before requesting an unfinished exchange again
 )
 
-// purge leads purge rounds and takes part in those of other stores.
-type purge struct {
+// purger leads purge rounds and takes part in those of other stores.
+type purger struct {
 	*kernel
-	repair *repair
+	repair *repairer
 
 	partitions map[uint32]*purgePart
 	rounds     map[uint32]*roundRun // the rounds that this shard leads, by partition
-	named      uint32               // counter for round ids
+	lastRound  uint32               // counter for round ids
 	wave       time.Duration        // earliest start of the next wave
 	walks      int                  // walks in progress
 	surveys    int
@@ -56,7 +56,7 @@ type purgePart struct {
 	retry  time.Duration // earliest retry of a failed walk
 }
 
-func (c *purge) partition(id uint32) *purgePart {
+func (c *purger) partition(id uint32) *purgePart {
 	if c.partitions[id] == nil {
 		c.partitions[id] = &purgePart{part: c.part(id)}
 	}
@@ -64,12 +64,12 @@ func (c *purge) partition(id uint32) *purgePart {
 }
 
 // enabled reports whether the cluster runs purge rounds and this store may take part.
-func (c *purge) enabled() bool {
+func (c *purger) enabled() bool {
 	return c.ring != nil && c.ring.Feature >= hashring.FeatureBuilding && c.cfg.Starts > 0
 }
 
 // tick advances the running rounds, and starts the walks and rounds that are due.
-func (c *purge) tick() {
+func (c *purger) tick() {
 	if !c.enabled() {
 		return
 	}
@@ -87,31 +87,31 @@ func (c *purge) tick() {
 }
 
 // leads reports whether this store leads p's rounds, which the first full owner does.
-func (c *purge) leads(p uint32) bool {
+func (c *purger) leads(p uint32) bool {
 	full := c.ring.Full(p, len(c.ring.Partitions[p].Replicas))
 	return len(full) > 0 && full[0] == c.cfg.Self
 }
 
 // beginWave starts rounds where there is something to purge, most overdue first.
-func (c *purge) beginWave() {
+func (c *purger) beginWave() {
 	var due []*purgePart
 	for _, id := range sortedKeys(c.parts) {
 		p := c.partition(id)
 		switch {
-		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.walkWaits(p):
+		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p):
 		case p.counters.Tombstones == 0 && p.counters.Expiring == 0:
 			p.block, p.expired = antientropy.Block{}, false
 		case p.due > c.now.Mono:
 		case p.counters.Tombstones > 0 || p.expired:
 			due = append(due, p)
 		default:
-			c.look(p)
+			c.checkExpired(p)
 		}
 	}
 	slices.SortStableFunc(due, func(a, b *purgePart) int { return cmp.Compare(a.due, b.due) })
 	stores := c.inService()
 	for _, p := range due {
-		if why, store := c.unfit(p.id, stores); why != antientropy.NotBlocked {
+		if why, store := c.blocker(p.id, stores); why != antientropy.NotBlocked {
 			p.blocked(c.now.Mono, antientropy.Block{Why: why, Store: store})
 		} else if len(c.rounds) < maxRounds {
 			c.beginRound(p, stores)
@@ -119,9 +119,9 @@ func (c *purge) beginWave() {
 	}
 }
 
-// unfit returns what prevents a round from starting: an owner that is not in service, or any suspect or
+// blocker returns what prevents a round from starting: an owner that is not in service, or any suspect or
 // unreachable store.
-func (c *purge) unfit(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
+func (c *purger) blocker(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
 	if sid, how := c.ring.Unsettled(p); how != "" {
 		return antientropy.StoreUnfit, sid
 	}
@@ -147,7 +147,7 @@ func (p *purgePart) blocked(now time.Duration, b antientropy.Block) {
 }
 
 // inService returns all stores that are not retired. Any of them may hold hints or mint dots.
-func (c *purge) inService() (out []antientropy.Member) {
+func (c *purger) inService() (out []antientropy.Member) {
 	for i := range c.ring.Stores {
 		if s := &c.ring.Stores[i]; s.State != hashring.StoreRetired {
 			out = append(out, antientropy.Member{Store: s.SID, Boot: s.Boot})
@@ -156,7 +156,7 @@ func (c *purge) inService() (out []antientropy.Member) {
 	return out
 }
 
-func (c *purge) members(sids []hashring.SID) (out []antientropy.Member) {
+func (c *purger) members(sids []hashring.SID) (out []antientropy.Member) {
 	for _, sid := range sids {
 		st, _ := c.ring.Store(sid)
 		out = append(out, antientropy.Member{Store: sid, Boot: st.Boot})
@@ -164,29 +164,29 @@ func (c *purge) members(sids []hashring.SID) (out []antientropy.Member) {
 	return out
 }
 
-// settled schedules the partition's next round. It backs off while rounds purge nothing, for example
+// scheduleNext schedules the partition's next round. It backs off while rounds purge nothing, for example
 // because a tombstone is unreadable.
-func (c *purge) settled(p *purgePart, something bool) {
-	if p.idle = min(p.idle+1, idleMost); something {
+func (c *purger) scheduleNext(p *purgePart, something bool) {
+	if p.idle = min(p.idle+1, maxIdleBackoff); something {
 		p.idle = 0
 	}
 	p.due = c.now.Mono + c.cfg.PurgeEvery<<p.idle
 }
 
-// look checks whether a partition without tombstones has expired values.
-func (c *purge) look(p *purgePart) {
+// checkExpired checks whether a partition without tombstones has expired values.
+func (c *purger) checkExpired(p *purgePart) {
 	if c.surveys >= maxSurveys {
 		return
 	}
 	c.beginSurvey(p, &survey{c: c, end: func(s *survey) {
 		if p.expired = s.rows > 0; !p.expired {
-			c.settled(p, false)
+			c.scheduleNext(p, false)
 		}
 	}, most: 1})
 }
 
 // onRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
-func (c *purge) onRing(old *hashring.Ring) {
+func (c *purger) onRing(old *hashring.Ring) {
 	if !c.enabled() || !c.ring.HasRing() {
 		return
 	}
@@ -199,7 +199,7 @@ func (c *purge) onRing(old *hashring.Ring) {
 }
 
 // onView tells the running rounds which stores are unreachable.
-func (c *purge) onView() {
+func (c *purger) onView() {
 	for _, id := range sortedKeys(c.rounds) {
 		r := c.rounds[id]
 		for _, m := range r.stores {
@@ -211,7 +211,7 @@ func (c *purge) onView() {
 }
 
 // onDown tells the running rounds that the connection to a store was lost.
-func (c *purge) onDown(store hashring.SID) {
+func (c *purger) onDown(store hashring.SID) {
 	for _, id := range sortedKeys(c.rounds) {
 		r := c.rounds[id]
 		c.roundDo(r, r.Down(c.now.Mono, store))

@@ -19,10 +19,10 @@ const (
 // onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
-func (c *purge) onRoundAsk(m *Message) {
+func (c *purger) onRoundAsk(m *Message) {
 	switch {
 	case !c.enabled() || c.out || m.Round == nil || !c.confirmed && !plant.Is(plant.ReportUnconfirmed):
-	case c.heard > c.ring.Version:
+	case c.newestRing > c.ring.Version:
 		c.park(m)
 	case m.Round.Report != nil:
 		c.report(m)
@@ -35,11 +35,11 @@ func (c *purge) onRoundAsk(m *Message) {
 
 // report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
 // waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
-func (c *purge) report(m *Message) {
+func (c *purger) report(m *Message) {
 	p := c.partition(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
 		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.ClusterMS}
-	if rep.Hints, rep.Marks = c.book.Pending(p.id); plant.Is(plant.PurgeSkipsHints) {
+	if rep.Hints, rep.Marks = c.hintIndex.Pending(p.id); plant.Is(plant.PurgeSkipsHints) {
 		rep.Hints, rep.Marks = 0, 0
 	}
 	seq := c.lastSeq
@@ -60,14 +60,14 @@ func (p *part) cut() (v version.Vector) {
 	return v
 }
 
-func (c *purge) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
+func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
 	c.sendAfter(c.lastSeq, &Message{Kind: MsgRoundWord, To: to, Partition: partition, Round: &RoundWords{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
 		Ask: ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[partition].PlanEpoch(), Generation: c.ring.Purge(partition).Generation, Seen: seen}}})
 }
 
 // survey reads a partition's purgeable records and joins their contexts.
 type survey struct {
-	c     *purge
+	c     *purger
 	part  *purgePart
 	from  hashring.SID
 	ask   uint64
@@ -80,7 +80,7 @@ type survey struct {
 
 // surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
 // running one.
-func (c *purge) surveyFor(m *Message) {
+func (c *purger) surveyFor(m *Message) {
 	p := c.partition(m.Partition)
 	ask := m.Round.Confirmation.Ask
 	if s := p.survey; s != nil && s.from == m.From && s.ask == ask || c.surveys >= maxSurveys {
@@ -91,7 +91,7 @@ func (c *purge) surveyFor(m *Message) {
 	}})
 }
 
-func (c *purge) beginSurvey(p *purgePart, s *survey) {
+func (c *purger) beginSurvey(p *purgePart, s *survey) {
 	s.part = p
 	if p.survey == nil {
 		c.surveys++
@@ -129,7 +129,7 @@ func (s *survey) loaded(l *Loaded) {
 
 // loadSlice reads a slice when the pacer allows it. The engine scans at most the partition, and stops
 // after a few times the slice's size.
-func (c *purge) loadSlice(l Load, then func(*Loaded)) {
+func (c *purger) loadSlice(l Load, then func(*Loaded)) {
 	cost := int64(min(c.part(l.Partition).counters.Bytes, purgeSlice))
 	c.pay(antientropy.ClassExchange, cost, func() {
 		if len(c.loads) >= MaxLoads {

@@ -16,12 +16,12 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// TestMiniPurge plays the random lives of TestMiniSim with purge rounds amid them, in
+// TestMiniPurge plays the random runs of TestMiniSim with purge rounds amid them, in
 // any order that crashes, late messages, late ring states, lost commits and views that
 // lie bring about. In the end nothing that was deleted is back, nothing is lost, and
 // once all is quiet every tombstone goes.
 //
-//	CORE_SEED=17 go test ./node/core -run TestMiniPurge -v  one of them, told in full
+//	CORE_SEED=17 go test ./node/core -run TestMiniPurge -v  one of them, with its full log
 //	CORE_RUNS=100000 go test ./node/core -run TestMiniPurge more of them
 func TestMiniPurge(t *testing.T) {
 	if s := os.Getenv("CORE_SEED"); s != "" {
@@ -73,7 +73,7 @@ func TestMiniPurge(t *testing.T) {
 
 func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 	names := "abcdef"[:3+seed%4]
-	w = emptyPurgeWorld(storyT{}, names, 1+int(seed/4)%2, seed)
+	w = emptyPurgeWorld(panicT{}, names, 1+int(seed/4)%2, seed)
 	m := &mini{w: w.world, tokens: map[string]*token{}, blocked: map[[2]*wnode]fate{}, ttl: true}
 	if logs {
 		w.log = []string{}

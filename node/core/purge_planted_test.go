@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// Random lives go wrong without the guard, and when keys are dropped that no round has
+// Random runs go wrong without the guard, and when keys are dropped that no round has
 // settled, or that were written again.
 func TestPlantedPurgeLives(t *testing.T) {
 	for bug, most := range map[plant.Bug]uint64{plant.PurgeUnproven: 400, plant.PurgeStale: 400, plant.NoGuard: 1000} {
@@ -56,6 +56,6 @@ func failure(test func(t testing.TB)) (what string) {
 			what = fmt.Sprint(p)
 		}
 	}()
-	test(storyT{})
+	test(panicT{})
 	return ""
 }

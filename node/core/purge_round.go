@@ -13,7 +13,7 @@ import (
 // roundRun is a round that this shard leads.
 type roundRun struct {
 	*antientropy.Round
-	c      *purge
+	c      *purger
 	part   *purgePart
 	config antientropy.RoundConfig
 	stores []antientropy.Member
@@ -32,10 +32,10 @@ type roundPass struct {
 	done    bool
 }
 
-func (c *purge) beginRound(p *purgePart, stores []antientropy.Member) {
+func (c *purger) beginRound(p *purgePart, stores []antientropy.Member) {
 	at := &c.ring.Partitions[p.id]
-	c.named++
-	cfg := antientropy.RoundConfig{Round: uint32(c.cfg.Boot) + c.named, Partition: p.id, Epoch: at.PlanEpoch(), Generation: c.ring.Purge(p.id).Generation,
+	c.lastRound++
+	cfg := antientropy.RoundConfig{Round: uint32(c.cfg.Boot) + c.lastRound, Partition: p.id, Epoch: at.PlanEpoch(), Generation: c.ring.Purge(p.id).Generation,
 		Self: c.cfg.Self, Owners: c.members(c.ring.Full(p.id, len(at.Replicas))), Stores: stores}
 	r := &roundRun{c: c, part: p, config: cfg, stores: stores}
 	var do antientropy.RoundDo
@@ -46,7 +46,7 @@ func (c *purge) beginRound(p *purgePart, stores []antientropy.Member) {
 }
 
 // roundDo performs the actions that the round asks for.
-func (c *purge) roundDo(r *roundRun, do antientropy.RoundDo) {
+func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 	if r.over {
 		return
 	}
@@ -72,13 +72,13 @@ func (c *purge) roundDo(r *roundRun, do antientropy.RoundDo) {
 }
 
 // askRound sends a request to a store, which may be this one.
-func (c *purge) askRound(r *roundRun, store hashring.SID, words *RoundWords) {
-	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: words})
+func (c *purger) askRound(r *roundRun, store hashring.SID, reports *RoundWords) {
+	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: reports})
 }
 
 // exchange requests new, thorough exchanges with an owner.
 func (r *roundRun) exchange(with hashring.SID) {
-	pass := roundPass{with: with, tickets: r.c.repair.wantExchange(r.part.id, with), until: r.c.now.Mono + passPatience}
+	pass := roundPass{with: with, tickets: r.c.repair.wantExchange(r.part.id, with), until: r.c.now.Mono + passTimeout}
 	for i := range r.passes {
 		if r.passes[i].with == with {
 			r.passes[i] = pass
@@ -89,7 +89,7 @@ func (r *roundRun) exchange(with hashring.SID) {
 }
 
 // roundTick handles a round's timer and finished exchanges.
-func (c *purge) roundTick(r *roundRun) {
+func (c *purger) roundTick(r *roundRun) {
 	if r.wake != 0 && r.wake <= c.now.Mono {
 		c.roundDo(r, r.Wake(c.now.Mono))
 	}
@@ -97,13 +97,13 @@ func (c *purge) roundTick(r *roundRun) {
 }
 
 // roundPasses reports finished exchanges to the round.
-func (c *purge) roundPasses(r *roundRun) {
+func (c *purger) roundPasses(r *roundRun) {
 	for i := 0; i < len(r.passes) && !r.over; i++ {
 		pass := &r.passes[i]
 		if pass.done {
 			continue
 		}
-		if c.repair.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.wish == never }) {
+		if c.repair.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.id == never }) {
 			pass.tickets = c.repair.wantExchange(r.part.id, pass.with) // the pair may be scheduled by now
 		}
 		met := c.repair.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)
@@ -119,16 +119,16 @@ func (c *purge) roundPasses(r *roundRun) {
 }
 
 // onExchangeEnded advances p's round after one of its exchanges has ended.
-func (c *purge) onExchangeEnded(p uint32) {
+func (c *purger) onExchangeEnded(p uint32) {
 	if r := c.rounds[p]; r != nil {
 		c.roundPasses(r)
 	}
 }
 
-// onRoundWord handles an answer. If a newer ring exists, it waits for that, since the set of stores may
+// onRoundAnswer handles an answer. If a newer ring exists, it waits for that, since the set of stores may
 // have changed.
-func (c *purge) onRoundWord(m *Message) {
-	if c.heard > c.ring.Version {
+func (c *purger) onRoundAnswer(m *Message) {
+	if c.newestRing > c.ring.Version {
 		c.park(m)
 		return
 	}
@@ -145,7 +145,7 @@ func (c *purge) onRoundWord(m *Message) {
 }
 
 // roundRing completes the round if the ring contains its commit, and aborts it if its conditions changed.
-func (c *purge) roundRing(r *roundRun, stores []antientropy.Member) {
+func (c *purger) roundRing(r *roundRun, stores []antientropy.Member) {
 	at := &c.ring.Partitions[r.part.id]
 	gen := c.ring.Purge(r.part.id).Generation
 	if r.Phase() == antientropy.Committing && gen == r.config.Generation+1 {
@@ -156,7 +156,7 @@ func (c *purge) roundRing(r *roundRun, stores []antientropy.Member) {
 }
 
 // propose proposes the commit. The ring state refuses it if the round's conditions have changed.
-func (c *purge) propose(r *roundRun, k *antientropy.Commit) {
+func (c *purger) propose(r *roundRun, k *antientropy.Commit) {
 	clock := clockOf(k.Clock)
 	if c.ring.PurgeClock(k.Partition).Join(clock).Bytes() > c.ring.ClockLimit() {
 		c.roundDo(r, r.Bar(c.now.Mono, antientropy.ClockFull))
@@ -168,7 +168,7 @@ func (c *purge) propose(r *roundRun, k *antientropy.Commit) {
 }
 
 // onDecided passes a proposal's result to its round.
-func (c *purge) onDecided(d *Decided) {
+func (c *purger) onDecided(d *Decided) {
 	for _, id := range sortedKeys(c.rounds) {
 		if r := c.rounds[id]; r.token == d.Token {
 			c.roundDo(r, r.Committed(c.now.Mono, d.Applied))
@@ -177,7 +177,7 @@ func (c *purge) onDecided(d *Decided) {
 	}
 }
 
-func (c *purge) endRound(r *roundRun) {
+func (c *purger) endRound(r *roundRun) {
 	p := r.part
 	r.over = true
 	delete(c.rounds, p.id)
@@ -190,7 +190,7 @@ func (c *purge) endRound(r *roundRun) {
 	c.stats.Purge.Aborted[r.Blocked().Why]++
 	p.blocked(c.now.Mono, r.Blocked())
 	p.due = c.now.Mono + max(c.cfg.PurgeEvery/4, tickEvery)<<p.aborts
-	p.aborts = min(p.aborts+1, abortsMost)
+	p.aborts = min(p.aborts+1, maxAbortBackoff)
 }
 
 // clockOf converts a version vector to a ring state clock. Both are sorted.

@@ -31,7 +31,7 @@ type PurgeRow struct {
 	Never bool
 }
 
-func (c *purge) status() PurgeStatus {
+func (c *purger) status() PurgeStatus {
 	s := PurgeStatus{Walks: c.walks}
 	for _, id := range sortedKeys(c.parts) {
 		p := c.partition(id)
@@ -88,7 +88,7 @@ func (s *PurgeStats) Waits() (n int) {
 	return n
 }
 
-func (c *purge) currentStats() PurgeStats {
+func (c *purger) currentStats() PurgeStats {
 	s := c.stats.Purge
 	s.Running = len(c.rounds)
 	for _, p := range c.partitions { // order-free: counts

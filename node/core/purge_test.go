@@ -35,7 +35,7 @@ func TestPurgeDropsEverywhere(t *testing.T) {
 	}
 }
 
-// F51, F52: the old value is still on its way, to an owner and to a stand-in, when the
+// F51, F52: the old value is still on its way, to an owner and to a fallback, when the
 // tombstone goes. It comes late and stays dead.
 func TestPurgeThenALateCopy(t *testing.T) {
 	for _, kind := range []Kind{MsgWrite, MsgHint} {
@@ -292,7 +292,7 @@ func TestPurgeOfUnknownOutcome(t *testing.T) {
 	}
 }
 
-// F56, E8: owners whose clocks differ convert alike, by T. What is expired is not shown
+// F56, E8: owners whose clocks differ convert identically, by T. What is expired is not shown
 // meanwhile, nor taken for nothing, and nobody copies it back.
 func TestPurgeOfWhatExpired(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
@@ -345,7 +345,7 @@ func purgeLeavesWhatExpiredAfterT(t testing.TB) {
 }
 
 // An expired sibling beside a living one becomes a tombstone of the same dot, at all
-// owners alike.
+// owners identically.
 func TestPurgeConvertsASibling(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
 	w.put("a", "sloppy", "k", "short", emptyHanded, ttl(2*time.Second))

@@ -12,7 +12,7 @@ import (
 const (
 	maxWalks   = 2                // concurrent walks per shard
 	settleRows = 32               // rows per batch
-	walkAgain  = 30 * time.Second // retry delay after a failed read
+	walkRetry  = 30 * time.Second // retry delay after a failed read
 )
 
 // purgeWalk applies a committed round at a full owner. Values that had expired at the round's time T
@@ -22,7 +22,7 @@ const (
 // The walk starts once everything staged before the commit is durable, and acts on each key's newest
 // object. Later merges already use the new clock and the new T.
 type purgeWalk struct {
-	c          *purge
+	c          *purger
 	id         uint64
 	part       *purgePart
 	generation uint64
@@ -32,9 +32,9 @@ type purgeWalk struct {
 	settled    uint64 // keys dropped or converted
 }
 
-// walkWaits reports whether this store is a full owner with purgeable records, and a round has been
+// needsWalk reports whether this store is a full owner with purgeable records, and a round has been
 // committed since its last walk. After a restart, any committed round counts.
-func (c *purge) walkWaits(p *purgePart) bool {
+func (c *purger) needsWalk(p *purgePart) bool {
 	at := c.ring.Purge(p.id).Generation
 	if at <= p.walked {
 		return false
@@ -51,7 +51,7 @@ func (c *purge) walkWaits(p *purgePart) bool {
 
 // rewalk schedules another walk of partitions where this store was being filled with a bucket. The fill
 // may have brought tombstones that the other owners have since dropped.
-func (c *purge) rewalk(old *hashring.Ring) {
+func (c *purger) rewalk(old *hashring.Ring) {
 	if old == nil || old.Resizing == 0 {
 		return
 	}
@@ -68,13 +68,13 @@ func (c *purge) rewalk(old *hashring.Ring) {
 }
 
 // beginWalks starts the walks that are due in partitions changed since old, or in all if old is nil.
-func (c *purge) beginWalks(old *hashring.Ring) {
+func (c *purger) beginWalks(old *hashring.Ring) {
 	for at := c.cfg.Shard; at < len(c.ring.Partitions) && c.walks < maxWalks; at += c.cfg.Shards {
 		id := uint32(at)
 		if c.ring.Kept(id, old) || c.parts[id] == nil {
 			continue
 		}
-		if p := c.partition(id); p.walk == nil && p.retry <= c.now.Mono && c.walkWaits(p) {
+		if p := c.partition(id); p.walk == nil && p.retry <= c.now.Mono && c.needsWalk(p) {
 			w := &purgeWalk{c: c, part: p, generation: c.ring.Purge(id).Generation}
 			w.id = c.addOp(w)
 			p.walk = w
@@ -91,7 +91,7 @@ func (w *purgeWalk) read() {
 
 func (w *purgeWalk) loaded(l *Loaded) {
 	if l.Err != nil {
-		w.part.retry = w.c.now.Mono + walkAgain
+		w.part.retry = w.c.now.Mono + walkRetry
 		w.end()
 		return
 	}
@@ -167,7 +167,7 @@ func (w *purgeWalk) onDurable() {
 	}
 	w.part.walked = w.generation
 	if w.c.leads(w.part.id) {
-		w.c.settled(w.part, w.settled > 0)
+		w.c.scheduleNext(w.part, w.settled > 0)
 	}
 	w.end()
 	w.c.beginWalks(nil)

@@ -128,7 +128,7 @@ func (w *purgeWorld) register(n *wnode, boot int) {
 	})
 }
 
-// everywhere draws what the disks of all nodes hold of a key.
+// everywhere formats what the disks of all nodes hold of a key.
 func (w *purgeWorld) everywhere(bucket, key string) (out string) {
 	for _, n := range w.nodes {
 		out += w.has(n.name, bucket, key)

@@ -25,7 +25,7 @@ type putOp struct {
 	context  version.Context // for the client
 	tally    *quorum.Put
 	local    []localCopy
-	room     [1]localCopy // backs local; most writes have one copy
+	localBuf [1]localCopy // backs local; most writes have one copy
 	started  time.Duration
 	deadline time.Duration
 	owner    bool // this store owns the key; otherwise it is a fallback
@@ -79,11 +79,11 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		return
 	}
 	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
-	o.id, o.local = c.addOp(o), o.room[:0]
+	o.id, o.local = c.addOp(o), o.localBuf[:0]
 	if owner {
 		o.stageOwn(local)
 	} else {
-		c.part(pl.partition).stoodIn = true
+		c.part(pl.partition).wasFallback = true
 	}
 	c.timers.add(o.started+lateAfter, o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
@@ -110,13 +110,13 @@ func (c *requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool)
 	if owner {
 		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
 	}
-	stand := []hashring.SID{c.cfg.Self}
-	for _, s := range only(c.standIns.Of(pl.partition, pl.n), c.askable(patient)) {
+	fallbacks := []hashring.SID{c.cfg.Self}
+	for _, s := range only(c.fallbackOrder.Of(pl.partition, pl.n), c.askable(patient)) {
 		if s != c.cfg.Self {
-			stand = append(stand, s)
+			fallbacks = append(fallbacks, s)
 		}
 	}
-	return quorum.NewPut(policy, pl.owners, pl.roles, stand, func(hashring.SID) bool { return false })
+	return quorum.NewPut(policy, pl.owners, pl.roles, fallbacks, func(hashring.SID) bool { return false })
 }
 
 // localObject returns an owner's record of the key, or the join of a fallback's hints.
@@ -229,15 +229,15 @@ func (o *putOp) pump() {
 			o.ask(a)
 		}
 	}
-	o.owe(false)
+	o.markSkipped(false)
 	o.settle()
 }
 
-// owe marks, in this batch, the owners that will get neither the write nor a hint (E3).
-func (o *putOp) owe(over bool) {
+// markSkipped marks, in this batch, the owners that will get neither the write nor a hint (E3).
+func (o *putOp) markSkipped(over bool) {
 	for _, owner := range o.tally.Unhinted(over) {
 		if owner != o.c.cfg.Self { // this store has the write; it is merely unconfirmed
-			o.c.missed(o.c.part(o.plan.partition), owner)
+			o.c.markMissed(o.c.part(o.plan.partition), owner)
 		}
 	}
 }
@@ -331,7 +331,7 @@ func (o *putOp) onTimer(k timerKind) {
 		o.fail(WriteTimeout, "not enough replicas had synced the write by the deadline")
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case o.c.now.Mono >= o.started+finishFor:
-		o.owe(true)
+		o.markSkipped(true)
 		delete(o.c.ops, o.id)
 	default:
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
@@ -344,7 +344,7 @@ func (o *putOp) settle() {
 	if !o.answered {
 		switch o.tally.Verdict() {
 		case quorum.Won:
-			if o.c.outlived(o.origin, o.plan.bucket.ID) {
+			if o.c.outlivedBucket(o.origin, o.plan.bucket.ID) {
 				o.fail(ReplicaFailure, "the bucket was deleted before the write was answered")
 				break
 			}
@@ -367,7 +367,7 @@ const tooFewTook = "too few replicas took the write; it may still spread"
 func (o *putOp) lost() {
 	switch {
 	case o.stalled:
-	case o.owner && refusedAsOld(o.tally.Failures()):
+	case o.owner && refusedAsStale(o.tally.Failures()):
 		o.stalled = true
 		o.c.stall(o, o.id, &o.plan)
 	case o.owner && !o.patient && o.c.patienceHelps(&o.plan, o.tally.Failures()):
@@ -402,7 +402,7 @@ func (c *requests) cannotMint(to origin, r *Request, pl *plan) {
 	case !to.from.IsZero():
 		c.decline(to, pl.partition, quorum.ReasonCorrupt)
 	case !pl.owns(c.cfg.Self): // a fallback has already tried every owner
-		c.refuse(to, r, pl.partition, QuorumUnavailable, "no owner of the key can be reached, and this node's hint of it is quarantined")
+		c.refuse(to, r, pl.partition, QuorumUnavailable, "no owner of the key can be reached, and this node's hint for it is quarantined")
 	default:
 		c.startForward(to, r, *pl)
 	}

@@ -145,7 +145,7 @@ func TestStepsGoOnWhileBatchesSync(t *testing.T) {
 	}
 }
 
-// An owner that is silent gets a stand-in beside it; its own ack would still count.
+// An owner that is silent gets a fallback beside it; its own ack would still count.
 func TestALateOwnerGetsAStandIn(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = cut(hold, "a", "c", MsgWrite)
@@ -201,7 +201,7 @@ func TestLostAfterTheMintIsUnknown(t *testing.T) {
 	w.expect("it may still spread", w.settle("strict", "k"), "v") // late acks bring no second answer
 }
 
-// A refused or reset connection moves the slot to a stand-in within the deadline.
+// A refused or reset connection moves the slot to a fallback within the deadline.
 func TestDownMovesTheSlotAtOnce(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = cut(drop, "a", "bc")
@@ -225,7 +225,7 @@ func TestAShortDeadlineSuspectsNobody(t *testing.T) {
 	}
 }
 
-// Two stand-ins for two owners are two stores (F47); with one only, it counts once.
+// Two fallbacks for two owners are two stores (F47); with one only, it counts once.
 func TestStandInsAreCountedByStore(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.view("", "ad")

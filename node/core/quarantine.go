@@ -11,8 +11,8 @@ import (
 // maxDamaged limits the quarantine. Records that do not fit are detected again later.
 const maxDamaged = 1024
 
-// mending is the set of records known to be damaged.
-type mending struct {
+// quarantine is the set of records known to be damaged.
+type quarantine struct {
 	keys  map[keyName]*damaged
 	order []*damaged // oldest first
 }
@@ -57,8 +57,8 @@ func (k *kernel) foundDamaged(p uint32, b hashring.BucketID, key []byte) {
 	k.part(p).forgetActors() // E1: their dots for the key may be lost
 }
 
-// healed ends the quarantine.
-func (k *kernel) healed(d *damaged) {
+// unquarantine ends the quarantine.
+func (k *kernel) unquarantine(d *damaged) {
 	m := &k.quarantine
 	delete(m.keys, d.name)
 	m.order = slices.DeleteFunc(m.order, func(o *damaged) bool { return o == d })

@@ -73,8 +73,8 @@ type Ready struct {
 	Loads []Load
 	// Proposals are for the Raft group.
 	Proposals []Proposal
-	// Words about strong partitions are for whoever leads the Raft group. None is
-	// answered: they are said again until the ring state changes.
+	// Words about strong partitions go to the failover controller on the Raft leader. They are not
+	// answered; replicas repeat them until the ring state changes.
 	Words []strong.Report
 	// Damage reports, once per partition, that the local copy of a strong partition is damaged (D4). The
 	// copy no longer counts, and the driver replaces the whole store when that is safe.

@@ -19,13 +19,13 @@ import (
 const (
 	reclaimRows  = 128              // rows per slice
 	reclaimFirst = time.Minute      // delay after a start, when the cluster is busy
-	reclaimAgain = 10 * time.Second // retry delay after a failed walk
+	reclaimRetry = 10 * time.Second // retry delay after a failed walk
 )
 
-// reclaim searches for rows of deleted buckets, one partition at a time.
-type reclaim struct {
+// reclaimer searches for rows of deleted buckets, one partition at a time.
+type reclaimer struct {
 	*kernel
-	repair  *repair
+	repair  *repairer
 	handoff *handoff
 	strong  *strongDriver
 
@@ -35,7 +35,7 @@ type reclaim struct {
 }
 
 // onRing schedules a search of all partitions if the new ring deletes a bucket.
-func (c *reclaim) onRing(old *hashring.Ring) {
+func (c *reclaimer) onRing(old *hashring.Ring) {
 	if old == nil {
 		c.first = c.now.Mono + reclaimFirst
 		return
@@ -59,7 +59,7 @@ func (c *reclaim) onRing(old *hashring.Ring) {
 	}
 }
 
-func (c *reclaim) tick() {
+func (c *reclaimer) tick() {
 	if c.first != 0 && c.now.Mono >= c.first {
 		c.first, c.strongToo = 0, true
 		for _, p := range c.parts { // order-free: it sets flags
@@ -74,7 +74,7 @@ func (c *reclaim) tick() {
 }
 
 // startFrom starts the next walk that is due, in partition id or a later one.
-func (c *reclaim) startFrom(id int) {
+func (c *reclaimer) startFrom(id int) {
 	for ; id < len(c.ring.Partitions); id += c.cfg.Shards {
 		if p := c.part(uint32(id)); p.leftovers.due(c.now.Mono) && p.treesKnown() {
 			w := &eventualReclaim{reclaimWalk: c.newWalk(p.id, &p.leftovers), part: p}
@@ -83,7 +83,7 @@ func (c *reclaim) startFrom(id int) {
 		}
 		if sp := c.strong.partitions[uint32(id)]; sp != nil && c.strongToo && sp.leads && sp.leftovers.due(c.now.Mono) {
 			w := &strongReclaim{reclaimWalk: c.newWalk(sp.id, &sp.leftovers), sp: sp}
-			sp.carry()
+			sp.flush()
 			c.whenDurable(c.lastSeq, func() { w.values(nil, 1) })
 			return
 		}
@@ -92,12 +92,12 @@ func (c *reclaim) startFrom(id int) {
 
 // reclaimWalk is the common part of eventualReclaim and strongReclaim.
 type reclaimWalk struct {
-	c         *reclaim
+	c         *reclaimer
 	partition uint32
 	leftovers *leftovers
 }
 
-func (c *reclaim) newWalk(p uint32, l *leftovers) reclaimWalk {
+func (c *reclaimer) newWalk(p uint32, l *leftovers) reclaimWalk {
 	c.busy, l.maybe = true, false
 	return reclaimWalk{c, p, l}
 }
@@ -129,7 +129,7 @@ func (w *reclaimWalk) onward(b hashring.BucketID, cursor []byte) (after []byte, 
 }
 
 func (w *reclaimWalk) fail() {
-	*w.leftovers = leftovers{maybe: true, retry: w.c.now.Mono + reclaimAgain}
+	*w.leftovers = leftovers{maybe: true, retry: w.c.now.Mono + reclaimRetry}
 	w.end()
 }
 

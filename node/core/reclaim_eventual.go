@@ -33,7 +33,7 @@ func (w *eventualReclaim) count(after antientropy.Pos, found uint64) {
 		case l.More:
 			w.count(l.Last, found)
 		case found == 0:
-			w.hints(w.c.book.Lines(w.partition), nil, 1)
+			w.hints(w.c.hintIndex.Lines(w.partition), nil, 1)
 		case !w.part.treesKnown():
 			w.fail()
 		default:
@@ -63,7 +63,7 @@ func (w *eventualReclaim) drop(slice *Loaded) {
 		if w.uncounted || w.damaged {
 			c.repair.recount(w.part)
 		}
-		w.hints(c.book.Lines(w.partition), nil, 1)
+		w.hints(c.hintIndex.Lines(w.partition), nil, 1)
 	}
 }
 
@@ -93,7 +93,7 @@ func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows
 			lines, after, rows = lines[1:], nil, 1
 		}
 		gone := slices.DeleteFunc(l.Rows, func(r Row) bool { return !c.ring.Deleted(r.Bucket) })
-		for _, r := range c.handoff.soundHints(w.part, gone) {
+		for _, r := range c.handoff.intactHints(w.part, gone) {
 			c.handoff.dropHint(w.part, &r, false)
 			w.charge(RowCost)
 		}
@@ -102,7 +102,7 @@ func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows
 }
 
 func (p *part) treesKnown() bool {
-	return !slices.ContainsFunc(p.trees, func(t treeOf) bool { return !t.tree.Known() })
+	return !slices.ContainsFunc(p.trees, func(t partTree) bool { return !t.tree.Known() })
 }
 
 // treeKeys counts the records in the partition's trees.

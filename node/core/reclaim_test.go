@@ -42,7 +42,7 @@ func (w *fillWorld) deleteBucket(name string) {
 	w.mustApply(hashring.Command{Kind: hashring.KindDeleteBucket, DeleteBucket: &hashring.DeleteBucket{Name: name}})
 }
 
-// D10: each story deletes bucket "lww". Nothing of it stays, and all of the others does.
+// D10: each scenario deletes bucket "lww". Nothing of it stays, and all of the others does.
 func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 	const id = 4
 	for name, tell := range map[string]func(w *fillWorld){
@@ -152,7 +152,7 @@ func TestUnknownBucketsKeepTheirRows(t *testing.T) {
 	}
 }
 
-// D10: each story deletes the strong bucket "t", which follows "s" in the order of rows.
+// D10: each scenario deletes the strong bucket "t", which follows "s" in the order of rows.
 func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 	for name, tell := range map[string]func(w *strongWorld){
 		"at once": func(w *strongWorld) { w.remake("t", hashring.Strong) },

@@ -8,11 +8,11 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// repair keeps this shard's replicas in sync. It builds hash trees (repair_trees.go), leads and serves
+// repairer keeps this shard's replicas in sync. It builds hash trees (repair_trees.go), leads and serves
 // exchanges (exchange*.go), scrubs (repair_scrub.go) and repairs damaged records (repair_record.go).
 //
 // It is off below hashring.FeatureBuilding, where peers do not support exchanges.
-type repair struct {
+type repairer struct {
 	*kernel
 	onEnded func(partition uint32) // called when an exchange led here has ended
 
@@ -29,7 +29,7 @@ type repair struct {
 }
 
 // onRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
-func (c *repair) onRing(old *hashring.Ring) {
+func (c *repairer) onRing(old *hashring.Ring) {
 	if !c.on {
 		old = nil
 	}
@@ -48,7 +48,7 @@ func (c *repair) onRing(old *hashring.Ring) {
 
 // updatePairs tells the schedule which stores to compare with. Full owners compare with each other. A
 // store that is absent or being filled compares with its source, which leads.
-func (c *repair) updatePairs() {
+func (c *repairer) updatePairs() {
 	if !c.on || !c.confirmed {
 		return // an unconfirmed store may have been rolled back (D6)
 	}
@@ -56,7 +56,7 @@ func (c *repair) updatePairs() {
 	for _, p := range c.own {
 		for i := range p.trees {
 			n := p.trees[i].n
-			if role, owns := c.place(p.id, n); !owns || role != hashring.Full {
+			if role, owns := c.ownRole(p.id, n); !owns || role != hashring.Full {
 				continue
 			}
 			for _, peer := range c.ring.Owners(p.id, n) {
@@ -77,7 +77,7 @@ func (c *repair) updatePairs() {
 }
 
 // updateReachable tells the schedule which stores are alive and which partitions are short of owners.
-func (c *repair) updateReachable() {
+func (c *repairer) updateReachable() {
 	for i := range c.ring.Stores {
 		if s := &c.ring.Stores[i]; s.SID != c.cfg.Self && s.State != hashring.StoreRetired {
 			c.sched.Reachable(c.now.Mono, s.SID, c.alive(s.SID))
@@ -96,40 +96,40 @@ func (c *repair) updateReachable() {
 }
 
 // onView recomputes the pairs, since a liveness change may change a building store's source.
-func (c *repair) onView() {
+func (c *repairer) onView() {
 	if c.ring != nil && c.on {
 		c.updatePairs()
 	}
 }
 
 // onDown stops the exchanges with a store whose connection was lost.
-func (c *repair) onDown(store hashring.SID) {
+func (c *repairer) onDown(store hashring.SID) {
 	if !c.on {
 		return
 	}
 	c.sched.Reachable(c.now.Mono, store, false) // the next tick restores gossip's view
 	for _, l := range slices.Clone(c.leads) {
 		if l.pair.Peer == store {
-			c.carry(l, l.x.Stop(antientropy.ReasonStopped))
+			c.driveLead(l, l.x.Stop(antientropy.ReasonStopped))
 		}
 	}
 }
 
 // tick runs once a second.
-func (c *repair) tick() {
+func (c *repairer) tick() {
 	if !c.on {
 		return
 	}
 	c.updateReachable()
 	c.scanNext()
 	c.scrubNext()
-	c.mendNext()
+	c.repairNext()
 }
 
 // ticket identifies a request for a complete, thorough exchange that starts after the request.
 type ticket struct {
 	pair antientropy.Pair
-	wish uint64
+	id   uint64
 }
 
 // never marks a ticket for a pair that this shard cannot compare now. It is never met.
@@ -137,23 +137,23 @@ const never = math.MaxUint64
 
 // wantExchange requests a new, thorough exchange with peer for each tree of p that they share. The caller
 // must ask again after a ring or liveness change, which may remove the pair and void the tickets.
-func (c *repair) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) {
+func (c *repairer) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) {
 	for _, n := range c.sharedWith(p, peer) {
 		pair := antientropy.Pair{Partition: p, N: n, Peer: peer}
-		wish, ok := c.sched.Want(c.now.Mono, pair)
+		id, ok := c.sched.Want(c.now.Mono, pair)
 		if !ok {
-			wish = never
+			id = never
 		}
-		tickets = append(tickets, ticket{pair, wish})
+		tickets = append(tickets, ticket{pair, id})
 	}
 	c.due = c.on
 	return tickets
 }
 
 // exchangesMet reports whether all the requested exchanges are complete.
-func (c *repair) exchangesMet(tickets []ticket) bool {
+func (c *repairer) exchangesMet(tickets []ticket) bool {
 	for _, t := range tickets {
-		if t.wish == never || !c.sched.Met(t.pair, t.wish) {
+		if t.id == never || !c.sched.Met(t.pair, t.id) {
 			return false
 		}
 	}
@@ -161,12 +161,12 @@ func (c *repair) exchangesMet(tickets []ticket) bool {
 }
 
 // lapsed reports whether a ticket has become void and must be requested again.
-func (c *repair) lapsed(tickets []ticket) bool {
-	return slices.ContainsFunc(tickets, func(t ticket) bool { return t.wish != never && !c.sched.Stands(t.pair, t.wish) })
+func (c *repairer) lapsed(tickets []ticket) bool {
+	return slices.ContainsFunc(tickets, func(t ticket) bool { return t.id != never && !c.sched.Stands(t.pair, t.id) })
 }
 
 // sharedWith returns, in ascending order, each n for which both this store and peer hold data in p.
-func (c *repair) sharedWith(p uint32, peer hashring.SID) (ns []int) {
+func (c *repairer) sharedWith(p uint32, peer hashring.SID) (ns []int) {
 	away := isIn(c.ring.Partitions[p].Absent, peer)
 	for _, n := range c.ring.Widths(p) {
 		if c.ring.Owns(p, n, c.cfg.Self) && (away || c.ring.Owns(p, n, peer)) {
@@ -177,11 +177,11 @@ func (c *repair) sharedWith(p uint32, peer hashring.SID) (ns []int) {
 }
 
 // onTimer handles the timer of an exchange that this shard leads.
-func (c *repair) onTimer(id uint64) {
+func (c *repairer) onTimer(id uint64) {
 	for _, l := range c.leads {
 		if l.id == id {
 			l.wake = 0
-			c.carry(l, l.x.Wake(c.now.Mono))
+			c.driveLead(l, l.x.Wake(c.now.Mono))
 			return
 		}
 	}
@@ -191,7 +191,7 @@ func (c *repair) onTimer(id uint64) {
 // is filled by the store that gives it up. Single-owner buckets are ignored for a building store, since
 // they have no other copy. An absent store may hold that only copy, so its source must be an owner for
 // every bucket.
-func (c *repair) sourceOf(p uint32, builder hashring.SID) hashring.SID {
+func (c *repairer) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 	part := &c.ring.Partitions[p]
 	if m := part.Moving; m != nil && m.To == builder {
 		if c.alive(m.From) {

@@ -36,7 +36,7 @@ func missedDelete(t *testing.T) bool {
 	w.run(time.Second)
 	w.fate = nil
 	w.run(30 * time.Second)
-	return w.alike() != nil
+	return w.inSync() != nil
 }
 
 // comparedAndLost: a replica merges what it lacks, dies before it is durable, and has

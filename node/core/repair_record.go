@@ -23,27 +23,27 @@ import (
 
 // Limits of record repair.
 const (
-	maxMends    = 4 // concurrent repairs
-	mendTimeout = 2 * time.Second
-	mendAgain   = 10 * time.Second // retry delay after too few answers
+	maxRecordRepairs    = 4 // concurrent repairs
+	recordRepairTimeout = 2 * time.Second
+	recordRepairRetry   = 10 * time.Second // retry delay after too few answers
 )
 
-// mendNext starts the record repairs that are due.
-func (c *repair) mendNext() {
+// repairNext starts the record repairs that are due.
+func (c *repairer) repairNext() {
 	for _, d := range slices.Clone(c.quarantine.order) {
-		if c.repairing >= maxMends {
+		if c.repairing >= maxRecordRepairs {
 			return
 		}
 		if !d.busy && c.now.Mono >= d.ready {
-			d.ready = c.now.Mono + mendAgain
-			c.mend(d)
+			d.ready = c.now.Mono + recordRepairRetry
+			c.repairRecord(d)
 		}
 	}
 }
 
-// mendOp fetches one key from its other full owners.
-type mendOp struct {
-	c       *repair
+// recordRepair fetches one key from its other full owners.
+type recordRepair struct {
+	c       *repairer
 	id      uint64
 	d       *damaged
 	bucket  *hashring.Bucket
@@ -58,18 +58,18 @@ type mendOp struct {
 	leaf    uint64            // the version in the leaf row; 0: no row
 }
 
-func (c *repair) mend(d *damaged) {
+func (c *repairer) repairRecord(d *damaged) {
 	bucket, ok := c.ring.BucketByID(d.name.bucket)
 	n := 0
 	if ok {
 		n = c.ring.N(bucket, d.name.part)
 	}
-	role, owns := c.place(d.name.part, n)
+	role, owns := c.ownRole(d.name.part, n)
 	if !ok || !owns || role == hashring.Out || !c.confirmed {
-		c.healed(d) // this store does not serve it; a later read detects the damage again
+		c.unquarantine(d) // this store does not serve it; a later read detects the damage again
 		return
 	}
-	o := &mendOp{c: c, d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
+	o := &recordRepair{c: c, d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
 	o.hash = hashring.Hash(bucket.Name, o.key)
 	n = c.ring.Counted(bucket, d.name.part)
 	for _, s := range c.ring.Full(d.name.part, n) {
@@ -85,7 +85,7 @@ func (c *repair) mend(d *damaged) {
 		o.need = min(o.others, 1)
 	}
 	if o.others == 0 {
-		c.mendAlone(o)
+		c.repairAlone(o)
 		return
 	}
 	if len(o.waiting) < o.need {
@@ -95,7 +95,7 @@ func (c *repair) mend(d *damaged) {
 	d.busy = true
 	c.repairing++
 	o.id = c.addOp(o)
-	c.timers.add(c.now.Mono+mendTimeout, o.id, timerDeadline)
+	c.timers.add(c.now.Mono+recordRepairTimeout, o.id, timerDeadline)
 	c.readLeafRow(o, func() {
 		for _, s := range o.waiting {
 			c.send(&Message{Kind: MsgRead, To: s, ID: o.id, Partition: d.name.part, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
@@ -104,7 +104,7 @@ func (c *repair) mend(d *damaged) {
 }
 
 // readLeafRow finds the version under which the tree counts the record.
-func (c *repair) readLeafRow(o *mendOp, then func()) {
+func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 	at := antientropy.Pos{Leaf: antientropy.LeafOf(o.hash), Bucket: o.bucket.ID, Key: o.key}
 	c.whenDurable(c.lastSeq, func() {
 		c.load(Load{Kind: LoadLeafRows, Partition: o.d.name.part, Leaves: []uint16{at.Leaf}, LeafUpto: at, MaxRows: antientropy.ScanRows, MaxBytes: LoadSliceBytes}, func(l *Loaded) {
@@ -118,7 +118,7 @@ func (c *repair) readLeafRow(o *mendOp, then func()) {
 	})
 }
 
-func (o *mendOp) onMessage(m *Message) {
+func (o *recordRepair) onMessage(m *Message) {
 	if m.Kind != MsgReadReply || m.Fallback || !slices.Contains(o.waiting, m.From) {
 		return
 	}
@@ -131,24 +131,24 @@ func (o *mendOp) onMessage(m *Message) {
 	o.answered(m.From)
 }
 
-func (o *mendOp) answered(s hashring.SID) {
+func (o *recordRepair) answered(s hashring.SID) {
 	o.waiting = slices.DeleteFunc(o.waiting, func(w hashring.SID) bool { return w == s })
 	if len(o.waiting) == 0 {
 		o.finish()
 	}
 }
 
-func (o *mendOp) onDown(store hashring.SID) {
+func (o *recordRepair) onDown(store hashring.SID) {
 	if slices.Contains(o.waiting, store) {
 		o.answered(store)
 	}
 }
 
-func (o *mendOp) onTimer(_ timerKind) { o.finish() }
-func (o *mendOp) onDurable()          {}
+func (o *recordRepair) onTimer(_ timerKind) { o.finish() }
+func (o *recordRepair) onDurable()          {}
 
 // finish replaces the damaged record with the joined object, if enough owners have answered.
-func (o *mendOp) finish() {
+func (o *recordRepair) finish() {
 	if o.c.ops[o.id] == nil {
 		return
 	}
@@ -175,30 +175,30 @@ func (o *mendOp) finish() {
 			object = nil
 		}
 	}
-	o.c.stageMended(o, object)
+	o.c.stageRepaired(o, object)
 }
 
 // enough reports whether a read quorum, or every owner with an intact copy, has answered.
-func (o *mendOp) enough() bool {
+func (o *recordRepair) enough() bool {
 	return len(o.objects) >= o.need || len(o.objects) > 0 && len(o.objects)+o.damaged == o.others
 }
 
-// mendAlone handles a key with no other full owner. If the record's checksum is valid, it rewrites the
+// repairAlone handles a key with no other full owner. If the record's checksum is valid, it rewrites the
 // leaf row. Otherwise the record stays quarantined until an operator acts.
-func (c *repair) mendAlone(o *mendOp) {
+func (c *repairer) repairAlone(o *recordRepair) {
 	object, err := c.eng.Record(o.d.name.part, o.bucket.ID, o.key)
 	if err != nil {
 		c.stats.Repair.Unmendable++
 		o.d.lost = true
 		return
 	}
-	c.readLeafRow(o, func() { c.stageMended(o, object) })
+	c.readLeafRow(o, func() { c.stageRepaired(o, object) })
 }
 
-// stageMended is stageRecord for an unreadable old object. The leaf row supplies the old version for the
+// stageRepaired is stageRecord for an unreadable old object. The leaf row supplies the old version for the
 // tree. The counters use another replica's copy of that version, if one exists and has a fixed form.
 // Otherwise they overcount by one record, which is safe, until the scrub recounts the partition.
-func (c *repair) stageMended(o *mendOp, now *version.Object) {
+func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	name := o.d.name
 	if c.overlay.record(name.part, name.bucket, o.key) != nil || c.quarantine.keys[name] != o.d || c.ring.Deleted(name.bucket) {
 		return
@@ -207,7 +207,7 @@ func (c *repair) stageMended(o *mendOp, now *version.Object) {
 		return // this store may have left; if not, the next attempt repairs it
 	}
 	p := c.part(name.part)
-	batch := c.open()
+	batch := c.openBatch()
 	v := now.Hash()
 	batch.Records = append(batch.Records, RecordWrite{p.id, name.bucket, o.key, LeafOf(o.hash), now, v})
 	c.overlay.putRecord(p.id, name.bucket, o.key, now, batch.Seq)
@@ -229,7 +229,7 @@ func (c *repair) stageMended(o *mendOp, now *version.Object) {
 	p.staged++
 	c.touch(p)
 	c.stats.Repair.Mended++
-	c.healed(o.d)
+	c.unquarantine(o.d)
 }
 
 // oneForm reports whether all copies of this version are identical. They may not be if a sibling expires,

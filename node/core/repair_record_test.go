@@ -32,7 +32,7 @@ func damagedWorld(t *testing.T, every time.Duration, damage func(d *disk, k rowK
 
 func (d *disk) spoil(k rowKey) { d.corrupt[k] = true }
 
-// A record that fails its checksum is found by a read, served by nobody, and mended
+// A record that fails its checksum is found by a read, served by nobody, and repaired
 // from the other owners.
 func TestMendWhatAReadFinds(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
@@ -78,7 +78,7 @@ func TestScrubFinds(t *testing.T) {
 	}
 }
 
-// Without a read quorum of the others nothing is mended: what this store has acked may
+// Without a read quorum of the others nothing is repaired: what this store has acked may
 // be at just the one that does not answer.
 func TestMendNeedsAReadQuorum(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
@@ -107,8 +107,8 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	}
 }
 
-// A write made while a record was damaged makes the mended one newer than the leaf row:
-// the counters are counted anew.
+// A write made while a record was damaged makes the repaired one newer than the leaf row:
+// the counters are counted again.
 func TestMendRecounts(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
 	a := w.node("a")
@@ -124,7 +124,7 @@ func TestMendRecounts(t *testing.T) {
 }
 
 // A value that has expired has the version of the tombstone that it becomes (E8), so a
-// damaged record's leaf row does not tell what was counted: it is counted anew.
+// damaged record's leaf row does not tell what was counted: it is counted again.
 func TestMendRecountsWhatExpired(t *testing.T) {
 	w := emptyWorld(t, "abc", 1)
 	w.ring = hashring.NewRing(repairState("abc", 1))
@@ -180,7 +180,7 @@ func TestMendAlone(t *testing.T) {
 	}
 }
 
-// A store that has left the partition meanwhile mends nothing there: what it has is being dropped.
+// A store that has left the partition meanwhile repairs nothing there: what it has is being dropped.
 func TestMendEndsWithThePlace(t *testing.T) {
 	for name, mended := range map[string]uint64{"stays": 1, "leaves": 0} {
 		s := repairState("ab", 1)
@@ -211,7 +211,7 @@ func TestMendEndsWithThePlace(t *testing.T) {
 	}
 }
 
-// A tree that has gone wrong is found by its check, counted, and read anew.
+// A tree that has gone wrong is found by its check, counted, and read again.
 func TestTreeDrift(t *testing.T) {
 	w := damagedWorld(t, 10*time.Second, func(*disk, rowKey) {})
 	a := w.node("a")
@@ -243,7 +243,7 @@ func TestScrubUnderWrites(t *testing.T) {
 }
 
 // Two of three owners have damaged a key: each takes the third's copy once it has heard
-// that there is no other. While the third is away nothing is mended; where all three are
+// that there is no other. While the third is away nothing is repaired; where all three are
 // damaged nothing ever is, and nobody says that the key is not there.
 func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
@@ -292,7 +292,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	}
 }
 
-// A record without a sound copy holds up a move. The store says so, the other keys can still be
+// A record without a intact copy holds up a move. The store says so, the other keys can still be
 // read, and deleting the bucket lets the move end.
 func TestLostRecordHoldsUpAMove(t *testing.T) {
 	for bucket, owners := range map[string][]string{"single": {"a"}, "strict": {"a", "b", "c"}} {

@@ -35,7 +35,7 @@ type scrubWalk struct {
 const scrubBytes = 256 << 10
 
 // scrubNext continues with the next tree, or starts the next partition when it is due.
-func (c *repair) scrubNext() {
+func (c *repairer) scrubNext() {
 	s := &c.scrub
 	if s.walk != nil {
 		c.scrubTree()
@@ -72,13 +72,13 @@ func (c *repair) scrubNext() {
 	c.scrubTree()
 }
 
-func (c *repair) newScrubWalk(p *part) *scrubWalk {
+func (c *repairer) newScrubWalk(p *part) *scrubWalk {
 	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: LoadScrubRecords}
 }
 
 // verified reports whether this store has scrubbed p in the current stage and repaired every damaged
 // record that has another owner. It starts the scrub if necessary.
-func (c *repair) verified(p *part) bool {
+func (c *repairer) verified(p *part) bool {
 	if p.scrubbedIn != c.ring.Partitions[p.id].PlanEpoch() {
 		if w := c.scrub.walk; w == nil || w.part != p {
 			c.recount(p)
@@ -95,7 +95,7 @@ func (c *repair) verified(p *part) bool {
 }
 
 // scrubTree checks the partition's trees one by one, then its records.
-func (c *repair) scrubTree() {
+func (c *repairer) scrubTree() {
 	w := c.scrub.walk
 	if w == nil || c.scan != nil || w.checked < 0 {
 		return
@@ -118,7 +118,7 @@ func (c *repair) scrubTree() {
 }
 
 // recount queues p for an early scrub, which corrects its counters.
-func (c *repair) recount(p *part) {
+func (c *repairer) recount(p *part) {
 	s := &c.scrub
 	if !slices.Contains(s.count, p.id) {
 		s.count = append(s.count, p.id)
@@ -126,14 +126,14 @@ func (c *repair) recount(p *part) {
 }
 
 // scrubSlice checks the next slice. The load returns only bad rows.
-func (c *repair) scrubSlice() {
+func (c *repairer) scrubSlice() {
 	w := c.scrub.walk
 	c.pay(antientropy.ClassScrub, scrubBytes, func() {
 		c.load(Load{Kind: w.kind, Partition: w.part.id, Keys: c.bucketNames(), LeafAfter: w.after, MaxBytes: scrubBytes}, func(l *Loaded) { c.scrubbed(w, l) })
 	})
 }
 
-func (c *repair) scrubbed(w *scrubWalk, l *Loaded) {
+func (c *repairer) scrubbed(w *scrubWalk, l *Loaded) {
 	c.pace.charge(antientropy.ClassScrub, int64(l.Bytes)-scrubBytes)
 	c.stats.Repair.Scrubbed += l.Walked
 	w.add(l)
@@ -148,7 +148,7 @@ func (c *repair) scrubbed(w *scrubWalk, l *Loaded) {
 		w.after = l.Last
 		c.scrubSlice()
 	case w.kind == LoadScrubRecords && l.Err == nil:
-		c.counted(w)
+		c.fixCounters(w)
 		fallthrough
 	case w.kind == LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
 		w.kind, w.after = LoadScrubLeaves, antientropy.Pos{}
@@ -168,23 +168,23 @@ func (w *scrubWalk) add(l *Loaded) {
 	w.exact = w.exact && len(l.Rows) == 0
 }
 
-// counted corrects the counters. If the partition was written during the walk, that is left to its next
+// fixCounters corrects the counters. If the partition was written during the walk, that is left to its next
 // scrub.
-func (c *repair) counted(w *scrubWalk) {
+func (c *repairer) fixCounters(w *scrubWalk) {
 	p, n := w.part, &w.part.counters
 	if !w.exact || p.staged != w.staged {
 		return
 	}
 	if n.Keys != w.counted.Keys || n.Tombstones != w.counted.Tombstones || n.Bytes != w.counted.Bytes || n.Expiring != w.counted.Expiring {
 		n.Keys, n.Tombstones, n.Bytes, n.Expiring = w.counted.Keys, w.counted.Tombstones, w.counted.Bytes, w.counted.Expiring
-		c.open()
+		c.openBatch()
 		c.touch(p)
 		c.stats.Repair.Recounted++
 	}
 }
 
 // bucketNames returns the id and name of every bucket.
-func (c *repair) bucketNames() (out []Row) {
+func (c *repairer) bucketNames() (out []Row) {
 	for _, name := range sortedKeys(c.ring.Buckets) {
 		out = append(out, Row{Bucket: c.ring.Buckets[name].ID, Key: []byte(name)})
 	}

@@ -98,7 +98,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 	s.Rate += o.Rate
 }
 
-func (c *repair) currentStats() RepairStats {
+func (c *repairer) currentStats() RepairStats {
 	s := c.stats.Repair
 	s.Debts = c.sched.Debts(c.now.Mono)
 	for _, d := range s.Debts {
@@ -168,7 +168,7 @@ type RepairRow struct {
 	Sent, Received uint64
 }
 
-func (c *repair) status() RepairStatus {
+func (c *repairer) status() RepairStatus {
 	out := RepairStatus{Rate: c.pace.pacer.Rate()}
 	if !c.on {
 		return out
@@ -197,7 +197,7 @@ func (c *repair) status() RepairStatus {
 	return out
 }
 
-func (c *repair) showLead(row *RepairRow, pair antientropy.Pair) {
+func (c *repairer) showLead(row *RepairRow, pair antientropy.Pair) {
 	for _, l := range c.leads {
 		if l.pair == pair {
 			result := l.x.Result()

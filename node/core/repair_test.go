@@ -45,8 +45,8 @@ func valueOf(actor, counter uint64, value string) *version.Object {
 	return version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: counter}, Value: []byte(value)})
 }
 
-// alike checks that all owners of each key that anybody has hold the same of it.
-func (w *world) alike() error {
+// inSync checks that all owners of each key that anybody has hold the same of it.
+func (w *world) inSync() error {
 	keys := map[rowKey]bool{}
 	for _, n := range w.nodes {
 		for k := range n.disk.records {
@@ -68,15 +68,15 @@ func (w *world) alike() error {
 	return nil
 }
 
-// converge runs until all are alike, within limit, and then holds counters and trees
+// converge runs until all are in sync, within limit, and then holds counters and trees
 // against the disks.
 func (w *world) converge(limit time.Duration) time.Duration {
 	w.t.Helper()
 	began := w.now
-	for w.alike() != nil && w.now < began+limit {
+	for w.inSync() != nil && w.now < began+limit {
 		w.run(100 * time.Millisecond)
 	}
-	if err := w.alike(); err != nil {
+	if err := w.inSync(); err != nil {
 		w.t.Fatalf("not alike after %v: %v", limit, err)
 	}
 	took := w.now - began
@@ -139,7 +139,7 @@ func noExchange(_, _ *wnode, m *Message) fate {
 	return deliver
 }
 
-// Three stores that differ in all ways become alike without a read.
+// Three stores that differ in all ways converge without a read.
 func TestExchangeConverges(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 4), func(w *world) {
 		for i := range 400 {
@@ -212,7 +212,7 @@ func TestIdlePartitionsAreComparedLessOften(t *testing.T) {
 	}
 }
 
-// Stores that are alike say so in one message and its answer, and read nothing.
+// Stores that are in sync say so in one message and its answer, and read nothing.
 func TestExchangeOfEquals(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 4), func(w *world) {
 		for i := range 100 {
@@ -233,7 +233,7 @@ func TestExchangeOfEquals(t *testing.T) {
 	}
 }
 
-// Writes go on while stores are compared; nothing is lost and all end alike.
+// Writes go on while stores are compared; nothing is lost and all converge.
 func TestExchangeUnderWrites(t *testing.T) {
 	w := newRepairWorld(t, "abcd", repairState("abcd", 4), func(w *world) {
 		for i := range 300 {
@@ -331,7 +331,7 @@ func TestRepairNeedsFeature(t *testing.T) {
 }
 
 // The rows of a bucket that was dropped leave the trees; stores that still have them
-// and stores that do not are alike.
+// and stores that do not are in sync.
 func TestExchangeDroppedBucket(t *testing.T) {
 	w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
 		for i := range 50 {

@@ -11,7 +11,7 @@ import (
 // ownTrees gives each partition a tree for every n at which this store is a full or building owner. It
 // rebuilds trees that lost a bucket or gained one with rows, and reports whether an owned partition
 // changed since old.
-func (c *repair) ownTrees(old *hashring.Ring) (changed bool) {
+func (c *repairer) ownTrees(old *hashring.Ring) (changed bool) {
 	buckets := c.changedBuckets(old)
 	kept, owned := c.ring.KeptBuckets(old), true
 	for id := c.cfg.Shard; id < len(c.ring.Partitions); id += c.cfg.Shards {
@@ -19,15 +19,15 @@ func (c *repair) ownTrees(old *hashring.Ring) (changed bool) {
 			continue
 		}
 		p := c.part(uint32(id))
-		var trees []treeOf
-		anew := c.staleWidths(p.id, old, buckets)
+		var trees []partTree
+		stale := c.staleWidths(p.id, old, buckets)
 		for _, n := range c.ring.Widths(p.id) {
-			role, owns := c.place(p.id, n)
+			role, owns := c.ownRole(p.id, n)
 			if !owns || role == hashring.Out {
 				continue
 			}
-			i := slices.IndexFunc(p.trees, func(t treeOf) bool { return t.n == n })
-			if i >= 0 && !slices.Contains(anew, n) {
+			i := slices.IndexFunc(p.trees, func(t partTree) bool { return t.n == n })
+			if i >= 0 && !slices.Contains(stale, n) {
 				trees = append(trees, p.trees[i])
 			} else {
 				trees = append(trees, c.newTree(p, n))
@@ -49,15 +49,15 @@ func (c *repair) ownTrees(old *hashring.Ring) (changed bool) {
 	return changed
 }
 
-func (c *repair) newTree(p *part, n int) treeOf {
+func (c *repairer) newTree(p *part, n int) partTree {
 	if p.counters.Keys == 0 && p.counters.Tombstones == 0 {
-		return treeOf{n: n, tree: antientropy.EmptyTree()}
+		return partTree{n: n, tree: antientropy.EmptyTree()}
 	}
-	return treeOf{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
+	return partTree{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
 }
 
 // changedBuckets lists the buckets of the older ring that are deleted now, or may have another width.
-func (c *repair) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
+func (c *repairer) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) {
 	if old == nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *repair) changedBuckets(old *hashring.Ring) (changed []hashring.Bucket) 
 }
 
 // staleWidths returns the n of each tree of p that lost or gained one of the changed buckets.
-func (c *repair) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
+func (c *repairer) staleWidths(p uint32, old *hashring.Ring, changed []hashring.Bucket) (ns []int) {
 	for i := range changed {
 		was, is := old.Width(&changed[i], p), 0
 		if b, ok := c.ring.BucketByID(changed[i].ID); ok {
@@ -93,7 +93,7 @@ type scan struct {
 
 // scanNext starts building the next tree, unless a scan is running. Trees are built one at a time, because
 // only a complete tree is useful.
-func (c *repair) scanNext() {
+func (c *repairer) scanNext() {
 	if c.scan != nil {
 		return
 	}
@@ -114,7 +114,7 @@ func (c *repair) scanNext() {
 }
 
 // checkTree verifies a complete tree against its leaf rows (D5).
-func (c *repair) checkTree(p *part, n int) {
+func (c *repairer) checkTree(p *part, n int) {
 	t := p.treeOf(n)
 	t.Check()
 	c.stats.Repair.TreeChecks++
@@ -128,7 +128,7 @@ func (c *repair) checkTree(p *part, n int) {
 }
 
 // scanSlice asks for the next slice of the walk.
-func (c *repair) scanSlice() {
+func (c *repairer) scanSlice() {
 	s := c.scan
 	class := antientropy.ClassExchange
 	if s.check {
@@ -153,7 +153,7 @@ func (c *repair) scanSlice() {
 }
 
 // scanOver reports whether s has ended, and ends it if its tree is no longer in use.
-func (c *repair) scanOver(s *scan) bool {
+func (c *repairer) scanOver(s *scan) bool {
 	if c.scan != s {
 		return true
 	}
@@ -165,7 +165,7 @@ func (c *repair) scanOver(s *scan) bool {
 	return true
 }
 
-func (c *repair) scanned(s *scan, class antientropy.Class, l *Loaded) {
+func (c *repairer) scanned(s *scan, class antientropy.Class, l *Loaded) {
 	if c.scanOver(s) {
 		return
 	}
@@ -193,10 +193,10 @@ func (c *repair) scanned(s *scan, class antientropy.Class, l *Loaded) {
 }
 
 // renewTree discards a tree that failed its check, so that it is rebuilt.
-func (c *repair) renewTree(p *part, n int) {
+func (c *repairer) renewTree(p *part, n int) {
 	for i := range p.trees {
 		if p.trees[i].n == n {
-			p.trees[i] = treeOf{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
+			p.trees[i] = partTree{n: n, tree: antientropy.NewTree(), from: c.lastSeq}
 		}
 	}
 	for _, l := range slices.Clone(c.leads) {
@@ -206,7 +206,7 @@ func (c *repair) renewTree(p *part, n int) {
 
 // leafRows converts the rows of one tree for antientropy and estimates the bytes read. It omits misplaced
 // rows, which the scrub will find.
-func (c *repair) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
+func (c *repairer) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
 	out = make([]antientropy.Row, 0, len(rows))
 	var last antientropy.Pos
 	for i := range rows {

@@ -21,8 +21,8 @@ type stalled struct {
 	version uint64 // 0: any that outdates the plan
 }
 
-// refusedAsOld reports whether a store refused the plan as stale.
-func refusedAsOld(failed []quorum.Failure) bool {
+// refusedAsStale reports whether a store refused the plan as stale.
+func refusedAsStale(failed []quorum.Failure) bool {
 	return slices.ContainsFunc(failed, func(f quorum.Failure) bool { return f.Reason == quorum.ReasonStaleEpoch })
 }
 
@@ -64,8 +64,8 @@ func (c *requests) resumeStalled() {
 	}
 }
 
-// anew restarts a request with its remaining time. Nothing may have been minted for it here.
-func (c *requests) anew(to origin, r *Request, deadline time.Duration) {
+// restart restarts a request with its remaining time. Nothing may have been minted for it here.
+func (c *requests) restart(to origin, r *Request, deadline time.Duration) {
 	again := *r
 	again.Timeout = max(deadline-c.now.Mono, time.Millisecond)
 	c.route(to, &again)
@@ -74,14 +74,14 @@ func (c *requests) anew(to origin, r *Request, deadline time.Duration) {
 // replan restarts the read and discards the replies so far.
 func (g *getOp) replan() {
 	delete(g.c.ops, g.id)
-	g.c.anew(g.origin, g.req, g.deadline)
+	g.c.restart(g.origin, g.req, g.deadline)
 }
 
 // replan restarts the forward. No copy of it can still be minted.
 func (o *forwardOp) replan() {
 	delete(o.c.ops, o.id)
-	o.origin.maybe = o.maybe
-	o.c.anew(o.origin, o.req, o.deadline)
+	o.origin.maybeApplied = o.maybeApplied
+	o.c.restart(o.origin, o.req, o.deadline)
 }
 
 // replan sends the already minted object to the current owners and discards earlier acks. If this store

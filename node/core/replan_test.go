@@ -9,7 +9,7 @@ import (
 )
 
 // A stage begins, and one node has not heard of it: what it plans by the older ring is
-// refused by the owners, and planned anew once that node has the newer one, whatever is
+// refused by the owners, and planned again once that node has the newer one, whatever is
 // asked and wherever; the client notices nothing but the time it took.
 func TestARequestIsPlannedAnew(t *testing.T) {
 	asks := map[string]*Request{
@@ -66,7 +66,7 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 	}
 }
 
-// The write-back of a strict read meets a newer stage: the read begins anew.
+// The write-back of a strict read meets a newer stage: the read begins again.
 func TestAWriteBackIsPlannedAnew(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
@@ -108,9 +108,9 @@ func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
 	if len(before) != 1 {
 		t.Fatalf("%d forwards", len(before))
 	}
-	before[0].maybe = true
+	before[0].maybeApplied = true
 	before[0].replan()
-	if after := forwards(); len(after) != 1 || after[0] == before[0] || !after[0].maybe {
+	if after := forwards(); len(after) != 1 || after[0] == before[0] || !after[0].maybeApplied {
 		t.Errorf("it has forgotten: %+v", after)
 	}
 }

@@ -14,7 +14,7 @@ func (c *requests) onWrite(m *Message) {
 		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
 	}
 	if why == quorum.ReasonNone {
-		why = c.tooFresh(m, bucket)
+		why = c.checkSkew(m, bucket)
 	}
 	var seq uint64
 	if why == quorum.ReasonNone {
@@ -43,12 +43,12 @@ func (c *requests) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	if !ok {
 		return nil, quorum.ReasonStaleEpoch // deleted: ids are never reused
 	}
-	standIn := m.Kind == MsgHint || m.Kind == MsgRead && m.Fallback
+	fallback := m.Kind == MsgHint || m.Kind == MsgRead && m.Fallback
 	if bucket.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
 		c.stats.Strong.Refused++ // S15
 		return nil, quorum.ReasonNotOwner
 	}
-	if owns := c.ring.Owns(m.Partition, c.ring.N(bucket, m.Partition), c.cfg.Self); owns == standIn {
+	if owns := c.ring.Owns(m.Partition, c.ring.N(bucket, m.Partition), c.cfg.Self); owns == fallback {
 		return nil, quorum.ReasonNotOwner
 	}
 	if c.out {
@@ -57,10 +57,10 @@ func (c *requests) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	return bucket, quorum.ReasonNone
 }
 
-// answers returns why this store cannot answer as an owner, or ReasonNone if it is full and confirmed
+// checkOwner returns why this store cannot answer as an owner, or ReasonNone if it is full and confirmed
 // (D6).
-func (c *requests) answers(p uint32, b *hashring.Bucket) quorum.Reason {
-	role, owns := c.place(p, c.ring.N(b, p))
+func (c *requests) checkOwner(p uint32, b *hashring.Bucket) quorum.Reason {
+	role, owns := c.ownRole(p, c.ring.N(b, p))
 	switch {
 	case !owns, role == hashring.Absent:
 		return quorum.ReasonNotOwner
@@ -99,7 +99,7 @@ func (c *requests) replicaRead(p uint32, b *hashring.Bucket, key []byte, fallbac
 		pl := plan{bucket: b, partition: p, owners: c.ring.Owners(p, c.ring.N(b, p))}
 		return orCorrupt(c.hintsOf(&pl, key))
 	}
-	if why := c.answers(p, b); why != quorum.ReasonNone {
+	if why := c.checkOwner(p, b); why != quorum.ReasonNone {
 		return nil, 0, why
 	}
 	if unless == 0 {

@@ -13,15 +13,15 @@ type origin struct {
 	from   hashring.SID // zero: a local client
 	id     uint64
 	waiter any
-	// maybe is set if an earlier forward may have applied the write, which rules out not_applied.
-	maybe bool
-	began time.Duration // 0: the pacer ignores this request's latency
-	place place         // a local read's share of the memory budget (turns.go)
+	// maybeApplied is set if an earlier forward may have applied the write, which rules out not_applied.
+	maybeApplied bool
+	began        time.Duration // 0: the pacer ignores this request's latency
+	reserved     reservation   // a local read's share of the memory budget (turns.go)
 }
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
 func (k *kernel) answer(to origin, r *Reply) {
-	if to.maybe && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
+	if to.maybeApplied && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = Unknown
 		if r.Code == QuorumUnavailable {
 			r.Code = ReplicaFailure
@@ -107,13 +107,13 @@ func (k *kernel) replyEpoch(r *Reply) {
 // Forwarded requests carry only the name, so two nodes may mean different buckets. A bucket's id is the
 // ring version that created it, so a sender with an older ring cannot know the bucket.
 
-// former reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
+// predatesBucket reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
 // the same name.
-func former(m *Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
+func predatesBucket(m *Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
 
-// outlived reports whether the bucket of a forwarded request has since been deleted. The forwarder could
+// outlivedBucket reports whether the bucket of a forwarded request has since been deleted. The forwarder could
 // mistake the answer for one about a new bucket of the same name.
-func (k *kernel) outlived(to origin, id hashring.BucketID) bool {
+func (k *kernel) outlivedBucket(to origin, id hashring.BucketID) bool {
 	if to.from.IsZero() {
 		return false
 	}

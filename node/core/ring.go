@@ -13,25 +13,25 @@ type parkedMessage struct {
 	until time.Duration
 }
 
-// forgetRoles discards actors where ownership has changed. A write must see every dot that its actor has
+// renewActors discards actors where ownership has changed. A write must see every dot that its actor has
 // minted for the key (E1). After a change, those dots may be in hints for a former owner, or this store
 // may switch between records and hints and drop the old ones.
-func (k *kernel) forgetRoles(old *hashring.Ring) {
+func (k *kernel) renewActors(old *hashring.Ring) {
 	for id := uint32(k.cfg.Shard); int(id) < len(old.Partitions); id += uint32(k.cfg.Shards) {
 		p := k.parts[id]
 		if k.ring.Kept(id, old) || p == nil || len(p.actors) == 0 || old.Partitions[id].PlanEpoch() == k.ring.Partitions[id].PlanEpoch() {
 			continue
 		}
 		was, is := slices.Index(old.Partitions[id].Replicas, k.cfg.Self), slices.Index(k.ring.Partitions[id].Replicas, k.cfg.Self)
-		if p.stoodIn || (was != is || k.clears(id)) && !plant.Is(plant.LeaverKeepsActor) {
+		if p.wasFallback || (was != is || k.clears(id)) && !plant.Is(plant.LeaverKeepsActor) {
 			p.forgetActors()
 		}
 	}
 }
 
-// begins loads the counters of this shard's partitions and starts the tick, so that hints from before a
+// loadPartitions loads the counters of this shard's partitions and starts the tick, so that hints from before a
 // restart are handed off without waiting for a write.
-func (k *kernel) begins(r *hashring.Ring) {
+func (k *kernel) loadPartitions(r *hashring.Ring) {
 	for p := range r.Partitions {
 		if p%k.cfg.Shards == k.cfg.Shard {
 			k.part(uint32(p))
@@ -42,8 +42,8 @@ func (k *kernel) begins(r *hashring.Ring) {
 	}
 }
 
-// want asks the driver to fetch ring state of at least this version.
-func (k *kernel) want(version uint64, from hashring.SID) {
+// wantRing asks the driver to fetch ring state of at least this version.
+func (k *kernel) wantRing(version uint64, from hashring.SID) {
 	if version > k.ready.WantRing {
 		k.ready.WantRing, k.ready.WantRingFrom = version, from
 	}
@@ -83,9 +83,9 @@ func (k *kernel) ahead(m *Message) bool {
 	return !ok && m.Bucket != 0
 }
 
-// place returns this store's role in p for buckets with n owners, or false if it has none. A store whose
+// ownRole returns this store's role in p for buckets with n owners, or false if it has none. A store whose
 // place was reassigned while it was down is Absent, and keeps its data until it has handed it over.
-func (k *kernel) place(p uint32, n int) (hashring.Role, bool) {
+func (k *kernel) ownRole(p uint32, n int) (hashring.Role, bool) {
 	owners, roles := k.ring.Owners(p, n), k.ring.Roles(p, n)
 	for i := range owners {
 		if owners[i] == k.cfg.Self {

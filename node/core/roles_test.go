@@ -104,7 +104,7 @@ func TestABuildingStoreCoordinatesNothing(t *testing.T) {
 	if !slices.Equal(only.Owners, []hashring.SID{sidOf("a"), sidOf("b")}) {
 		t.Errorf("owners %v", only.Owners)
 	}
-	w.view("", "cd") // no full owner can be reached: it is no stand-in either, it owns the key
+	w.view("", "cd") // no full owner can be reached: it is no fallback either, it owns the key
 	w.expect("alone", w.show(w.put("c", "sloppy", "k", "v")), "quorum_unavailable not_applied")
 	w.expect("a stand-in can", w.show(w.put("d", "sloppy", "k", "v", wOf(1))), "applied")
 	w.run(time.Second)
@@ -206,7 +206,7 @@ func TestAHintForABuildingStore(t *testing.T) {
 	w.expect("c has it", w.keeps("d")+w.has("c", "sloppy", "k"), "v")
 }
 
-// A suspect store is asked nothing; what it should get waits with a stand-in.
+// A suspect store is asked nothing; what it should get waits with a fallback.
 func TestASuspectStoreIsLeftOut(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.put("a", "sloppy", "k", "v", wOf(3))
@@ -266,7 +266,7 @@ func TestInspectShowsBuilding(t *testing.T) {
 	}
 }
 
-// E1: a stand-in's hints may be kept for a store that is replaced; what it mints next
+// E1: a fallback's hints may be kept for a store that is replaced; what it mints next
 // must not cover what only they hold.
 func TestAStandInMintsAnewWhenTheOwnersChange(t *testing.T) {
 	w := newWorld(t, "abcde", 1)

@@ -17,7 +17,7 @@ func (c *Core) onClient(r *Request) {
 	case c.draining:
 		c.refuse(to, r, 0, Draining, "this node is stopping")
 	case c.ring == nil || !c.ring.HasRing():
-		c.refuse(to, r, 0, Starting, "this node has just started and does not serve yet")
+		c.refuse(to, r, 0, Starting, "this node has just started and is not serving yet")
 	case len(c.ops)+c.strong.running >= MaxOps:
 		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
 	case c.takeTurn(&to, r):
@@ -43,7 +43,7 @@ func (c *Core) route(to origin, r *Request) {
 // routeForward is like route, for a request that another node could not coordinate itself.
 func (c *Core) routeForward(m *Message) {
 	switch bucket, ok := c.ring.Bucket(m.Request.Bucket); {
-	case ok && former(m, bucket.ID): // the earlier bucket may have had another mode
+	case ok && predatesBucket(m, bucket.ID): // the earlier bucket may have had another mode
 		c.decline(origin{from: m.From, id: m.ID}, m.Partition, quorum.ReasonStaleEpoch)
 	case ok && bucket.Mode == hashring.Strong:
 		c.strong.onForward(m, bucket)
@@ -57,8 +57,8 @@ func (c *Core) onMessage(m *Message) {
 	delete(c.suspects, m.From)
 	delete(c.strong.downs, m.From)
 	if c.ring == nil || m.RingVersion > c.ring.Version {
-		c.heard = max(c.heard, m.RingVersion)
-		c.want(m.RingVersion, m.From)
+		c.newestRing = max(c.newestRing, m.RingVersion)
+		c.wantRing(m.RingVersion, m.From)
 	}
 	switch m.Kind {
 	case MsgStrong:
@@ -111,7 +111,7 @@ func (c *Core) dispatch(m *Message) {
 	case MsgRoundAsk:
 		c.purge.onRoundAsk(m)
 	case MsgRoundWord:
-		c.purge.onRoundWord(m)
+		c.purge.onRoundAnswer(m)
 	case MsgMark:
 		c.handoff.onMark(m)
 	case MsgMarkMet:

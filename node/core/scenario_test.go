@@ -72,7 +72,7 @@ func (w *world) del(at, bucket, key string, opts ...opt) *Reply {
 	return w.do(w.node(at), w.request(OpDelete, bucket, key, "", opts))
 }
 
-// show draws a reply: its code if it is not ok, else the live values.
+// show formats a reply: its code if it is not ok, else the live values.
 func (w *world) show(r *Reply) string {
 	if r == nil {
 		return "nothing"
@@ -97,7 +97,7 @@ func values(o *version.Object, nowMS int64) (out []string) {
 	return out
 }
 
-// has draws what a node's disk holds of a key: "-" nothing, "x" only tombstones.
+// has formats what a node's disk holds of a key: "-" nothing, "x" only tombstones.
 func (w *world) has(at, bucket, key string) string {
 	b, _ := w.ring.Bucket(bucket)
 	o, _ := w.node(at).disk.Record(w.ring.PartitionOf(hashring.Hash(bucket, []byte(key))), b.ID, []byte(key))
@@ -115,7 +115,7 @@ func (w *world) drawObject(o *version.Object) string {
 	}
 }
 
-// keeps draws the hints on a node's disk: "target=values", by target.
+// keeps formats the hints on a node's disk: "target=values", by target.
 func (w *world) keeps(at string) string {
 	var out []string
 	for k, h := range w.node(at).disk.hints {

@@ -36,9 +36,9 @@ func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
 	return fmt.Sprintf("the write's stamp would be %d ms ahead of the clocks of most nodes, and %d ms is the most in a last-write-wins bucket", ms, MaxSkew.Milliseconds())
 }
 
-// tooFresh is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
+// checkSkew is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
 // Timeout.
-func (c *requests) tooFresh(m *Message, b *hashring.Bucket) quorum.Reason {
+func (c *requests) checkSkew(m *Message, b *hashring.Bucket) quorum.Reason {
 	if m.Timeout <= 0 || !c.clocksChecked(b) || c.aheadMS(m.Object.MaxHLC()) <= MaxSkew.Milliseconds() {
 		return quorum.ReasonNone
 	}

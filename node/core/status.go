@@ -22,8 +22,8 @@ func (c *Core) Stats() Stats {
 		s.Bytes += n.Bytes
 		s.Expiring += n.Expiring
 	}
-	for _, id := range c.book.Partitions() {
-		lines := c.book.Lines(id)
+	for _, id := range c.hintIndex.Partitions() {
+		lines := c.hintIndex.Lines(id)
 		s.Owed = append(s.Owed, PartitionHints{id, lines})
 		for i := range lines {
 			s.addHints(&lines[i])
@@ -111,7 +111,7 @@ func (c *Core) Pending() string {
 		out = append(out, fmt.Sprintf("%d %s", kinds[kind], kind))
 	}
 	for _, id := range sortedKeys(c.parts) {
-		for _, h := range c.book.Lines(id) {
+		for _, h := range c.hintIndex.Lines(id) {
 			out = append(out, fmt.Sprintf("partition %d: %d hints and mark %d for %s (reachable %v)", id, h.Hints, h.Dirty, h.Target.Short(), c.reachable(h.Target)))
 		}
 	}
@@ -136,17 +136,17 @@ func opKind(o op) string {
 	case *forwardOp:
 		return "forwards"
 	case *turn:
-		return "reads that wait for others"
+		return "queued reads"
 	case *listOp:
 		return "listings"
 	case *inspectOp:
 		return "inspections"
 	case *pullOp:
 		return "hint pulls"
-	case *moveOp:
-		return "walks over hints"
+	case *hintWalk:
+		return "hint walks"
 	case *pushOp:
-		return "hints given to owners"
+		return "hint pushes"
 	}
 	return "others"
 }

@@ -15,17 +15,17 @@ import (
 // same store are combined. An ordinary step does not visit the other partitions.
 type strongDriver struct {
 	*kernel
-	partitions map[uint32]*strongPart
-	stepping   []*strongPart // touched in this step and not finished
-	unsynced   []*strongPart // have staged writes that are not durable
-	wakes      wakes
-	parcels    []Gated // scratch for outgoing messages
-	distrusted bool    // the replicas have been told that this store is suspect
-	scrub      strongScrub
-	spread     strongSpread
-	beats      beats
-	holding    fifo[holding] // partitions with deferred rows, oldest first
-	held       int           // total size of those rows
+	partitions    map[uint32]*strongPart
+	stepping      []*strongPart // touched in this step and not finished
+	unsynced      []*strongPart // have staged writes that are not durable
+	wakes         wakes
+	parcels       []Gated // scratch for outgoing messages
+	distrusted    bool    // the replicas have been told that this store is suspect
+	scrub         strongScrub
+	spread        strongSpread
+	beats         beats
+	flushes       fifo[pendingFlush] // partitions with deferred rows, oldest first
+	deferredBytes int                // total size of those rows
 
 	peeks    map[uint64]peeker // outstanding peeks, by id
 	lastPeek uint64
@@ -35,7 +35,7 @@ type strongDriver struct {
 }
 
 func newStrongDriver(k *kernel) strongDriver {
-	return strongDriver{kernel: k, partitions: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: k.cfg.Starts << strongBoot, beats: newBeats(&k.cfg.Strong)}
+	return strongDriver{kernel: k, partitions: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: k.cfg.Starts << strongBootShift, beats: newBeats(&k.cfg.Strong)}
 }
 
 // strongPart is a strong partition as this shard sees it.
@@ -48,15 +48,15 @@ type strongPart struct {
 	ops  []*strongOp            // requests that have had to wait or ask another store
 	// broken is set if the saved state, including the promise, is damaged. The store then sends nothing
 	// for the partition (D4).
-	broken bool
-	told   bool          // damage was reported to the driver
-	open   bool          // touched in this step, not finished
-	staged uint64        // the newest batch with one of its writes
-	listed bool          // in unsynced
-	leads  bool          // as of its last step
-	wake   time.Duration // when it next needs a step; 0: never
-	at     int           // index in wakes
-	held   held          // applied, but not in a batch yet
+	broken   bool
+	reported bool           // damage was reported to the driver
+	open     bool           // touched in this step, not finished
+	staged   uint64         // the newest batch with one of its writes
+	listed   bool           // in unsynced
+	leads    bool           // as of its last step
+	wake     time.Duration  // when it next needs a step; 0: never
+	at       int            // index in wakes
+	deferred deferredWrites // applied, but not in a batch yet
 
 	leftovers leftovers
 }
@@ -129,7 +129,7 @@ func (c *strongDriver) openReplica(sp *strongPart, cfg *strong.Config) {
 	}
 	saved.Suspect = saved.Suspect || c.out
 	if err == nil {
-		sp.r, err = strong.New(c.cfg.Self, c.cfg.Strong, sp, saved, c.cfg.Starts<<strongBoot, c.replicaNow())
+		sp.r, err = strong.New(c.cfg.Self, c.cfg.Strong, sp, saved, c.cfg.Starts<<strongBootShift, c.replicaNow())
 	}
 	if err != nil {
 		sp.r, sp.broken = nil, true
@@ -141,14 +141,14 @@ func (c *strongDriver) openReplica(sp *strongPart, cfg *strong.Config) {
 func (c *strongDriver) reportDamage(sp *strongPart, err error) {
 	c.stats.Corrupt++
 	c.stats.Strong.Broken++
-	if !sp.told {
-		sp.told = true
+	if !sp.reported {
+		sp.reported = true
 		c.ready.Damage = fmt.Errorf("strong partition %d: %w", sp.id, err)
 	}
 }
 
-// strongBoot is the bit position of the boot count in request numbers, which leaves a trillion per start.
-const strongBoot = 40
+// strongBootShift is the bit position of the boot count in request numbers, which leaves a trillion per start.
+const strongBootShift = 40
 
 func (c *strongDriver) replicaNow() strong.Now {
 	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot}
@@ -229,7 +229,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 		}
 	}
 	if sp.full() {
-		sp.carry()
+		sp.flush()
 	}
 	c.sendAll(sp.id, out.Sends)
 	for i := range out.Loads {
@@ -237,7 +237,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 	}
 	c.report(sp, out.Proposals)
 	if out.WantRing != 0 { // this is an epoch; its ring version is unknown
-		c.want(c.ring.Version+1, hashring.SID{})
+		c.wantRing(c.ring.Version+1, hashring.SID{})
 	}
 	if out.Err != nil {
 		if len(c.ring.StrongMembers(sp.id)) > 1 {
@@ -258,7 +258,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 	}
 }
 
-// report says what a replica proposes.
+// report passes a replica's proposals to the failover controller.
 func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 	for i := range proposals {
 		p := &proposals[i]
@@ -271,7 +271,7 @@ func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 func (c *strongDriver) loadSnapshot(sp *strongPart, l *strong.Load) {
 	token := l.Token
 	load := Load{Kind: LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
-	sp.carry()
+	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
 		c.load(load, func(in *Loaded) {
 			c.beginStep(sp)

@@ -41,15 +41,15 @@ func (o *strongOp) replied(r *strong.Reply) {
 		o.level = LevelLeader
 	case strong.PrimaryChanged:
 		if again = r.Outcome == strong.No || o.repeatable(); r.Outcome == strong.Unknown {
-			o.maybe = true
+			o.maybeApplied = true
 		}
 	}
 	switch {
 	case again && o.c.now.Mono >= o.deadline:
-		o.end(o.late())
+		o.end(o.timeoutReply())
 	case again && (r.Code == strong.Corrupt || o.level == LevelStale):
 		o.wait()
-	case again && o.maybe && !o.origin.from.IsZero():
+	case again && o.maybeApplied && !o.origin.from.IsZero():
 		o.end(o.outcome(r)) // the forwarder retries it
 	case again:
 		o.try()
@@ -61,7 +61,7 @@ func (o *strongOp) replied(r *strong.Reply) {
 // answered handles the reply to a forward.
 func (o *strongOp) answered(r *Reply) {
 	if r.Code == PrimaryChanged && r.Outcome == Unknown && o.repeatable() && o.c.now.Mono < o.deadline {
-		o.maybe = true
+		o.maybeApplied = true
 		if o.waits() {
 			o.wait()
 		}
@@ -70,14 +70,14 @@ func (o *strongOp) answered(r *Reply) {
 	o.end(r)
 }
 
-// late returns the reply for a request that has timed out.
-func (o *strongOp) late() *Reply {
+// timeoutReply returns the reply for a request that has timed out.
+func (o *strongOp) timeoutReply() *Reply {
 	switch {
 	case !o.req.isWrite() && o.waits():
 		return &Reply{Code: PrimaryUnavailable, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
 	case !o.req.isWrite():
 		return &Reply{Code: ReadTimeout, Detail: "not enough replicas had answered by the deadline"}
-	case o.maybe, !o.waits():
+	case o.maybeApplied, !o.waits():
 		return &Reply{Code: WriteTimeout, Outcome: Unknown, Detail: "the primary had not answered by the deadline"}
 	}
 	return &Reply{Code: PrimaryUnavailable, Outcome: NotApplied, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
@@ -85,14 +85,14 @@ func (o *strongOp) late() *Reply {
 
 // end answers the request. A refusal applies to one copy only, unless the primary has logged it.
 func (o *strongOp) end(r *Reply) {
-	if r.Outcome == NotApplied && (o.maybe || len(o.copies) > 0) && !forAll(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
+	if r.Outcome == NotApplied && (o.maybeApplied || len(o.copies) > 0) && !refusesAllCopies(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
 		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier copy of the write may have been carried out: " + r.Detail, ServedBy: r.ServedBy}
 	}
 	if o.ended {
 		return
 	}
 	o.drop()
-	if o.c.outlived(o.origin, o.bucket) {
+	if o.c.outlivedBucket(o.origin, o.bucket) {
 		if r.Outcome != Applied && r.Outcome != Unknown {
 			o.c.decline(o.origin, o.sp.id, quorum.ReasonStaleEpoch)
 			return
@@ -110,8 +110,8 @@ func (o *strongOp) end(r *Reply) {
 	o.c.answer(o.origin, r)
 }
 
-// forAll reports whether a refusal is logged, and so applies to every copy of the request (3.5).
-func forAll(code Code) bool {
+// refusesAllCopies reports whether a refusal is logged, and so applies to every copy of the request (3.5).
+func refusesAllCopies(code Code) bool {
 	return code == PreconditionFailed || code == Conflict || code == IdempotencyMismatch
 }
 

@@ -70,7 +70,7 @@ func TestStrongNoOfOneCopy(t *testing.T) {
 			w.fate = cut(hold, "d", "a", MsgForward)
 			call := w.startPut("d", "s", "k", "v", w.key(1))
 			o := d.core.strong.partitions[0].ops[0]
-			o.maybe = maybe
+			o.maybeApplied = maybe
 			id := o.copies[0].id
 			w.step(d, Event{Message: &Message{Kind: MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &Reply{Code: code, Outcome: NotApplied}}})
 			if maybe {

@@ -98,7 +98,7 @@ func TestStrongBucketOfAnotherMode(t *testing.T) {
 		}
 		want := "present"
 		if late.reply.Outcome == Applied {
-			want = "late" // it was planned anew
+			want = "late" // it was planned again
 		}
 		if got := w.get("a", "s", key); now == hashring.Strong {
 			w.expect("get", strongShow(got), want)

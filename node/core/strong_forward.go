@@ -11,7 +11,7 @@ import (
 
 // forward sends the request to a store.
 func (o *strongOp) forward(to hashring.SID) {
-	o.enlist()
+	o.register()
 	o.c.stats.Forwards++
 	r := *o.req
 	if r.Hops, r.Level = r.Hops+1, o.level; plant.Is(plant.StrongIDDropped) {
@@ -25,19 +25,19 @@ func (o *strongOp) forward(to hashring.SID) {
 	o.copies = append(o.copies, strongCopy{id, to, o.c.now.Mono})
 	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - min(left/8, strongMargin)})
 	if o.repeatable() {
-		o.c.timers.add(o.c.now.Mono+strongAgain, o.id, timerLate)
+		o.c.timers.add(o.c.now.Mono+strongResendAfter, o.id, timerLate)
 	}
 }
 
-// idle reports whether the request may be sent now: no store has it, or it is idempotent and its recipient
+// maySend reports whether the request may be sent now: no store has it, or it is idempotent and its recipient
 // is silent or no longer the primary.
-func (o *strongOp) idle() bool {
+func (o *strongOp) maySend() bool {
 	if o.waits() {
 		return true
 	}
 	n := len(o.copies)
 	return o.repeatable() && !o.here && o.q == nil && n < strongCopies &&
-		(o.c.now.Mono >= o.copies[n-1].sent+strongAgain || o.primarys() && o.strays())
+		(o.c.now.Mono >= o.copies[n-1].sent+strongResendAfter || o.needsPrimary() && o.missesPrimary())
 }
 
 // retryWaiting retries a partition's waiting requests after its configuration or this store's role changed.
@@ -54,15 +54,15 @@ func (c *strongDriver) retryWaiting(sp *strongPart) {
 		case o.waits():
 			o.try()
 		case o.q != nil:
-			o.askAnew()
-		case o.primarys() && !o.here && o.strays():
-			o.changed()
+			o.restartRead()
+		case o.needsPrimary() && !o.here && o.missesPrimary():
+			o.onPrimaryChanged()
 		}
 	}
 }
 
-// strays reports whether no copy was sent to the current primary.
-func (o *strongOp) strays() bool {
+// missesPrimary reports whether no copy was sent to the current primary.
+func (o *strongOp) missesPrimary() bool {
 	primary := o.c.ring.Partitions[o.sp.id].Primary
 	for i := range o.copies {
 		if o.copies[i].to == primary {
@@ -72,25 +72,25 @@ func (o *strongOp) strays() bool {
 	return true
 }
 
-// changed handles a forward whose recipient is no longer the primary. It may have been applied there, so
+// onPrimaryChanged handles a forward whose recipient is no longer the primary. It may have been applied there, so
 // only idempotent requests are resent. Others wait briefly for the old primary's reply.
-func (o *strongOp) changed() {
+func (o *strongOp) onPrimaryChanged() {
 	if o.repeatable() {
-		o.maybe = o.maybe || o.req.isWrite()
+		o.maybeApplied = o.maybeApplied || o.req.isWrite()
 		o.try()
 		return
 	}
-	o.c.timers.add(o.c.now.Mono+strongLastWord, o.id, timerOver)
+	o.c.timers.add(o.c.now.Mono+deposedGrace, o.id, timerOver)
 }
 
-// strongLastWord is how long a deposed primary has to report a write's outcome.
-const strongLastWord = 300 * time.Millisecond
+// deposedGrace is how long a deposed primary has to report a write's outcome.
+const deposedGrace = 300 * time.Millisecond
 
 func (o *strongOp) onMessage(m *Message) {
 	if m.Kind != MsgForwarded || !o.take(m.ID, m.From) {
 		return
 	}
-	if m.Reply == nil || former(m, o.bucket) { // it had no effect on this bucket
+	if m.Reply == nil || predatesBucket(m, o.bucket) { // it had no effect on this bucket
 		if o.level == LevelReplica || o.level == LevelStale {
 			o.declined(m.Reason)
 			return
@@ -143,7 +143,7 @@ func (o *strongOp) onDown(store hashring.SID) {
 	if !lost {
 		return
 	}
-	o.maybe = o.maybe || o.req.isWrite()
+	o.maybeApplied = o.maybeApplied || o.req.isWrite()
 	switch {
 	case len(o.copies) > 0:
 	case o.repeatable():
@@ -157,13 +157,13 @@ func (o *strongOp) onTimer(k timerKind) {
 	switch {
 	case k == timerDeadline && o.here: // the replica enforces the deadline
 	case k == timerDeadline:
-		o.end(o.late())
+		o.end(o.timeoutReply())
 	case k == timerHedge && o.q != nil:
 		o.stepRead()
-	case (k == timerRetry || k == timerLate) && o.idle():
-		o.maybe = o.maybe || len(o.copies) > 0 && o.req.isWrite()
+	case (k == timerRetry || k == timerLate) && o.maySend():
+		o.maybeApplied = o.maybeApplied || len(o.copies) > 0 && o.req.isWrite()
 		o.try()
-	case k == timerOver && o.primarys() && !o.here && o.strays():
+	case k == timerOver && o.needsPrimary() && !o.here && o.missesPrimary():
 		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "another store became the primary before the write was answered"})
 	}
 }

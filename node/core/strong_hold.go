@@ -11,46 +11,46 @@ import (
 // in the overlay, where reads see them, and flushed periodically. A hot key, like the partition's hard
 // state, then costs one row per flush.
 const (
-	// holdFor limits the delay, and with it the replay after a start and the lag of log truncation.
-	holdFor = 2 * time.Second
-	// holdRows and holdBytes are the limits per partition.
-	holdRows  = 1024
-	holdBytes = 256 << 10
-	// holdMost is the limit per shard, in bytes. Above it nothing is deferred.
-	holdMost = 16 << 20
+	// maxDeferTime limits the delay, and with it the replay after a start and the lag of log truncation.
+	maxDeferTime = 2 * time.Second
+	// maxDeferRows and maxDeferBytes are the limits per partition.
+	maxDeferRows  = 1024
+	maxDeferBytes = 256 << 10
+	// maxDeferShardBytes is the limit per shard, in bytes. Above it nothing is deferred.
+	maxDeferShardBytes = 16 << 20
 )
 
-// held is a strong partition's deferred writes, in arrival order.
-type held struct {
-	rows  []heldRow
-	hard  strong.Hard // the newest hard state
-	moved bool        // hard is set
-	bytes int
-	timed bool // a flush is scheduled
+// deferredWrites is a strong partition's deferred writes, in arrival order.
+type deferredWrites struct {
+	rows      []deferredRow
+	hard      strong.Hard // the newest hard state
+	hasHard   bool        // hard is set
+	bytes     int
+	scheduled bool // a flush is scheduled
 }
 
-type heldRow struct {
+type deferredRow struct {
 	at         *staged
 	generation uint64
 	row        strong.Row
 	size       int
 }
 
-// holding is a scheduled flush.
-type holding struct {
+// pendingFlush is a scheduled flush.
+type pendingFlush struct {
 	by time.Duration
 	sp *strongPart
 }
 
-// hold defers a lazy write.
-func (sp *strongPart) hold(w *strong.Write) {
-	c, h := sp.c, &sp.held
-	if !h.timed {
-		h.timed = true
-		c.holding.push(holding{c.now.Mono + holdFor, sp})
+// deferWrite defers a lazy write.
+func (sp *strongPart) deferWrite(w *strong.Write) {
+	c, h := sp.c, &sp.deferred
+	if !h.scheduled {
+		h.scheduled = true
+		c.flushes.push(pendingFlush{c.now.Mono + maxDeferTime, sp})
 	}
 	if w.Kind == strong.PutHard {
-		h.hard, h.moved = w.Hard, true
+		h.hard, h.hasHard = w.Hard, true
 		return
 	}
 	o, size := &c.overlay, strongRowSize
@@ -62,26 +62,26 @@ func (sp *strongPart) hold(w *strong.Write) {
 	}
 	r := o.row()
 	r.value, r.done = w.Row.Value, w.Row.Done
-	if r.held == 0 {
-		r.times++ // keeps it in the overlay until the flush
-		h.rows = append(h.rows, heldRow{at: r})
-		r.held = len(h.rows)
+	if r.deferred == 0 {
+		r.refs++ // keeps it in the overlay until the flush
+		h.rows = append(h.rows, deferredRow{at: r})
+		r.deferred = len(h.rows)
 	}
-	row := &h.rows[r.held-1]
+	row := &h.rows[r.deferred-1]
 	h.bytes += size - row.size
-	c.held += size - row.size
+	c.deferredBytes += size - row.size
 	row.generation, row.row, row.size = w.Generation, w.Row, size
 }
 
 // full reports whether the deferred writes have reached a limit.
 func (sp *strongPart) full() bool {
-	return len(sp.held.rows) >= holdRows || sp.held.bytes >= holdBytes || sp.c.held > holdMost
+	return len(sp.deferred.rows) >= maxDeferRows || sp.deferred.bytes >= maxDeferBytes || sp.c.deferredBytes > maxDeferShardBytes
 }
 
-// carry moves the deferred writes into the step's batch.
-func (sp *strongPart) carry() {
-	c, h := sp.c, &sp.held
-	if len(h.rows) == 0 && !h.moved {
+// flush moves the deferred writes into the step's batch.
+func (sp *strongPart) flush() {
+	c, h := sp.c, &sp.deferred
+	if len(h.rows) == 0 && !h.hasHard {
 		return
 	}
 	for i := range h.rows {
@@ -90,41 +90,41 @@ func (sp *strongPart) carry() {
 		if w.row.Done != nil {
 			kind = strong.PutCompletion
 		}
-		b := sp.into(strong.Write{Kind: kind, Generation: w.generation, Row: w.row})
-		w.at.held = 0
-		w.at.times--
+		b := sp.addToBatch(strong.Write{Kind: kind, Generation: w.generation, Row: w.row})
+		w.at.deferred = 0
+		w.at.refs--
 		c.overlay.push(w.at, b.Seq, w.size)
 	}
-	if h.moved {
-		sp.into(strong.Write{Kind: strong.PutHard, Hard: h.hard})
+	if h.hasHard {
+		sp.addToBatch(strong.Write{Kind: strong.PutHard, Hard: h.hard})
 	}
-	c.held -= h.bytes
+	c.deferredBytes -= h.bytes
 	clear(h.rows)
 	if h.rows = h.rows[:0]; cap(h.rows) > maxSpare {
 		h.rows = nil
 	}
-	h.moved, h.bytes = false, 0
+	h.hasHard, h.bytes = false, 0
 }
 
 // flushDue runs the flushes that are due.
 func (c *strongDriver) flushDue() {
-	for q := &c.holding; q.len() > 0 && q.first().by <= c.now.Mono; {
+	for q := &c.flushes; q.len() > 0 && q.first().by <= c.now.Mono; {
 		sp := q.pop().sp
-		sp.held.timed = false
-		sp.carry()
+		sp.deferred.scheduled = false
+		sp.flush()
 	}
 }
 
 // nextFlush returns the time of the next flush, or 0.
 func (c *strongDriver) nextFlush() time.Duration {
-	if q := &c.holding; q.len() > 0 {
+	if q := &c.flushes; q.len() > 0 {
 		return q.first().by
 	}
 	return 0
 }
 
-// carriedBefore reports whether deferred writes must be flushed before w. A write that refers to applied
+// needsFlush reports whether deferred writes must be flushed before w. A write that refers to applied
 // state must not become durable before that state (S12).
-func carriedBefore(w *strong.Write) bool {
+func needsFlush(w *strong.Write) bool {
 	return w.Kind != strong.PutEntry && !plant.Is(plant.StrongHeldBehind)
 }

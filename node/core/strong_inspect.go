@@ -16,9 +16,9 @@ func (c *strongDriver) servesLocally(sp *strongPart, r *Request) bool {
 	return c.ring.Partitions[sp.id].Primary == c.cfg.Self
 }
 
-// strongInspectAgain is the delay before asking again when a member's newest entry for the key is not
+// strongInspectRetry is the delay before asking again when a member's newest entry for the key is not
 // known to be committed.
-const strongInspectAgain = 20 * time.Millisecond
+const strongInspectRetry = 20 * time.Millisecond
 
 // strongInspect asks every member for its copy of a key. It never shows uncommitted entries (S9). A member
 // that has one is asked again, and finally asked for its applied value, since there may be no primary to
@@ -45,7 +45,7 @@ func (c *strongDriver) startInspect(to origin, r *Request, sp *strongPart, bucke
 	o.answers = make([]*strong.Message, len(o.members))
 	cfg, _ := strong.ConfigOf(&c.ring.Partitions[sp.id])
 	o.epoch = cfg.Epoch
-	until := min(c.deadlineOf(r), c.now.Mono+inspectAfter)
+	until := min(c.deadlineOf(r), c.now.Mono+inspectTimeout)
 	c.timers.add(until-(until-c.now.Mono)/2, o.id, timerLate)
 	c.timers.add(until, o.id, timerDeadline)
 	o.ask()
@@ -55,7 +55,7 @@ func (c *strongDriver) startInspect(to origin, r *Request, sp *strongPart, bucke
 func (o *strongInspect) ask() {
 	var sends []strong.Send
 	for i, s := range o.members {
-		if o.answers[i] == nil && o.c.living(s) {
+		if o.answers[i] == nil && o.c.notGone(s) {
 			sends = append(sends, strong.Send{To: s, Msg: &strong.Message{Kind: strong.MsgPeek, Epoch: o.epoch, ID: o.peek, Bucket: o.bucket, Key: o.key}})
 		}
 	}
@@ -72,12 +72,12 @@ func (o *strongInspect) peeked(from hashring.SID, m *strong.Message) {
 		switch {
 		case s == from && m.Open && !o.again:
 			o.again = true
-			o.c.timers.add(o.c.now.Mono+strongInspectAgain, o.id, timerRetry)
+			o.c.timers.add(o.c.now.Mono+strongInspectRetry, o.id, timerRetry)
 		case s == from && m.Open:
 		case s == from:
 			o.answers[i] = m
 		}
-		if o.answers[i] == nil && o.c.living(s) {
+		if o.answers[i] == nil && o.c.notGone(s) {
 			missing++
 		}
 	}

@@ -9,7 +9,7 @@ import (
 // strongParcel is a Message with inline space for its usual contents, to save an allocation.
 type strongParcel struct {
 	Message
-	room [2]*strong.Message
+	buf [2]*strong.Message
 }
 
 // sendAll sends a replica's messages, combining those with the same recipient and batch.
@@ -31,7 +31,7 @@ func (c *strongDriver) sendAll(p uint32, sends []strong.Send) {
 		m := findParcel(out, s)
 		if m == nil {
 			parcel := &strongParcel{Message: Message{Kind: MsgStrong, To: s.To, Partition: p}}
-			m, parcel.Strong = &parcel.Message, parcel.room[:0]
+			m, parcel.Strong = &parcel.Message, parcel.buf[:0]
 			out = append(out, Gated{s.Gate, Out{Message: m}})
 		}
 		m.Strong = append(m.Strong, s.Msg)
@@ -71,7 +71,7 @@ func (c *strongDriver) receive(p uint32, from hashring.SID, m *strong.Message) {
 	sp := c.partitions[p]
 	if sp == nil || sp.r == nil {
 		if sp != nil && !sp.broken && c.confirmed && m.Epoch > sp.seen.Epoch { // this store may be a member in that epoch
-			c.want(c.ring.Version+1, from)
+			c.wantRing(c.ring.Version+1, from)
 		}
 		return
 	}

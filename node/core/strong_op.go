@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// Retries back off from strongFirst to strongMost. A change of configuration or local role triggers
+	// Retries back off from strongRetryMin to strongRetryMax. A change of configuration or local role triggers
 	// one immediately.
-	strongFirst = 20 * time.Millisecond
-	strongMost  = 160 * time.Millisecond
-	// strongAgain is the delay before resending an idempotent forward: well above a commit, below Tfail.
-	strongAgain = 800 * time.Millisecond
+	strongRetryMin = 20 * time.Millisecond
+	strongRetryMax = 160 * time.Millisecond
+	// strongResendAfter is the delay before resending an idempotent forward: well above a commit, below Tfail.
+	strongResendAfter = 800 * time.Millisecond
 	// strongMargin is the most by which a forward's deadline precedes the request's, so that even the
 	// primary's timeout reply arrives in time.
 	strongMargin = 100 * time.Millisecond
@@ -44,12 +44,12 @@ type strongOp struct {
 	copies []strongCopy // unanswered forwards
 	tries  int          // attempts since the last configuration or role change
 	last   uint64       // rotates the choice of member
-	// maybe is set if a copy may have been applied without a reply.
-	maybe bool
-	ended bool          // answered or declined
-	wake  time.Duration // when q next needs a step
+	// maybeApplied is set if a copy may have been applied without a reply.
+	maybeApplied bool
+	ended        bool          // answered or declined
+	wake         time.Duration // when q next needs a step
 
-	before, behind *strongOp // links in the strongQueue
+	prev, next *strongOp // links in the strongQueue
 }
 
 // strongCopy is one forward. Each has its own id, so that a duplicate reply cannot match another copy.
@@ -76,9 +76,9 @@ func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
 	case r.TTL != 0:
 		c.refuse(to, r, p, NotSupported, "values of a strong bucket do not expire")
 	case sp == nil:
-		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no configuration of strong mode yet")
+		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no strong configuration yet")
 	case r.OwnerOnly && !c.servesLocally(sp, r):
-		reply := refusal(r, p, NotOwner, "this node is not the store that the request needs")
+		reply := refusal(r, p, NotOwner, "this node cannot serve the request without forwarding it")
 		reply.Owners = c.strongOwners(p)
 		c.answer(to, reply)
 	case r.Op == OpInspect:
@@ -124,8 +124,8 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 	c.shed()
 }
 
-// primarys reports whether only the primary can serve the request.
-func (o *strongOp) primarys() bool { return o.level == LevelLeader || o.level == LevelLease }
+// needsPrimary reports whether only the primary can serve the request.
+func (o *strongOp) needsPrimary() bool { return o.level == LevelLeader || o.level == LevelLease }
 
 // checkWrite returns why this store has no capacity for a write, or OK.
 func (c *strongDriver) checkWrite(r *Request) (Code, string) {
@@ -178,7 +178,7 @@ func (o *strongOp) tryPrimary() {
 	case !o.origin.from.IsZero():
 		o.drop()
 		o.c.decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
-	case primary.IsZero() || !o.c.living(primary) || !o.repeatable() && o.c.now.Mono < o.c.downs[primary]:
+	case primary.IsZero() || !o.c.notGone(primary) || !o.repeatable() && o.c.now.Mono < o.c.downs[primary]:
 		o.wait()
 	default:
 		o.forward(primary)
@@ -197,7 +197,7 @@ func (o *strongOp) tryMember() {
 		return
 	}
 	members := o.c.ring.StrongMembers(o.sp.id)
-	for _, ask := range [2]func(hashring.SID) bool{o.c.reachable, o.c.living} {
+	for _, ask := range [2]func(hashring.SID) bool{o.c.reachable, o.c.notGone} {
 		for range members {
 			o.last++
 			if s := members[o.last%uint64(len(members))]; s != o.c.cfg.Self && ask(s) {
@@ -238,15 +238,15 @@ func (o *strongOp) submit() {
 
 // wait keeps the request until it can be tried again.
 func (o *strongOp) wait() {
-	o.enlist()
-	pause := min(strongFirst<<min(o.tries, 10), strongMost)
+	o.register()
+	pause := min(strongRetryMin<<min(o.tries, 10), strongRetryMax)
 	o.tries++
 	o.c.timers.add(o.c.now.Mono+pause, o.id, timerRetry)
 }
 
-// enlist registers the op and its deadline timer. Requests that only the local replica handles need
+// register registers the op and its deadline timer. Requests that only the local replica handles need
 // neither.
-func (o *strongOp) enlist() {
+func (o *strongOp) register() {
 	if o.id != 0 {
 		return
 	}

@@ -28,7 +28,7 @@ func (c *strongDriver) onPeekReply(from hashring.SID, m *strong.Message) {
 
 // ask starts a quorum read under the current configuration.
 func (o *strongOp) ask() {
-	o.enlist()
+	o.register()
 	cfg, _ := strong.ConfigOf(&o.c.ring.Partitions[o.sp.id])
 	read := strong.Read{Bucket: o.bucket, Key: o.req.Key, Deadline: o.deadline}
 	o.q = strong.NewQuorumRead(cfg, read, o.c.cfg.Strong, func() uint64 {
@@ -39,8 +39,8 @@ func (o *strongOp) ask() {
 	o.stepRead()
 }
 
-// askAnew restarts the read after a configuration change.
-func (o *strongOp) askAnew() {
+// restartRead restarts the read after a configuration change.
+func (o *strongOp) restartRead() {
 	o.c.forgetPeeks(o)
 	o.ask()
 }
@@ -64,7 +64,7 @@ func (o *strongOp) stepRead() {
 	case out.WantRing != 0:
 		o.c.forgetPeeks(o)
 		o.q = nil
-		o.c.want(o.c.ring.Version+1, hashring.SID{})
+		o.c.wantRing(o.c.ring.Version+1, hashring.SID{})
 		o.wait()
 		return
 	case out.Reply != nil && out.Reply.Code == strong.Redirect:

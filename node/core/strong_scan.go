@@ -21,7 +21,7 @@ func (c *strongDriver) onScan(m *Message) {
 		return
 	}
 	generation := sp.r.Generation()
-	sp.carry()
+	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
 		l := Load{Kind: LoadStrongLive, Partition: m.Partition, Bucket: m.Bucket, Generation: generation, Prefix: m.Prefix, Start: m.Key, After: m.Cursor,
 			MaxRows: int(min(m.Limit, MaxListLimit)), MaxBytes: LoadSliceBytes, Brief: !m.Values}

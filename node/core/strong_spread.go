@@ -5,8 +5,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongSpread is what a shard remembers to tell the judge which partitions led here could
-// be led elsewhere (quorum/failover/spread.go).
+// strongSpread finds partitions led here that another member could lead, and reports them to the
+// failover controller (quorum/failover/spread.go).
 type strongSpread struct {
 	version uint64               // the ring version that led was computed from
 	led     map[hashring.SID]int // number of strong partitions per primary
@@ -24,7 +24,7 @@ func (c *strongDriver) spreadTick() {
 		s.count(c.ring)
 	}
 	n := uint32(len(c.ring.Partitions))
-	words := 0
+	reports := 0
 	for range n {
 		if s.part >= n {
 			s.part = 0
@@ -39,7 +39,7 @@ func (c *strongDriver) spreadTick() {
 			continue
 		}
 		if c.beginStep(sp); sp.r.Spare(to) {
-			if words++; words == strong.SpreadBatch(int(n)) { // the judge moves no more in a second
+			if reports++; reports == strong.SpreadBatch(int(n)) { // the controller moves no more per second
 				return
 			}
 		}

@@ -87,12 +87,12 @@ func (s *StrongStats) add(st *strong.Status) {
 }
 
 func (sp *strongPart) String() string {
-	what := "nothing of it is here"
+	what := "no local replica"
 	switch {
 	case sp.broken:
-		what = "what is here cannot be trusted"
+		what = "the local replica is damaged"
 	case sp.r != nil:
 		what = sp.r.String()
 	}
-	return fmt.Sprintf("partition %d: %d requests wait, %s", sp.id, len(sp.ops), what)
+	return fmt.Sprintf("partition %d: %d requests waiting, %s", sp.id, len(sp.ops), what)
 }

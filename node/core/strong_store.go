@@ -11,9 +11,9 @@ import (
 
 var _ strong.Storage = (*strongPart)(nil)
 
-// into puts an effect into the step's batch.
-func (sp *strongPart) into(w strong.Write) *Batch {
-	b := sp.c.open()
+// addToBatch puts an effect into the step's batch.
+func (sp *strongPart) addToBatch(w strong.Write) *Batch {
+	b := sp.c.openBatch()
 	if b.Strong == nil {
 		b.Strong = make([]StrongWrite, 0, min(sp.c.lastStrong, maxSpare)+1)
 	}
@@ -27,13 +27,13 @@ func (sp *strongPart) Stage(w strong.Write) {
 		sp.noteValue(&w.Row)
 	}
 	if w.Lazy {
-		sp.hold(&w)
+		sp.deferWrite(&w)
 		return
 	}
-	if carriedBefore(&w) {
-		sp.carry()
+	if needsFlush(&w) {
+		sp.flush()
 	}
-	b, o := sp.into(w), &sp.c.overlay
+	b, o := sp.addToBatch(w), &sp.c.overlay
 	switch w.Kind {
 	case strong.PutEntry:
 		// The replica keeps its unsynced entries in memory, so the overlay only counts their size.

@@ -25,7 +25,7 @@ func (w *strongWorld) count(at, bucket, key string, opts ...opt) *Reply {
 	return w.do(w.node(at), w.request(OpIncrement, bucket, key, "", opts))
 }
 
-// strongShow draws a reply of a strong bucket.
+// strongShow formats a reply of a strong bucket.
 func strongShow(r *Reply) string {
 	if r == nil {
 		return "nothing"

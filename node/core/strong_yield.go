@@ -17,10 +17,10 @@ type strongQueue struct {
 }
 
 func (q *strongQueue) push(o *strongOp) {
-	if o.before = q.newest; o.before == nil {
+	if o.prev = q.newest; o.prev == nil {
 		q.oldest = o
 	} else {
-		o.before.behind = o
+		o.prev.next = o
 	}
 	q.newest = o
 	q.count++
@@ -28,20 +28,20 @@ func (q *strongQueue) push(o *strongOp) {
 }
 
 func (q *strongQueue) remove(o *strongOp) {
-	if o.before == nil && q.oldest != o {
+	if o.prev == nil && q.oldest != o {
 		return // not in the queue
 	}
-	if o.before == nil {
-		q.oldest = o.behind
+	if o.prev == nil {
+		q.oldest = o.next
 	} else {
-		o.before.behind = o.behind
+		o.prev.next = o.next
 	}
-	if o.behind == nil {
-		q.newest = o.before
+	if o.next == nil {
+		q.newest = o.prev
 	} else {
-		o.behind.before = o.before
+		o.next.prev = o.prev
 	}
-	o.before, o.behind = nil, nil
+	o.prev, o.next = nil, nil
 	q.count--
 	q.bytes -= len(o.req.Value)
 }
@@ -54,8 +54,8 @@ func (c *strongDriver) shed() {
 		if !o.waits() && c.now.Mono-o.started < yieldAfter {
 			return
 		}
-		r := o.late()
-		r.Detail = "too many requests wait for primaries; this one had waited longest"
+		r := o.timeoutReply()
+		r.Detail = "too many requests are waiting for primaries, and this was the oldest"
 		o.end(r)
 	}
 }

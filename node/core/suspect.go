@@ -31,8 +31,8 @@ func (k *kernel) suspect(s hashring.SID) {
 	k.stats.Suspicions++
 }
 
-// lose briefly marks a store as gone, after its connection failed.
-func (k *kernel) lose(s hashring.SID) {
+// markGone briefly marks a store as gone, after its connection failed.
+func (k *kernel) markGone(s hashring.SID) {
 	k.suspects[s] = suspicion{k.now.Mono + suspectFor, true}
 	k.stats.Suspicions++
 }
@@ -45,11 +45,11 @@ func (k *kernel) reachable(s hashring.SID) bool {
 		}
 		delete(k.suspects, s)
 	}
-	return k.living(s)
+	return k.notGone(s)
 }
 
-// living reports whether a store is reachable or merely late.
-func (k *kernel) living(s hashring.SID) bool {
+// notGone reports whether a store is reachable or merely late.
+func (k *kernel) notGone(s hashring.SID) bool {
 	if s == k.cfg.Self {
 		return true
 	}
@@ -63,7 +63,7 @@ func (k *kernel) living(s hashring.SID) bool {
 	return alive || !known // try stores that gossip has not seen yet
 }
 
-func (k *kernel) isLate(s hashring.SID) bool { return !k.reachable(s) && k.living(s) }
+func (k *kernel) isLate(s hashring.SID) bool { return !k.reachable(s) && k.notGone(s) }
 
 // alive reports gossip's view of s. It ignores suspicions, which must not change a fill's source.
 func (k *kernel) alive(s hashring.SID) bool {

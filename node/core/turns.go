@@ -22,7 +22,7 @@ const (
 )
 
 type turns struct {
-	most    int    // this shard's budget in bytes
+	budget  int    // this shard's budget in bytes
 	size    int    // moving average of value sizes
 	span    int64  // the current time, in units of turnFor
 	running [2]int // keys whose reads began in this span, and in the one before
@@ -30,13 +30,13 @@ type turns struct {
 	waiting fifo[*turn]
 }
 
-// place is one read's share of the budget.
-type place struct {
+// reservation is one read's share of the budget.
+type reservation struct {
 	keys int
 	span int64
 }
 
-func newTurns(shards int) turns { return turns{most: maxReading / max(1, shards)} }
+func newTurns(shards int) turns { return turns{budget: maxReading / max(1, shards)} }
 
 // begin starts a step. It releases the reads answered in the previous step and those that are too old.
 func (t *turns) begin(now time.Duration) {
@@ -48,22 +48,22 @@ func (t *turns) begin(now time.Duration) {
 	t.span = span
 }
 
-// saw updates the average with a value of n bytes.
-func (t *turns) saw(n int) { t.size += (n - t.size) / 8 }
+// observe updates the average with a value of n bytes.
+func (t *turns) observe(n int) { t.size += (n - t.size) / 8 }
 
 func (t *turns) keys() int { return t.running[0] + t.running[1] + t.leaving }
 
 // take reserves budget for n keys, if available. A listing reserves at most half of the budget.
-func (t *turns) take(n int) (p place, ok bool) {
-	n = min(n, max(1, t.most/2/max(1, t.size)))
-	if held := t.keys(); held > 0 && (held+n)*t.size > t.most {
+func (t *turns) take(n int) (p reservation, ok bool) {
+	n = min(n, max(1, t.budget/2/max(1, t.size)))
+	if held := t.keys(); held > 0 && (held+n)*t.size > t.budget {
 		return p, false
 	}
 	t.running[t.span%2] += n
-	return place{n, t.span}, true
+	return reservation{n, t.span}, true
 }
 
-func (t *turns) leave(p place) {
+func (t *turns) release(p reservation) {
 	if p.span >= t.span-1 {
 		t.running[p.span%2] -= p.keys
 		t.leaving += p.keys
@@ -72,7 +72,7 @@ func (t *turns) leave(p place) {
 
 // slices returns how many partitions a listing with values may ask at a time, given the rows per slice.
 func (t *turns) slices(rows int) int {
-	return max(1, t.most/max(1, t.size, min(rows*t.size, LoadSliceBytes)))
+	return max(1, t.budget/max(1, t.size, min(rows*t.size, LoadSliceBytes)))
 }
 
 // deadline returns when a waiting read may next be admitted, or 0 if none is waiting.
@@ -115,7 +115,7 @@ func (k *kernel) takeTurn(to *origin, r *Request) bool {
 	}
 	if k.turns.waiting.len() == 0 {
 		if p, ok := k.turns.take(n); ok {
-			to.place = p
+			to.reserved = p
 			return true
 		}
 	}
@@ -129,23 +129,23 @@ func (k *kernel) takeTurn(to *origin, r *Request) bool {
 
 // endTurn releases a request's budget. It is called for every reply to a local client.
 func (k *kernel) endTurn(to *origin, r *Reply) {
-	if to.place.keys == 0 {
+	if to.reserved.keys == 0 {
 		return
 	}
-	k.turns.leave(to.place)
+	k.turns.release(to.reserved)
 	switch {
 	case r.Code != OK && r.Code != KeyNotFound: // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil:
-		k.turns.saw(bytesOf(nil, r.Strong.Value))
+		k.turns.observe(bytesOf(nil, r.Strong.Value))
 	default:
-		k.turns.saw(r.Object.Size())
+		k.turns.observe(r.Object.Size())
 	}
 }
 
 func (t *turn) onTimer(_ timerKind) {
 	delete(t.k.ops, t.id)
-	t.k.refuse(t.origin, t.req, 0, Overloaded, "this node is reading as many large values as it may")
+	t.k.refuse(t.origin, t.req, 0, Overloaded, "this node has reached its limit on concurrent reads of large values")
 }
 
 func (t *turn) onMessage(*Message)  {}

@@ -136,7 +136,7 @@ func TestListingsOfLargeValues(t *testing.T) {
 		w.put("a", "strict", fmt.Sprint("k", i), "", sized(64<<10), wOf(3))
 	}
 	a := w.node("a")
-	a.core.turns.most, a.core.turns.size = 512<<10, 64<<10
+	a.core.turns.budget, a.core.turns.size = 512<<10, 64<<10
 	most := 0
 	w.onStep = func(*wnode, *Ready) {
 		for _, o := range a.core.ops {

@@ -50,8 +50,8 @@ type world struct {
 	repairFloor  int64
 	repairTarget time.Duration
 	onStart      func(n *wnode, confirmed bool)
-	trace        hash.Hash64 // of the story, when wanted
-	log          []string    // the story so far, when wanted
+	trace        hash.Hash64 // of the scenario, when wanted
+	log          []string    // the scenario so far, when wanted
 }
 
 type fate uint8
