@@ -146,8 +146,8 @@ func (s *shard) handle(r *core.Ready) time.Duration {
 	for i := range r.Proposals {
 		s.propose(r.Proposals[i])
 	}
-	if len(r.Words) > 0 {
-		s.report(r.Words)
+	if len(r.Reports) > 0 {
+		s.report(r.Reports)
 	}
 	if r.Damage != nil {
 		s.reportDamage(r.Damage)

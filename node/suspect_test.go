@@ -271,7 +271,7 @@ func TestDamagedValueInTheLog(t *testing.T) {
 		if status == 404 || status == 200 && string(got) != value {
 			t.Fatalf("%d: %q", status, got)
 		}
-		if status != 200 || c.node.totals().Repair.Mended == 0 {
+		if status != 200 || c.node.totals().Repair.Repaired == 0 {
 			return fmt.Errorf("%d: %.100q", status, got)
 		}
 		return nil

@@ -42,7 +42,7 @@ func (s *script) hush() {
 	before := s.w.onSend
 	s.w.onSend = func(from, to *node, m *core.Message) verdict {
 		switch m.Kind {
-		case core.MsgExchange, core.MsgRoundAsk, core.MsgRoundWord, core.MsgMark, core.MsgMarkMet:
+		case core.MsgExchange, core.MsgRoundAsk, core.MsgRoundAnswer, core.MsgMark, core.MsgMarkMet:
 			return drop
 		}
 		if before != nil {

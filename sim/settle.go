@@ -144,7 +144,7 @@ func (w *World) formatRounds() string {
 func (w *World) watch(s *shard) {
 	st := s.core.Stats()
 	w.probe.n[pGuarded] += st.Guarded
-	w.probe.n[pRepaired] += st.Repair.Mended
+	w.probe.n[pRepaired] += st.Repair.Repaired
 	w.probe.hitIf(st.Purge.Waits() > 0 || st.Purge.Begun > st.Purge.Committed+uint64(st.Purge.Running), pPurgeWaits)
 	if damaged := w.probe.n[pFlipped] + w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {
 		w.violate(Violation{Check: "scrub", Kind: "D5", Detail: fmt.Sprintf("%s: the scrub found %d wrong counters, %d drifted leaves, %d misplaced leaf rows and %d damaged records, but no damage was injected",

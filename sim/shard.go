@@ -106,7 +106,7 @@ func (s *shard) step(events []core.Event) {
 	}
 	w.truth.stepped(s, r)
 	w.strong.stepped(n, s.core, r.Batch)
-	n.sendReports(r.Words)
+	n.sendReports(r.Reports)
 	if r.Batch != nil {
 		s.pending = append(s.pending, r.Batch)
 		s.lastSeq = r.Batch.Seq

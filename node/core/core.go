@@ -46,7 +46,7 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 		now.ClusterMS = now.WallMS
 	}
 	c.now = now
-	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Words: c.ready.Words[:0]}
+	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Reports: c.ready.Reports[:0]}
 	c.turns.begin(now.Mono)
 	for i := range events {
 		c.event(&events[i])

@@ -15,27 +15,27 @@ import (
 type Kind uint8
 
 const (
-	MsgWrite      Kind = 1  // merge Object into the record
-	MsgHint       Kind = 2  // keep Object for Target
-	MsgWriteAck   Kind = 3  // answers MsgWrite and MsgHint: synced, or Reason
-	MsgRead       Kind = 4  // send the record (or the hints, when Fallback)
-	MsgReadReply  Kind = 5  // Object, nil when absent; or Reason
-	MsgForward    Kind = 6  // Request for an owner to coordinate
-	MsgForwarded  Kind = 7  // Reply to a forward; or Reason: declined without effect
-	MsgScan       Kind = 8  // one slice of a partition's live keys
-	MsgScanReply  Kind = 9  // Rows, More; or Reason
-	MsgHintNotice Kind = 10 // "I hold hints of this partition for you"
-	MsgHintPull   Kind = 11 // send me the hints after Cursor
-	MsgHintPage   Kind = 12 // Rows with Gen, More
-	MsgHintDone   Kind = 13 // rows synced at the target: drop these generations
-	MsgExchange   Kind = 14 // one message of an exchange between two replicas: Exchange, N
-	MsgRoundAsk   Kind = 15 // a purge round's lead asks for a report or a confirmation: Round
-	MsgRoundWord  Kind = 16 // answers MsgRoundAsk: Round
-	MsgMark       Kind = 17 // "you missed writes in this partition", generation Gen (E3)
-	MsgMarkMet    Kind = 18 // the target has completed its exchanges: clear the mark of generation Gen
-	MsgStrong     Kind = 19 // between replicas of a strong partition: Strong
-	MsgBeats      Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
-	KindCount     Kind = 21
+	MsgWrite       Kind = 1  // merge Object into the record
+	MsgHint        Kind = 2  // keep Object for Target
+	MsgWriteAck    Kind = 3  // answers MsgWrite and MsgHint: synced, or Reason
+	MsgRead        Kind = 4  // send the record (or the hints, when Fallback)
+	MsgReadReply   Kind = 5  // Object, nil when absent; or Reason
+	MsgForward     Kind = 6  // Request for an owner to coordinate
+	MsgForwarded   Kind = 7  // Reply to a forward; or Reason: declined without effect
+	MsgScan        Kind = 8  // one slice of a partition's live keys
+	MsgScanReply   Kind = 9  // Rows, More; or Reason
+	MsgHintNotice  Kind = 10 // "I hold hints of this partition for you"
+	MsgHintPull    Kind = 11 // send me the hints after Cursor
+	MsgHintPage    Kind = 12 // Rows with Gen, More
+	MsgHintDone    Kind = 13 // rows synced at the target: drop these generations
+	MsgExchange    Kind = 14 // one message of an exchange between two replicas: Exchange, N
+	MsgRoundAsk    Kind = 15 // a purge round's lead asks for a report or a confirmation: Round
+	MsgRoundAnswer Kind = 16 // answers MsgRoundAsk: Round
+	MsgMark        Kind = 17 // "you missed writes in this partition", generation Gen (E3)
+	MsgMarkMet     Kind = 18 // the target has completed its exchanges: clear the mark of generation Gen
+	MsgStrong      Kind = 19 // between replicas of a strong partition: Strong
+	MsgBeats       Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
+	KindCount      Kind = 21
 )
 
 var kindNames = [KindCount]string{"", "write", "hint", "write_ack", "read", "read_reply", "forward", "forwarded",
@@ -99,7 +99,7 @@ type Message struct {
 
 	Exchange *antientropy.Message // exchange
 	N        uint8                // exchange: selects the tree by its buckets' n
-	Round    *RoundWords          // round ask and its answer
+	Round    *RoundMessage        // round ask and its answer
 	Gen      uint64               // mark, mark met
 	// Strong holds messages for one partition's log, in order (PROTOCOLS.md, 3). In MsgBeats each names
 	// its own partition. The header's Epoch does not apply to them.
@@ -112,9 +112,9 @@ func (m *Message) IsFor(shard, shards int) bool {
 	return slices.ContainsFunc(m.Strong, func(s *strong.Message) bool { return int(s.Partition)%shards == shard })
 }
 
-// RoundWords is a request or answer in a purge round. Exactly one of Report and Confirmation is set. A
+// RoundMessage is a request or answer in a purge round. Exactly one of Report and Confirmation is set. A
 // request fills in only its Ask field.
-type RoundWords struct {
+type RoundMessage struct {
 	Report       *antientropy.Report
 	Confirmation *antientropy.Confirmation
 	Survey       bool // with Confirmation: fill in Seen

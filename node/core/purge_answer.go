@@ -46,7 +46,7 @@ func (c *purger) report(m *Message) {
 	if plant.Is(plant.ReportBeforeSync) {
 		seq = 0
 	}
-	c.sendAfter(seq, &Message{Kind: MsgRoundWord, To: m.From, Partition: p.id, Round: &RoundWords{Report: rep}})
+	c.sendAfter(seq, &Message{Kind: MsgRoundAnswer, To: m.From, Partition: p.id, Round: &RoundMessage{Report: rep}})
 }
 
 // cut returns the highest counter minted by each of the partition's actors, including staged writes.
@@ -61,7 +61,7 @@ func (p *part) cut() (v version.Vector) {
 }
 
 func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
-	c.sendAfter(c.lastSeq, &Message{Kind: MsgRoundWord, To: to, Partition: partition, Round: &RoundWords{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
+	c.sendAfter(c.lastSeq, &Message{Kind: MsgRoundAnswer, To: to, Partition: partition, Round: &RoundMessage{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
 		Ask: ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[partition].PlanEpoch(), Generation: c.ring.Purge(partition).Generation, Seen: seen}}})
 }
 

@@ -52,10 +52,10 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 	}
 	r.wake = do.Wake
 	for _, s := range do.Report {
-		c.askRound(r, s, &RoundWords{Report: &antientropy.Report{Ask: do.Ask}})
+		c.askRound(r, s, &RoundMessage{Report: &antientropy.Report{Ask: do.Ask}})
 	}
 	for _, s := range do.Confirm {
-		c.askRound(r, s, &RoundWords{Confirmation: &antientropy.Confirmation{Ask: do.Ask}, Survey: r.Phase() == antientropy.Surveying})
+		c.askRound(r, s, &RoundMessage{Confirmation: &antientropy.Confirmation{Ask: do.Ask}, Survey: r.Phase() == antientropy.Surveying})
 	}
 	if len(do.Exchange) > 0 && do.Ask != r.ask {
 		r.ask, r.passes = do.Ask, nil
@@ -72,8 +72,8 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 }
 
 // askRound sends a request to a store, which may be this one.
-func (c *purger) askRound(r *roundRun, store hashring.SID, reports *RoundWords) {
-	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: reports})
+func (c *purger) askRound(r *roundRun, store hashring.SID, m *RoundMessage) {
+	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: m})
 }
 
 // exchange requests new, thorough exchanges with an owner.

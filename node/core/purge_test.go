@@ -384,12 +384,12 @@ func reportsWaitForTheirSync(t testing.TB) {
 	w.run(10 * time.Millisecond)
 	var words int
 	w.fate = func(from, _ *wnode, m *Message) fate {
-		if from == b && m.Kind == MsgRoundWord {
+		if from == b && m.Kind == MsgRoundAnswer {
 			words++
 		}
 		return deliver
 	}
-	for _, ask := range []*RoundWords{{Report: &antientropy.Report{Ask: 1}}, {Confirmation: &antientropy.Confirmation{Ask: 2}}} {
+	for _, ask := range []*RoundMessage{{Report: &antientropy.Report{Ask: 1}}, {Confirmation: &antientropy.Confirmation{Ask: 2}}} {
 		w.step(b, Event{Message: &Message{Kind: MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: ask}})
 	}
 	w.run(time.Second)
@@ -412,7 +412,7 @@ func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	w.step(b, Event{Message: &Message{Kind: MsgWriteAck, From: sidOf("d"), RingVersion: 11, Epoch: 5}})
 	var words []*Message
 	w.fate = func(from, _ *wnode, m *Message) fate { words = append(words, m); return drop }
-	w.step(b, Event{Message: &Message{Kind: MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: &RoundWords{Report: &antientropy.Report{Ask: 1}}}})
+	w.step(b, Event{Message: &Message{Kind: MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: &RoundMessage{Report: &antientropy.Report{Ask: 1}}}})
 	if len(words) != 0 {
 		t.Fatal("it answered under the old one")
 	}

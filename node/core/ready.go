@@ -73,9 +73,9 @@ type Ready struct {
 	Loads []Load
 	// Proposals are for the Raft group.
 	Proposals []Proposal
-	// Words about strong partitions go to the failover controller on the Raft leader. They are not
+	// Reports about strong partitions go to the failover controller on the Raft leader. They are not
 	// answered; replicas repeat them until the ring state changes.
-	Words []strong.Report
+	Reports []strong.Report
 	// Damage reports, once per partition, that the local copy of a strong partition is damaged (D4). The
 	// copy no longer counts, and the driver replaces the whole store when that is safe.
 	Damage error

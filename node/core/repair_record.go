@@ -89,7 +89,7 @@ func (c *repairer) repairRecord(d *damaged) {
 		return
 	}
 	if len(o.waiting) < o.need {
-		c.stats.Repair.MendsPutOff++
+		c.stats.Repair.RepairsPostponed++
 		return
 	}
 	d.busy = true
@@ -157,11 +157,11 @@ func (o *recordRepair) finish() {
 	o.c.repairing--
 	p := o.d.name.part
 	if !o.enough() || o.c.ring.Partitions[p].PlanEpoch() != o.epoch {
-		o.c.stats.Repair.MendsPutOff++
+		o.c.stats.Repair.RepairsPostponed++
 		return
 	}
 	if len(o.objects) < o.need {
-		o.c.stats.Repair.MendedShort++
+		o.c.stats.Repair.RepairedShort++
 	}
 	var object *version.Object
 	for _, x := range o.objects {
@@ -188,7 +188,7 @@ func (o *recordRepair) enough() bool {
 func (c *repairer) repairAlone(o *recordRepair) {
 	object, err := c.eng.Record(o.d.name.part, o.bucket.ID, o.key)
 	if err != nil {
-		c.stats.Repair.Unmendable++
+		c.stats.Repair.Unrepairable++
 		o.d.lost = true
 		return
 	}
@@ -228,7 +228,7 @@ func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	}
 	p.staged++
 	c.touch(p)
-	c.stats.Repair.Mended++
+	c.stats.Repair.Repaired++
 	c.unquarantine(o.d)
 }
 

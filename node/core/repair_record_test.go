@@ -47,7 +47,7 @@ func TestMendWhatAReadFinds(t *testing.T) {
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	s := a.core.Stats().Repair
-	if s.Damaged != 1 || s.Mended != 1 || s.Quarantined != 0 {
+	if s.Damaged != 1 || s.Repaired != 1 || s.Quarantined != 0 {
 		t.Errorf("%+v", s)
 	}
 	w.converge(time.Second)
@@ -87,7 +87,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	w.view("", "ac")
 	w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
 	w.run(time.Minute)
-	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Mended != 0 || s.MendsPutOff < 2 || s.Quarantined != 1 {
+	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
 		t.Fatalf("%+v", s)
 	}
 	if r := w.do(a, &Request{Op: OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}); r.Code != KeyNotFound {
@@ -97,12 +97,12 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	w.view("", "abc")
 	w.fate = cut(drop, "b", "a", MsgReadReply) // it is there and says nothing
 	w.run(time.Minute)
-	if s := a.core.Stats().Repair; s.Mended != 0 {
+	if s := a.core.Stats().Repair; s.Repaired != 0 {
 		t.Fatalf("mended from one of two: %+v", s)
 	}
 	w.fate = nil
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
-	if s := a.core.Stats().Repair; s.MendedShort != 0 {
+	if s := a.core.Stats().Repair; s.RepairedShort != 0 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -174,7 +174,7 @@ func TestMendAlone(t *testing.T) {
 		w.run(time.Minute)
 		r := w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key")})
 		st := a.core.Stats().Repair
-		if (r.Code == OK) != mended || (a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unmendable == 0) != mended {
+		if (r.Code == OK) != mended || (a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
 			t.Errorf("%s: %+v, %+v", name, r, st)
 		}
 	}
@@ -205,7 +205,7 @@ func TestMendEndsWithThePlace(t *testing.T) {
 		}
 		w.release(a)
 		w.run(time.Second)
-		if st := a.core.Stats().Repair; st.Mended != mended {
+		if st := a.core.Stats().Repair; st.Repaired != mended {
 			t.Errorf("%s: %+v", name, st)
 		}
 	}
@@ -264,13 +264,13 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 		t.Fatalf("with the sound one away: %v", r.Code)
 	}
 	w.run(time.Minute)
-	if s := a.core.Stats().Repair; s.Mended != 0 || s.MendsPutOff < 2 || s.Quarantined != 1 {
+	if s := a.core.Stats().Repair; s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
 		t.Fatalf("%+v", s)
 	}
 	w.start(c, true)
 	w.view("", "abc")
 	w.until("both are mended", func() bool { return len(a.disk.corrupt)+len(b.disk.corrupt) == 0 })
-	if short := a.core.Stats().Repair.MendedShort + b.core.Stats().Repair.MendedShort; short < 1 {
+	if short := a.core.Stats().Repair.RepairedShort + b.core.Stats().Repair.RepairedShort; short < 1 {
 		t.Errorf("%d were mended from fewer than a read quorum", short)
 	}
 	if r := ask(); r.Code != OK || string(r.Object.Siblings[0].Value) != "v" {

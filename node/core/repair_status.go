@@ -19,25 +19,25 @@ type RepairStats struct {
 	OutBytes        uint64 // size of exchange messages
 	InBytes         uint64
 
-	TreeChecks  uint64 // trees checked against their leaf rows
-	Drift       uint64 // leaves that failed that check
-	Mismatched  uint64 // misplaced leaf rows
-	ReadErrors  uint64 // slices that could not be read
-	Scrubs      uint64 // partitions scrubbed
-	Scrubbed    uint64 // records and leaf rows scrubbed
-	Damaged     uint64 // records that failed their checksum or did not match their leaf row
-	Mended      uint64 // damaged records repaired
-	MendedShort uint64 // repaired from less than a read quorum, because other copies were damaged too
-	MendsPutOff uint64 // repairs postponed because too few owners answered
-	Unmendable  uint64 // attempts to repair a record that no other store has
-	Recounted   uint64 // partitions whose counters the scrub corrected
+	TreeChecks       uint64 // trees checked against their leaf rows
+	Drift            uint64 // leaves that failed that check
+	Mismatched       uint64 // misplaced leaf rows
+	ReadErrors       uint64 // slices that could not be read
+	Scrubs           uint64 // partitions scrubbed
+	Scrubbed         uint64 // records and leaf rows scrubbed
+	Damaged          uint64 // records that failed their checksum or did not match their leaf row
+	Repaired         uint64 // damaged records repaired
+	RepairedShort    uint64 // repaired from less than a read quorum, because other copies were damaged too
+	RepairsPostponed uint64 // repairs postponed because too few owners answered
+	Unrepairable     uint64 // attempts to repair a record that no other store has
+	Recounted        uint64 // partitions whose counters the scrub corrected
 
 	// Gauges.
 	Debts        []antientropy.Debt
 	DebtKeys     uint64        // estimated keys that differ and are not repaired yet
 	Behind       time.Duration // the largest lag of any partition
 	Partitions   int           // partitions that are compared with other stores
-	Behindhand   int           // those that differ, or have not been compared since the start
+	Lagging      int           // those that differ, or have not been compared since the start
 	Dirty        int           // pairs for which a thorough exchange is wanted
 	Running      int           // exchanges led
 	UnknownTrees int           // trees still being built
@@ -81,8 +81,8 @@ func (s *RepairStats) Add(o *RepairStats) {
 	for to, n := range map[*uint64]uint64{ // order-free: sums
 		&s.Led: o.Led, &s.Served: o.Served, &s.Equal: o.Equal, &s.Complete: o.Complete, &s.Differed: o.Differed, &s.Sent: o.Sent, &s.Received: o.Received,
 		&s.Merged: o.Merged, &s.ReadBytes: o.ReadBytes, &s.OutBytes: o.OutBytes, &s.InBytes: o.InBytes, &s.TreeChecks: o.TreeChecks, &s.Drift: o.Drift,
-		&s.Mismatched: o.Mismatched, &s.ReadErrors: o.ReadErrors, &s.Scrubs: o.Scrubs, &s.Scrubbed: o.Scrubbed, &s.Damaged: o.Damaged, &s.Mended: o.Mended,
-		&s.MendsPutOff: o.MendsPutOff, &s.MendedShort: o.MendedShort, &s.Unmendable: o.Unmendable, &s.Recounted: o.Recounted, &s.DebtKeys: o.DebtKeys,
+		&s.Mismatched: o.Mismatched, &s.ReadErrors: o.ReadErrors, &s.Scrubs: o.Scrubs, &s.Scrubbed: o.Scrubbed, &s.Damaged: o.Damaged, &s.Repaired: o.Repaired,
+		&s.RepairsPostponed: o.RepairsPostponed, &s.RepairedShort: o.RepairedShort, &s.Unrepairable: o.Unrepairable, &s.Recounted: o.Recounted, &s.DebtKeys: o.DebtKeys,
 	} {
 		*to += n
 	}
@@ -90,7 +90,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 	s.Lost = append(s.Lost, o.Lost...)
 	s.Behind, s.P99 = max(s.Behind, o.Behind), max(s.P99, o.P99)
 	s.Partitions += o.Partitions
-	s.Behindhand += o.Behindhand
+	s.Lagging += o.Lagging
 	s.Dirty += o.Dirty
 	s.Running += o.Running
 	s.UnknownTrees += o.UnknownTrees
@@ -106,7 +106,7 @@ func (c *repairer) currentStats() RepairStats {
 		s.DebtKeys += d.Keys
 		s.Behind = max(s.Behind, d.Behind)
 		if d.Keys > 0 || d.Never {
-			s.Behindhand++
+			s.Lagging++
 		}
 		if d.Dirty {
 			s.Dirty++

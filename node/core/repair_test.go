@@ -201,8 +201,8 @@ func TestIdlePartitionsAreComparedLessOften(t *testing.T) {
 		seen := w.countExchange()
 		w.run(88 * time.Second)
 		for _, n := range w.nodes {
-			if s := n.core.Stats().Repair; s.Behind > time.Minute || s.Behindhand != 0 {
-				t.Errorf("%d partitions at %s: %v behind, %d in debt", partitions, n.name, s.Behind, s.Behindhand)
+			if s := n.core.Stats().Repair; s.Behind > time.Minute || s.Lagging != 0 {
+				t.Errorf("%d partitions at %s: %v behind, %d in debt", partitions, n.name, s.Behind, s.Lagging)
 			}
 		}
 		return seen[antientropy.MsgOpen]
@@ -227,7 +227,7 @@ func TestExchangeOfEquals(t *testing.T) {
 		t.Errorf("%v", seen)
 	}
 	for _, n := range w.nodes {
-		if s := n.core.Stats().Repair; s.Equal == 0 || s.ReadBytes != 0 || s.Behind > 30*time.Second || s.Behindhand != 0 {
+		if s := n.core.Stats().Repair; s.Equal == 0 || s.ReadBytes != 0 || s.Behind > 30*time.Second || s.Lagging != 0 {
 			t.Errorf("%s: %+v", n.name, s)
 		}
 	}
@@ -352,7 +352,7 @@ func TestExchangeDroppedBucket(t *testing.T) {
 		t.Errorf("b has %d records", n)
 	}
 	for _, n := range w.nodes {
-		if s := n.core.Stats().Repair; s.Behindhand != 0 {
+		if s := n.core.Stats().Repair; s.Lagging != 0 {
 			t.Errorf("%s: %+v", n.name, s)
 		}
 	}

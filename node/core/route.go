@@ -110,7 +110,7 @@ func (c *Core) dispatch(m *Message) {
 		c.repair.onExchange(m)
 	case MsgRoundAsk:
 		c.purge.onRoundAsk(m)
-	case MsgRoundWord:
+	case MsgRoundAnswer:
 		c.purge.onRoundAnswer(m)
 	case MsgMark:
 		c.handoff.onMark(m)

@@ -262,7 +262,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 	for i := range proposals {
 		p := &proposals[i]
-		c.ready.Words = append(c.ready.Words, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
+		c.ready.Reports = append(c.ready.Reports, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
 	}
 }
 

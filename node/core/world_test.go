@@ -276,7 +276,7 @@ func (w *world) step(n *wnode, events ...Event) {
 			w.propose(n, p)
 		}
 	}
-	for _, word := range r.Words {
+	for _, word := range r.Reports {
 		if w.words != nil {
 			w.words(n, word)
 		}

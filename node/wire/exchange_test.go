@@ -88,7 +88,7 @@ func genExchangeRows(t *rapid.T, clocks bool) (rows []antientropy.Row) {
 	return rows
 }
 
-func genRound(t *rapid.T, answer bool) *core.RoundWords {
+func genRound(t *rapid.T, answer bool) *core.RoundMessage {
 	n64 := rapid.Uint64()
 	ask := n64.Draw(t, "ask")
 	if rapid.Bool().Draw(t, "confirmation") {
@@ -96,14 +96,14 @@ func genRound(t *rapid.T, answer bool) *core.RoundWords {
 		if answer {
 			c.Boot, c.Epoch, c.Generation, c.Seen = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
 		}
-		return &core.RoundWords{Confirmation: c, Survey: rapid.Bool().Draw(t, "survey")}
+		return &core.RoundMessage{Confirmation: c, Survey: rapid.Bool().Draw(t, "survey")}
 	}
 	r := &antientropy.Report{Ask: ask}
 	if answer {
 		r.Boot, r.Epoch, r.Generation, r.Cut = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
 		r.Hints, r.Marks, r.WallMS = n64.Draw(t, "hints"), n64.Draw(t, "marks"), rapid.Int64().Draw(t, "wall")
 	}
-	return &core.RoundWords{Report: r}
+	return &core.RoundMessage{Report: r}
 }
 
 // The size estimate that antientropy uses for pacing and statistics is close to the encoded size.

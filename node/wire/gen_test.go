@@ -221,8 +221,8 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 	switch k {
 	case core.MsgExchange:
 		m.N, m.Exchange = rapid.Byte().Draw(t, "n"), genExchange(t, antientropy.Kind(rapid.IntRange(0, int(antientropy.KindCount)-1).Draw(t, "exchange kind")))
-	case core.MsgRoundAsk, core.MsgRoundWord:
-		m.Round = genRound(t, k == core.MsgRoundWord)
+	case core.MsgRoundAsk, core.MsgRoundAnswer:
+		m.Round = genRound(t, k == core.MsgRoundAnswer)
 	case core.MsgMark, core.MsgMarkMet:
 		m.Gen = rapid.Uint64().Draw(t, "generation")
 	case core.MsgStrong, core.MsgBeats:

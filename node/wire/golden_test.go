@@ -79,7 +79,7 @@ func goldenMessages() (all []core.Message) {
 			HasAfter: true, R: core.All, W: 2, PW: 1, Sloppy: core.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, Hops: 1}
 		m.Reply = goldenReply(sid)
 		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
-		m.Round = &core.RoundWords{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
+		m.Round = &core.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
 		m.Strong = goldenStrong()
 		all = append(all, m)
 	}
@@ -87,8 +87,8 @@ func goldenMessages() (all []core.Message) {
 	for k := range antientropy.KindCount {
 		all = append(all, core.Message{Kind: core.MsgExchange, RingVersion: 300, Epoch: 4, Partition: 129, N: 3, Exchange: goldenExchange(k)})
 	}
-	for _, k := range []core.Kind{core.MsgRoundAsk, core.MsgRoundWord} {
-		all = append(all, core.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &core.RoundWords{Survey: true,
+	for _, k := range []core.Kind{core.MsgRoundAsk, core.MsgRoundAnswer} {
+		all = append(all, core.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &core.RoundMessage{Survey: true,
 			Confirmation: &antientropy.Confirmation{Ask: 9, Boot: 7, Epoch: 4, Generation: 2, Seen: sample(0).Context}}})
 	}
 	list := core.Message{Kind: core.MsgForward, Request: &core.Request{Op: core.OpList, Bucket: "b",

@@ -118,7 +118,7 @@ func SizeHint(m *core.Message) int {
 	return n
 }
 
-func roundSize(w *core.RoundWords) int {
+func roundSize(w *core.RoundMessage) int {
 	if w.Report != nil {
 		return 64 + vectorSize(w.Report.Cut)
 	}

@@ -128,8 +128,8 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 		return sp.appendRows(dst, m.Rows, false)
 	case core.MsgExchange:
 		return sp.appendExchange(dst, m.N, m.Exchange)
-	case core.MsgRoundAsk, core.MsgRoundWord:
-		return appendRound(dst, m.Round, m.Kind == core.MsgRoundWord)
+	case core.MsgRoundAsk, core.MsgRoundAnswer:
+		return appendRound(dst, m.Round, m.Kind == core.MsgRoundAnswer)
 	case core.MsgMark, core.MsgMarkMet:
 		return binary.AppendUvarint(dst, m.Gen)
 	case core.MsgStrong, core.MsgBeats:
@@ -260,8 +260,8 @@ func (d *decoder) body(m *core.Message, strong bool) {
 		m.Rows = d.rows(false, false)
 	case core.MsgExchange:
 		m.N, m.Exchange = d.exchange()
-	case core.MsgRoundAsk, core.MsgRoundWord:
-		m.Round = d.round(m.Kind == core.MsgRoundWord)
+	case core.MsgRoundAsk, core.MsgRoundAnswer:
+		m.Round = d.round(m.Kind == core.MsgRoundAnswer)
 	case core.MsgMark, core.MsgMarkMet:
 		m.Gen = d.uvarint()
 	case core.MsgStrong:

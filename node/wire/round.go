@@ -14,7 +14,7 @@ const (
 	roundKnown        = roundConfirmation | roundSurvey
 )
 
-func appendRound(dst []byte, w *core.RoundWords, answer bool) []byte {
+func appendRound(dst []byte, w *core.RoundMessage, answer bool) []byte {
 	if c := w.Confirmation; c != nil {
 		dst = binary.AppendUvarint(append(dst, roundConfirmation|bitIf(w.Survey, roundSurvey)), c.Ask)
 		if answer {
@@ -37,7 +37,7 @@ func appendRoundState(dst []byte, boot, epoch, generation uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, boot), epoch), generation)
 }
 
-func (d *decoder) round(answer bool) *core.RoundWords {
+func (d *decoder) round(answer bool) *core.RoundMessage {
 	f := d.flags(roundKnown)
 	if f&roundConfirmation != 0 {
 		c := &antientropy.Confirmation{Ask: d.uvarint()}
@@ -45,7 +45,7 @@ func (d *decoder) round(answer bool) *core.RoundWords {
 			c.Boot, c.Epoch, c.Generation = d.uvarint(), d.uvarint(), d.uvarint()
 			c.Seen = d.vector(MaxActors)
 		}
-		return &core.RoundWords{Confirmation: c, Survey: f&roundSurvey != 0}
+		return &core.RoundMessage{Confirmation: c, Survey: f&roundSurvey != 0}
 	}
 	if f != 0 { // a report has no survey
 		d.fail()
@@ -57,5 +57,5 @@ func (d *decoder) round(answer bool) *core.RoundWords {
 		r.Cut = d.vector(MaxActors)
 		r.WallMS = d.varint()
 	}
-	return &core.RoundWords{Report: r}
+	return &core.RoundMessage{Report: r}
 }
