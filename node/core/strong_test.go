@@ -314,8 +314,8 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 		w.fate = func(_, _ *wnode, r *Message) fate { why = append(why, r.Reason.String()); return drop }
 		w.step(w.bySID(m.To), Event{Message: &m})
 		w.fate = nil
-		if n := w.bySID(m.To).core; n.strong.stats.Refused != before+1 || !slices.Contains(why, "not_owner") {
-			t.Errorf("%v: %v, %d refused", m.Kind, why, n.strong.stats.Refused)
+		if n := w.bySID(m.To).core; n.stats.Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
+			t.Errorf("%v: %v, %d refused", m.Kind, why, n.stats.Strong.Refused)
 		}
 	}
 	w.run(time.Second)
