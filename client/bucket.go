@@ -95,6 +95,9 @@ func (b *Bucket) Delete(ctx context.Context, key string, opts ...DeleteOption) (
 }
 
 func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
+	if k.emptyMatch {
+		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the ETag to match is empty"})
+	}
 	k.ensureIdempotencyKey()
 	if f := k.check(); f != nil {
 		return nil, b.c.end(k, f)

@@ -16,6 +16,7 @@ type call struct {
 	once          bool        // never retry a write that may have been applied
 	noIdempotency bool        // send no idempotency key; implies once
 	strong        bool        // valid only in strong buckets
+	emptyMatch    bool        // IfMatch("") was given, which would be sent as no condition
 	noHedge       bool        // never hedge
 	prefer        *node       // target of the first attempt; may be nil
 	known         *bucketInfo // may be nil

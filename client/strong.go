@@ -85,11 +85,11 @@ func Consistency(l ReadLevel) GetOption { return l }
 
 type matchOption ETag
 
-func (t matchOption) applyPut(c *call)    { c.req.match, c.strong = ETag(t), true }
-func (t matchOption) applyDelete(c *call) { c.req.match, c.strong = ETag(t), true }
+func (t matchOption) applyPut(c *call)    { c.req.match, c.emptyMatch, c.strong = ETag(t), t == "", true }
+func (t matchOption) applyDelete(c *call) { t.applyPut(c) }
 
 // IfMatch makes a write to a strong bucket fail with ErrPreconditionFailed unless the key has this ETag.
-// IfMatch("*") requires only that the key has a value.
+// IfMatch("*") requires only that the key has a value. An empty ETag fails with ErrInvalid.
 func IfMatch(etag ETag) WriteOption { return matchOption(etag) }
 
 type absentOption struct{}
@@ -129,10 +129,7 @@ func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...De
 	for _, o := range opts {
 		o.applyDelete(k)
 	}
-	k.req.match, k.strong = etag, true
-	if etag == "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "DeleteIf requires an ETag; use Delete to delete unconditionally"})
-	}
+	matchOption(etag).applyDelete(k)
 	return b.write(ctx, k)
 }
 

@@ -414,3 +414,16 @@ func TestBatchOfAStrongBucket(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAnEmptyETagIsRejected(t *testing.T) {
+	b, ctx := newStrongFake(t).client().Bucket("b"), t.Context()
+	for name, err := range map[string]error{
+		"Put":      second(b.Put(ctx, "k", nil, IfMatch(""))),
+		"Delete":   second(b.Delete(ctx, "k", IfMatch(""))),
+		"DeleteIf": second(b.DeleteIf(ctx, "k", "")),
+	} {
+		if !errors.Is(err, ErrInvalid) {
+			t.Errorf("%s: got %v, want ErrInvalid", name, err)
+		}
+	}
+}

@@ -196,7 +196,7 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *api.Faul
 	switch req.ID = randomID(); {
 	case key == "":
 	case !api.ValidIdempotencyKey(key):
-		return nil, api.Refuse(api.InvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
+		return nil, api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	default:
 		req.ID = api.HashID(key + "/" + o.Op + "/" + strconv.FormatUint(uint64(req.Sum), 16))
 	}

@@ -25,7 +25,7 @@ func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Faul
 		}
 	}
 	if o.IdempotencyKey != "" && !api.ValidIdempotencyKey(o.IdempotencyKey) {
-		return api.Refuse(api.InvalidArgument, "idempotency_key must be UNIX_MS-RANDOM, at most 256 characters")
+		return api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	}
 	req.ID = randomID()
 	return a.Fill(req)

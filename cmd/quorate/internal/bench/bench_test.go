@@ -3,6 +3,7 @@ package bench
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -305,5 +306,28 @@ func TestOptionsCheck(t *testing.T) {
 	o := Default()
 	if err := o.Check(); err != nil {
 		t.Error(err)
+	}
+}
+
+// refuseAndCancel is a transport whose first request fails just as the run is cancelled.
+type refuseAndCancel func()
+
+func (cancel refuseAndCancel) RoundTrip(*http.Request) (*http.Response, error) {
+	cancel()
+	return nil, errors.New("connection refused")
+}
+
+func TestACancelledPreloadReportsTheCancellation(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, addrs := newFake(t, 1)
+	b, err := New(ctx, quick(addrs))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.nodes.http.CloseIdleConnections()
+	b.nodes.http.Transport = refuseAndCancel(cancel)
+	if _, err := b.Do(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

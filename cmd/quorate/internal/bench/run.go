@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -111,7 +112,7 @@ func (b *Run) makeWorkers() {
 func (b *Run) Do(ctx context.Context) (*Report, error) {
 	if b.o.Preload && !b.o.Verify {
 		if err := b.preload(ctx); err != nil {
-			return nil, err
+			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
 	took := b.load(ctx)
