@@ -104,10 +104,10 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
 		Feature: wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings, OnStrongChanges: n.strongChanges.add,
-		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), Full: n.fullDisks, ClusterMS: func() int64 { return n.now().ClusterMS },
+		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().ClusterMS },
 	}
 	if n.store != nil { // nil for a suspect store
-		cfg.Spare = n.store.Spare()
+		cfg.Spare, cfg.Full = n.store.Spare(), n.fullDisks
 	}
 	if n.seams.membership != nil {
 		n.seams.membership(&cfg)

@@ -280,3 +280,14 @@ func TestDamagedValueInTheLog(t *testing.T) {
 		t.Error("the store was replaced")
 	}
 }
+
+// A node with a suspect store may lead the Raft group and plan moves, although it has no open store.
+func TestASuspectLeaderNeedsNoStore(t *testing.T) {
+	cfg := newNode(seams{}, Config{}, nil).membershipConfig(ports{})
+	if cfg.Full != nil {
+		cfg.Full(t.Context(), &hashring.State{Stores: make([]hashring.Store, 1)})
+	}
+	if cfg.ClusterMS() <= 0 {
+		t.Error("it has no clock to measure silences with")
+	}
+}
