@@ -64,7 +64,7 @@ func (c *requests) notLeading(pl *plan) quorum.Reason {
 // begin plans a client's request and dispatches it by kind.
 func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 	if r.Op == OpIncrement {
-		c.refuse(to, r, 0, NotSupported, "counters are for strong buckets")
+		c.refuse(to, r, 0, NotSupported, "counters require a strong bucket")
 		return
 	}
 	pl := c.plan(bucket, r.Key)

@@ -83,8 +83,8 @@ var errNotFull = errors.New("being built or suspect")
 type missingError string
 
 func (e missingError) Error() string {
-	return "node " + string(e) + " may have the only copy of the key, and was silent for so long that another one has its place: " +
-		"this ends when it is back and has handed over what it holds, or is removed from the cluster"
+	return "node " + string(e) + " may have the only copy of the key, and was replaced after a long silence: " +
+		"the key is unavailable until that node returns and hands over its data, or is removed"
 }
 
 func (c *requests) missing(pl *plan) missingError {
@@ -129,7 +129,7 @@ func (c *requests) policy(pl *plan, r *Request, asked Count, byBucket, byDefault
 	case len(pl.missing) > 0 && most <= pl.n && (!p.Sloppy || p.PW > 0):
 		return p, c.missing(pl)
 	case most > pl.n:
-		return p, fmt.Errorf("%d replicas were asked for and the key has %d", most, pl.n)
+		return p, fmt.Errorf("%d replicas were requested, but the key has %d", most, pl.n)
 	case most > n:
 		return p, fmt.Errorf("%d replicas are needed and %d of the key's %d are %w", most, pl.n-n, pl.n, errNotFull)
 	}

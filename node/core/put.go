@@ -49,7 +49,7 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		return
 	}
 	if c.overlay.bytes > MaxOverlay {
-		c.refuse(to, r, pl.partition, Overloaded, fmt.Sprintf("%d bytes wait for the disk", c.overlay.bytes))
+		c.refuse(to, r, pl.partition, Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes))
 		return
 	}
 	if c.lowSpace && r.Op == OpPut {
@@ -99,7 +99,7 @@ func tooMany(code Code) string {
 		return "the context names more processes than can have written the key"
 	}
 	if code == SiblingLimit {
-		return fmt.Sprintf("the key has %d concurrent values; read it and write with the context of that answer", MaxSiblings)
+		return fmt.Sprintf("the key has %d concurrent values; read it and write with the returned context", MaxSiblings)
 	}
 	return fmt.Sprintf("the key's concurrent values together would exceed %d bytes", MaxObject)
 }
@@ -360,7 +360,7 @@ func (o *putOp) settle() {
 	}
 }
 
-const tooFewTook = "too few replicas took the write; it may still spread"
+const tooFewTook = "too few replicas accepted the write; it may still spread"
 
 // lost handles a write that cannot reach its quorum. It is planned again if its plan was refused as stale,
 // or if late stores could complete the quorum.

@@ -99,7 +99,7 @@ func (o *putOp) replan() {
 	own, seq, _ := o.c.record(pl.partition, bucket.ID, o.key)
 	leads, holds := pl.leads(o.c.cfg.Self), own != nil && own.Context.Dominates(o.object.Context)
 	if err != nil || leads && !holds || !leads && (o.c.out || pl.owns(o.c.cfg.Self)) {
-		o.fail(ReplicaFailure, "too few replicas took the write before the key's owners changed; it may still spread")
+		o.fail(ReplicaFailure, "too few replicas accepted the write before the key's owners changed; it may still spread")
 		o.settle()
 		return
 	}

@@ -33,7 +33,7 @@ func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
 		return ""
 	}
 	c.stats.SkewRefused++
-	return fmt.Sprintf("the write's stamp would be %d ms ahead of the clocks of most nodes, and %d ms is the most in a last-write-wins bucket", ms, MaxSkew.Milliseconds())
+	return fmt.Sprintf("the write's timestamp would be %d ms ahead of the clocks of most nodes; a last-write-wins bucket allows %d ms", ms, MaxSkew.Milliseconds())
 }
 
 // checkSkew is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a

@@ -86,7 +86,7 @@ func (o *strongOp) timeoutReply() *Reply {
 // end answers the request. A refusal applies to one copy only, unless the primary has logged it.
 func (o *strongOp) end(r *Reply) {
 	if r.Outcome == NotApplied && (o.maybeApplied || len(o.copies) > 0) && !refusesAllCopies(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
-		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier copy of the write may have been carried out: " + r.Detail, ServedBy: r.ServedBy}
+		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier attempt of the write may have been applied: " + r.Detail, ServedBy: r.ServedBy}
 	}
 	if o.ended {
 		return
@@ -122,14 +122,14 @@ var verdicts = [strong.CodeCount]struct {
 }{
 	strong.Done:               {OK, ""},
 	strong.NotPrimary:         {PrimaryUnavailable, "the store that was asked does not lead the partition"},
-	strong.PreconditionFailed: {PreconditionFailed, "the key does not hold what the condition names"},
+	strong.PreconditionFailed: {PreconditionFailed, "the key does not match the condition"},
 	strong.NotCounter:         {Conflict, "the key holds a value that is not a counter"},
-	strong.CounterRange:       {Conflict, "the counter would leave the range of 64 bits"},
+	strong.CounterRange:       {Conflict, "the counter would overflow 64 bits"},
 	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
-	strong.IDExpired:          {IdempotencyExpired, "the request id is older than the window in which it is known"},
+	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},
 	strong.Contention:         {Contention, "too many writes of this key are in flight"},
-	strong.Overloaded:         {Overloaded, "too many requests wait for this partition"},
+	strong.Overloaded:         {Overloaded, "too many requests are waiting for this partition"},
 	strong.Timeout:            {WriteTimeout, "no majority had synced the write by the deadline"},
 	strong.PrimaryChanged:     {PrimaryChanged, "another store became the primary before the write was committed"},
 	strong.Corrupt:            {PrimaryUnavailable, "the primary's copy of the key is damaged"},
@@ -153,7 +153,7 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 	default:
 		out.Outcome = NotApplied
 		if out.Code == WriteTimeout || out.Code == PrimaryChanged {
-			out.Code, out.Detail = PrimaryUnavailable, "the write was not begun by the deadline"
+			out.Code, out.Detail = PrimaryUnavailable, "the write had not started by the deadline"
 		}
 	}
 	if out.Code == Overloaded || out.Code == Contention || out.Code == PrimaryUnavailable {

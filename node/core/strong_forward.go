@@ -149,7 +149,7 @@ func (o *strongOp) onDown(store hashring.SID) {
 	case o.repeatable():
 		o.wait()
 	default:
-		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the connection to the primary was lost before its answer"})
+		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the connection to the primary was lost before it answered"})
 	}
 }
 

@@ -126,7 +126,7 @@ func TestStrongMaxOverlay(t *testing.T) {
 		w.run(10 * time.Millisecond)
 	}
 	if n := c.core.Stats(); n.OverlayBytes > MaxOverlay+3*MaxValue {
-		t.Errorf("%d bytes wait for the disk", n.OverlayBytes)
+		t.Errorf("%d bytes are waiting to be written to disk", n.OverlayBytes)
 	}
 	w.release(c)
 	w.run(20 * time.Second)

@@ -132,7 +132,7 @@ func (c *strongDriver) checkWrite(r *Request) (Code, string) {
 	switch {
 	case !r.isWrite():
 	case c.overlay.bytes > MaxOverlay:
-		return Overloaded, fmt.Sprintf("%d bytes wait for the disk", c.overlay.bytes)
+		return Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes)
 	case c.lowSpace && r.Op != OpDelete:
 		return InsufficientStorage, "this node's disk is below its reserve of free space"
 	}
