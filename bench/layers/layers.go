@@ -34,7 +34,7 @@ var Quorate = []Layer{
 	{"peers", []string{"quorate/node/peer"}},
 	{"front", []string{"quorate/node/httpapi", "quorate/node/frames", "quorate/node/api", "net/http", "gorilla/mux", "prometheus"}},
 	{"shard", []string{"quorate/node/core", "quorate/quorum", "quorate/hashring.", "quorate/node."}},
-	{"cluster", []string{"quorate/gossip", "hashicorp/memberlist", "hashicorp/raft", "quorate/hashring/"}},
+	{"cluster", []string{"quorate/gossip", "quorate/node/membership", "hashicorp/memberlist", "hashicorp/raft", "quorate/hashring/"}},
 }
 
 // Etcd lists the closest equivalents in etcd. Its "shard" is the Raft node and the applier.

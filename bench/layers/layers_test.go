@@ -34,6 +34,7 @@ func TestInnermostLayerWins(t *testing.T) {
 		{"shard", []string{"runtime.mallocgc", q + "quorum.Merge", q + "node/core.(*Core).put", q + "node.(*shard).run"}},
 		{"shard", []string{q + "node/wire.AppendPut", q + "node.(*link).send", q + "node/peer.f"}},
 		{"cluster", []string{"github.com/hashicorp/memberlist.(*Memberlist).probe"}},
+		{"cluster", []string{q + "node/membership.(*Lifecycle).Propose"}},
 		{"runtime", []string{"runtime.futex", "runtime.notesleep", "runtime.findRunnable", "runtime.schedule"}},
 	} {
 		shares, err := Of([]*profile.Profile{stacks(c.stack)}, Quorate, 50)
