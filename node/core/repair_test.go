@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// repairRing is ringState at the level of convergence.
+// repairState is ringState at FeatureBuilding.
 func repairState(names string, partitions int) *hashring.State {
 	s := ringState(names, partitions, 3)
 	s.Feature = hashring.FeatureBuilding

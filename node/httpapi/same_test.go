@@ -250,7 +250,7 @@ var streams = []struct {
 // Both servers give the same responses to the same bytes.
 func TestSameAsNetHTTP(t *testing.T) {
 	if transport != viaHandler {
-		return // this one takes two roads by itself
+		return // this one takes both paths by itself
 	}
 	tw := newTwins(t)
 	for _, s := range streams {

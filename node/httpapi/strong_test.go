@@ -525,7 +525,7 @@ func rulesName(r *rig, sid hashring.SID) string {
 // The requests of strong buckets are answered by the loop as by net/http.
 func TestStrongSameAsNetHTTP(t *testing.T) {
 	if transport != viaHandler {
-		return // this one takes two roads by itself
+		return // this one takes both paths by itself
 	}
 	tw := newTwins(t, func(r *rig) {
 		r.b.ring = hashring.NewRing(strongState(t))

@@ -52,7 +52,7 @@ type rig struct {
 	s     *Server
 	l     *pipes
 	done  chan error
-	serve func(*Exchange) // what the fast road does before it answers
+	serve func(*Exchange) // what the fast path does before it answers
 	other http.HandlerFunc
 }
 
