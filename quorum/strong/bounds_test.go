@@ -14,7 +14,7 @@ import (
 
 // solo is a partition with one store.
 func solo(t *testing.T, opts Options) *actor {
-	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: opts, quiet: true}
+	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: opts, quiet: true}
 	st.stores([]string{"a"})
 	st.config([]string{"1", "a", "a"})
 	st.settle()
@@ -90,7 +90,7 @@ func TestBoundOfBytes(t *testing.T) {
 
 // Without a majority, entries outlive their deadlines, so a lower limit applies.
 func TestBoundAlone(t *testing.T) {
-	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 1 << 20}, quiet: true}
+	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 1 << 20}, quiet: true}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -255,7 +255,7 @@ func TestSets(t *testing.T) {
 
 // If the best log is unreadable, the new primary retries the pull and then seals another majority.
 func TestPullOfNothing(t *testing.T) {
-	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 100, CutEntries: 50}, quiet: true}
+	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 100, CutEntries: 50}, quiet: true}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -281,7 +281,7 @@ func TestPullOfNothing(t *testing.T) {
 
 // A deleted key leaves nothing behind once its entry is cut, even at a store that installed a snapshot.
 func TestDeletedLeavesNothing(t *testing.T) {
-	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2}, quiet: true}
+	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2}, quiet: true}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -334,7 +334,7 @@ func TestDeletedLeavesNothing(t *testing.T) {
 
 // A few large entries are cut as many small ones are.
 func TestLargeEntriesAreCut(t *testing.T) {
-	st := &stage{t: t, links: map[string]string{}, now: time.Second, wall: 1_000_000, quiet: true}
+	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, quiet: true}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
