@@ -12,7 +12,7 @@ import (
 // overloadScenarios cover stores that are alive but too slow.
 var overloadScenarios = []scenario{
 	{name: "all restart under more load than they can serve", about: "repeated failovers do not worsen the overload, and service resumes when the load ends",
-		draw: func(d *Draw) { strongly(d); d.Partitions = 64 }, bugs: []plant.Bug{plant.JudgeCalmAlways}, steps: func(s *script) {
+		draw: func(d *Draw) { strongly(d); d.Partitions = 64 }, bugs: []plant.Bug{plant.FailoverCalmAlways}, steps: func(s *script) {
 			for _, n := range s.w.nodes {
 				n.kill(false)
 			}

@@ -12,7 +12,7 @@ import (
 
 // Every bug is in exactly one list, so that some test must find it.
 func TestListed(t *testing.T) {
-	listed := slices.Concat(All(), Core(), Strong(), Judge(), Bootstrap(), Moves(), Plans())
+	listed := slices.Concat(All(), Core(), Strong(), Failover(), Bootstrap(), Moves(), Plans())
 	for i, b := range listed {
 		if slices.Contains(listed[:i], b) {
 			t.Errorf("%s is listed twice", b)

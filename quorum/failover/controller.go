@@ -238,7 +238,7 @@ func inactive(st *hashring.State) (n int) {
 // spaced reports whether enough time has passed since the partition's last change.
 func (c *Controller) spaced(now time.Duration, h *partitionHistory) bool {
 	level := h.levelAt(now, &c.opts)
-	if level == 0 || plant.Is(plant.JudgeUnspaced) {
+	if level == 0 || plant.Is(plant.FailoverUnspaced) {
 		return true
 	}
 	wait := h.since + min(c.opts.Spacing<<(level-1), c.opts.MaxSpacing)
@@ -251,7 +251,7 @@ func (c *Controller) spaced(now time.Duration, h *partitionHistory) bool {
 
 // fresh reports whether a report received at the given time is still valid.
 func (c *Controller) fresh(now, at time.Duration) bool {
-	return now-at < c.opts.Window || plant.Is(plant.JudgeOldWords)
+	return now-at < c.opts.Window || plant.Is(plant.FailoverOldReports)
 }
 
 // evaluation is the state of one call to Changes.

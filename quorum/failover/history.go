@@ -117,7 +117,7 @@ func (h *partitionHistory) observe(now time.Duration, cfg *hashring.StrongConfig
 
 // levelAt returns the remaining doublings of Spacing. They decay only while the partition is active.
 func (h *partitionHistory) levelAt(now time.Duration, o *Options) int {
-	if h.activeAt == 0 && !plant.Is(plant.JudgeCalmAlways) {
+	if h.activeAt == 0 && !plant.Is(plant.FailoverCalmAlways) {
 		return h.level
 	}
 	return max(0, h.level-max(0, int((now-max(h.activeAt, h.since))/o.Calm)))

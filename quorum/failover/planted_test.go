@@ -15,7 +15,7 @@ import (
 
 // trials has one small case per planted bug, which fails only with that bug.
 var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
-	plant.JudgeOneSet: func(t *testing.T) bool {
+	plant.FailoverOneSet: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.register("d")
@@ -27,21 +27,21 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.silent("de")
 		return b.changes() != ""
 	},
-	plant.JudgeOldWords: func(t *testing.T) bool {
+	plant.FailoverOldReports: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.silent("bc")
 		b.wait(3 * time.Second)
 		return b.changes() != ""
 	},
-	plant.JudgeLongestLog: func(t *testing.T) bool {
+	plant.FailoverLongestLog: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, Full: true})
 		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 2, Index: 3}, Full: true})
 		return b.changes() != "0:primary c"
 	},
-	plant.JudgeNoCoolOff: func(t *testing.T) bool {
+	plant.FailoverNoCoolOff: func(t *testing.T) bool {
 		b := newFixture(t, 2, 3, "abc")
 		b.lead("aa")
 		b.say(1, strong.Stalled, "b", "")
@@ -49,12 +49,12 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 3}, Full: true})
 		return b.late() != "0:primary c"
 	},
-	plant.JudgeUnspaced: func(t *testing.T) bool {
+	plant.FailoverUnspaced: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		return b.fails() != 0 || b.fails() < 250*time.Millisecond
 	},
-	plant.JudgeCalmAlways: func(t *testing.T) bool {
+	plant.FailoverCalmAlways: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		for range 5 { // nobody takes the role
@@ -64,14 +64,14 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.fails()
 		return b.fails() < 2*time.Second
 	},
-	plant.JudgeNeverDoubts: func(t *testing.T) bool {
+	plant.FailoverNeverDoubts: func(t *testing.T) bool {
 		w := newBusy(t, 0, 64)
 		for range 80 * time.Second / busyStep {
 			w.step()
 		}
 		return w.changes > 150
 	},
-	plant.JudgeUnready: func(t *testing.T) bool {
+	plant.FailoverUnready: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
 		b.replace("c", "d")
@@ -79,7 +79,7 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.wait(time.Second)
 		return strings.Contains(b.changes(), string(hashring.StrongJoint))
 	},
-	plant.JudgeSpreadsEven: func(t *testing.T) bool {
+	plant.FailoverSpreadsEven: func(t *testing.T) bool {
 		b := newFixture(t, 3, 3, "abc")
 		b.lead("aab")
 		b.changes()
@@ -112,7 +112,7 @@ func (b *fixture) fails() time.Duration {
 // Each trial fails with its planted bug and passes without it.
 func TestPlanted(t *testing.T) {
 	defer plant.Set(plant.None)
-	for _, bug := range plant.Judge() {
+	for _, bug := range plant.Failover() {
 		wrong := trials[bug]
 		if wrong == nil {
 			t.Errorf("%s has no trial", bug)
@@ -126,7 +126,7 @@ func TestPlanted(t *testing.T) {
 		}
 	}
 	for bug := range trials {
-		if !slices.Contains(plant.Judge(), bug) {
+		if !slices.Contains(plant.Failover(), bug) {
 			t.Errorf("%s is in no list", bug)
 		}
 	}

@@ -133,7 +133,7 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 			n.last = strong.Position{Epoch: ^uint64(0), Index: ^uint64(0)}
 		}
 		_, stalls := e.stalled[sid]
-		if plant.Is(plant.JudgeNoCoolOff) {
+		if plant.Is(plant.FailoverNoCoolOff) {
 			stalls = false
 		}
 		n.stalled, n.deposed, n.leaving = bit(stalls), bit(sid == deposed), bit(state == hashring.StoreDraining)
@@ -148,7 +148,7 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 }
 
 func (a *candidate) compare(b *candidate) int {
-	if plant.Is(plant.JudgeLongestLog) {
+	if plant.Is(plant.FailoverLongestLog) {
 		return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed), cmp.Compare(b.last.Index, a.last.Index), a.sid.Compare(b.sid))
 	}
 	return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed), cmp.Compare(a.leaving, b.leaving),

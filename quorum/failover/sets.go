@@ -93,7 +93,7 @@ func (e *evaluation) nextSet(h *partitionHistory, part *hashring.Partition, miss
 	var next []hashring.SID
 	for _, sid := range part.Replicas {
 		switch {
-		case slices.Contains(set, sid), e.ready(h, part, sid) || plant.Is(plant.JudgeUnready) && slices.Contains(missing, sid):
+		case slices.Contains(set, sid), e.ready(h, part, sid) || plant.Is(plant.FailoverUnready) && slices.Contains(missing, sid):
 			next = append(next, sid)
 		case slices.Contains(missing, sid) && e.alive(sid):
 			return nil, false

@@ -77,7 +77,7 @@ func (e *evaluation) bootOf(sid hashring.SID) uint64 {
 // grace returns how long a store must be reported silent before it is deposed.
 func (e *evaluation) grace(sid hashring.SID) time.Duration {
 	s := e.deposals[sid]
-	if s == nil || plant.Is(plant.JudgeNeverDoubts) {
+	if s == nil || plant.Is(plant.FailoverNeverDoubts) {
 		return 0
 	}
 	n := s.alarmsAt(e.now)
@@ -112,7 +112,7 @@ func (e *evaluation) silenced(h *partitionHistory, part *hashring.Partition) boo
 }
 
 func (e *evaluation) calledSilent(h *partitionHistory, cfg *hashring.StrongConfig) bool {
-	if plant.Is(plant.JudgeOneSet) {
+	if plant.Is(plant.FailoverOneSet) {
 		cfg = &hashring.StrongConfig{Epoch: cfg.Epoch, Sets: cfg.Sets[len(cfg.Sets)-1:]}
 	}
 	return everySet(cfg, func(s hashring.SID) bool { return e.callsSilent(h, s, cfg.Epoch) })

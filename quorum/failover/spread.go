@@ -35,7 +35,7 @@ func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partit
 	}
 	state, _ := e.state(o.to)
 	_, stalls := e.stalled[o.to]
-	if state != hashring.StoreUp || stalls || !e.alive(o.to) || e.leads(part.Primary) < e.leads(o.to)+spreadGap && !plant.Is(plant.JudgeSpreadsEven) {
+	if state != hashring.StoreUp || stalls || !e.alive(o.to) || e.leads(part.Primary) < e.leads(o.to)+spreadGap && !plant.Is(plant.FailoverSpreadsEven) {
 		return hashring.SID{}, false
 	}
 	e.spreads++
