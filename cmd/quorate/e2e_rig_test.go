@@ -245,6 +245,13 @@ func startClusterEnv(t *testing.T, count int, env ...string) []*tnode {
 	}
 	for _, n := range nodes {
 		n.ready()
+		// A new cluster raises its feature level shortly after it is ready. The value log begins then.
+		waitFor(t, n.name+" has its value log", readyWithin, func() error {
+			if logs, _ := filepath.Glob(filepath.Join(n.dir, "data", "segments", "*.log")); len(logs) == 0 {
+				return os.ErrNotExist
+			}
+			return nil
+		})
 	}
 	return nodes
 }
