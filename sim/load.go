@@ -202,12 +202,13 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		op.Kind = check.Read
 		// While owners are missing, only the default R is sure to overlap earlier acked writes. A minority
 		// may consist entirely of stores that do not know they were replaced.
-		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (2*r > owners || n.knowsStage(ring, kt.partition))
-		// Two reads overlap only if 2R>N. Without that, a read may miss an unacked write that an earlier
-		// read returned.
+		majority := 2*r > owners && (req.R <= 0 || 2*r > n.ownersKnown(b.Name, kt.partition))
+		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (majority || n.knowsStage(ring, kt.partition))
 		if owners > 1 && len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, func(a *attempt) bool { return a.need == 1 }) {
 			c.strict = false // V14: the absent store may be the only one that acknowledged a write
 		}
+		// Two reads overlap only if 2R>N. Without that, a read may miss an unacked write that an earlier
+		// read returned.
 		c.steady = c.strict && 2*r > full
 		c.mustSee = kt.mustSee(c.steady)
 		op.Level, op.Outcome = level(r, full, c.steady), check.Failed
@@ -251,6 +252,17 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 	}
 	c.op = len(l.history)
 	l.history = append(l.history, op)
+}
+
+// ownersKnown returns the number of owners in n's own ring, or 0. After the number was lowered, a numeric
+// R can be a majority of the current owners and still a minority of those that n asks.
+func (n *node) ownersKnown(bucket string, p uint32) int {
+	if n.ring != nil && n.ring.HasRing() {
+		if b, ok := n.ring.Bucket(bucket); ok {
+			return n.ring.Counted(b, p)
+		}
+	}
+	return 0
 }
 
 // knowsStage reports whether n's ring has the current owners of partition p.
