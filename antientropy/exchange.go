@@ -16,6 +16,9 @@ const (
 	MaxPairs     = 4096      // differing keys waiting for their second look; comparing pauses at this limit
 	maxResends   = 2         // of a request that is not answered
 	answerWithin = 10 * time.Second
+	// repairWithin is how long a differing key waits before comparing pauses for its repair. An exchange
+	// that ends early forgets the keys that wait.
+	repairWithin = 5 * time.Second
 	// openWithin is the timeout for the first reply, which needs no disk read. It is short so that an
 	// unresponsive peer does not delay the partition's other exchanges.
 	openWithin = 3 * time.Second
@@ -75,6 +78,7 @@ type Exchange struct {
 	nodes  []uint16          // tree nodes in the current request
 	theirs map[uint16]Digest // of the leaves that differ
 	lookAt Duration          // when the second look is due
+	oldest Duration          // when the first of pairs was found
 	settle bool              // second looks are under way
 	comp   leafSet           // leaves to compare
 	at     uint16
@@ -281,7 +285,7 @@ func (x *Exchange) next(now Duration) Do {
 		}
 		x.settle = false
 	}
-	if len(x.pairs) < MaxPairs {
+	if x.mayCompare(now) {
 		if do, more := x.compareNext(now); more {
 			return do
 		}

@@ -13,6 +13,11 @@ type bundle struct {
 	theirs bool // the peer sends its rows
 }
 
+// mayCompare reports whether comparing may go on before the keys found so far are repaired.
+func (x *Exchange) mayCompare(now Duration) bool {
+	return len(x.pairs) == 0 || len(x.pairs) < MaxPairs && now < x.oldest+repairWithin
+}
+
 func (x *Exchange) compareNext(now Duration) (Do, bool) {
 	if x.bundle == nil {
 		x.bundle = x.nextBundle()
@@ -81,6 +86,9 @@ func (x *Exchange) compared(now Duration, asked, m *Message) Do {
 	if exact {
 		n++
 	}
+	if len(x.pairs) == 0 {
+		x.oldest = now
+	}
 	if b.theirs {
 		diffRows(b.rows[:n], m.Rows, x.note)
 	} else {
@@ -96,7 +104,7 @@ func (x *Exchange) compared(now Duration, asked, m *Message) Do {
 	x.scheduleLook(now)
 	b.rows, b.after = b.rows[n:], m.Upto
 	switch {
-	case m.Upto.Compare(b.upto) < 0 && len(x.pairs) < MaxPairs:
+	case m.Upto.Compare(b.upto) < 0 && x.mayCompare(now):
 		return x.showBundle(now)
 	case m.Upto.Compare(b.upto) < 0 || b.more:
 		return x.next(now)

@@ -498,6 +498,23 @@ func TestResume(t *testing.T) {
 	}
 }
 
+// A slow exchange repairs as it goes. If it compared everything first, a link that breaks before the
+// comparison ends would never carry a repair.
+func TestSlowExchangeRepairsEarly(t *testing.T) {
+	a, b := newReplica(t, "a"), newReplica(t, "b")
+	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 300, 1)
+	b.sizes = func(*Load) (int, int) { return 1, 400 }
+	p := newPairing(t, a, b)
+	p.between = func() {
+		if p.now += time.Second / 2; p.now > time.Minute && p.result == nil {
+			p.lead(p.x.Stop(ReasonStopped))
+		}
+	}
+	if res := p.run(Config{}); res.Reason != ReasonStopped || res.Sent+res.Received == 0 {
+		t.Errorf("after a minute: %s", drawResult(res))
+	}
+}
+
 // The keys waiting for a second look are bounded, and so is every message.
 func TestExchangeBounds(t *testing.T) {
 	a, b := newReplica(t, "a"), newReplica(t, "b")
