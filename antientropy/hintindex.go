@@ -277,8 +277,8 @@ type Sweep struct {
 	Bytes     uint64
 }
 
-// Sweep returns the next sweep that the budget requires, if any. Of the lines that may allows, it picks
-// the one with the oldest hint. A line has one sweep at a time, which Swept ends.
+// Sweep returns the next sweep that the budget requires, if any. Among the lines for which may returns
+// true, it picks the one with the oldest hint. A line has one sweep at a time, until Swept is called.
 func (h *HintIndex) Sweep(nowMS int64, may func(p uint32, target hashring.SID) bool) (Sweep, bool) {
 	before := nowMS - int64(h.budget.Age/time.Millisecond)
 	aged := func(l *indexLine) bool { return h.budget.Age > 0 && l.OldestMS < before }

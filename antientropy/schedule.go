@@ -301,9 +301,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	}
 }
 
-// stagger returns a jitter that keeps stores from finding each other busy forever, as three would that
-// start exchanges in a cycle. It spans a few seconds, since the core polls once a second, and comes from a
-// hash so that runs are reproducible.
+// stagger returns a jitter for starting exchanges. Without it, three stores that start exchanges in a cycle
+// could find each other busy forever. It spans a few seconds, since the core polls once a second, and
+// comes from a hash so that runs are reproducible.
 func (s *Schedule) stagger(p *pairState) Duration {
 	p.busy++
 	h := uint64(14695981039346656037)

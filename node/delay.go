@@ -43,9 +43,9 @@ type delay struct {
 	until atomic.Int64 // time.Duration until which the queue is late, or 0
 }
 
-// stands records a wait that began at since, and reports whether all waits have been long for a whole
+// recordWait records a wait that began at since, and reports whether all waits have been long for a whole
 // interval. Only the consumer calls it.
-func (d *delay) stands(since time.Duration) bool {
+func (d *delay) recordWait(since time.Duration) bool {
 	now := time.Since(d.began)
 	switch {
 	case now-since <= delayTarget:

@@ -25,10 +25,10 @@ func purgeReasons() (out []metric) {
 	for why := antientropy.NotBlocked + 1; why < antientropy.WhyCount; why++ {
 		reason := prometheus.Labels{"reason": why.String()}
 		ended := prometheus.NewDesc("quorate_purge_rounds_aborted_total", "Purge rounds of this node that ended without a commit, by reason.", nil, reason)
-		stands := prometheus.NewDesc("quorate_purge_blocked_partitions", "Partitions led by this node that have tombstones to purge but cannot start a round, by reason.", nil, reason)
+		blocked := prometheus.NewDesc("quorate_purge_blocked_partitions", "Partitions led by this node that have tombstones to purge but cannot start a round, by reason.", nil, reason)
 		out = append(out,
 			metric{ended, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.core.Purge.Aborted[why]) }},
-			metric{stands, prometheus.GaugeValue, func(s *snapshot) float64 { return float64(s.core.Purge.Blocked[why]) }})
+			metric{blocked, prometheus.GaugeValue, func(s *snapshot) float64 { return float64(s.core.Purge.Blocked[why]) }})
 	}
 	return out
 }

@@ -53,7 +53,7 @@ func (q *queue[T]) take(spare []T) []T {
 	items, since := q.items, q.since
 	q.items = spare[:0]
 	q.mu.Unlock()
-	if len(items) > 0 && q.stands(since) && (q.crowded == nil || q.crowded(items)) {
+	if len(items) > 0 && q.recordWait(since) && (q.crowded == nil || q.crowded(items)) {
 		q.shed()
 	}
 	return items

@@ -22,17 +22,17 @@ const (
 	statsEvery = time.Second
 )
 
-// shard drives one core on a goroutine of its own; the node's committer writes what
-// all of them stage.
+// shard runs one core on its own goroutine. The node's committer writes the batches
+// of all shards.
 //
 //	mailbox -> Step -> Now          -> peers, clients
 //	                -> Batch        -> committer -> one synced write -> AfterSync -> peers, clients
 //	                                                                 -> Synced   -> mailbox
 //	                -> Loads        -> loaders   -> Loaded           -> mailbox
 //	                -> Proposals    -> proposer  -> Decided          -> mailbox
-//	                -> Words        -> whoever leads the Raft group
+//	                -> Reports      -> the Raft leader
 //
-// While a batch syncs, the core goes on; its next batches join the next write.
+// While a batch syncs, the core continues; its next batches join the next write.
 type shard struct {
 	id           int
 	core         *core.Core

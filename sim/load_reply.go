@@ -12,7 +12,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 	a.unheard = a.unheard || r == nil
 	if r == nil {
 		op.Outcome, op.Return = check.Unknown, w.now
-		l.again(w, c)
+		l.maybeRetry(w, c)
 		l.counts.Unknown++
 		return
 	}
@@ -42,15 +42,15 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 	default:
 		op.Outcome = check.Unknown
 		l.counts.Unknown++
-		l.again(w, c)
+		l.maybeRetry(w, c)
 	}
 	if !r.Context.IsZero() && r.Outcome != core.NotApplied {
 		c.client.keep(c.key, a.gained(c, r))
 	}
 }
 
-// again may retry a write of unknown outcome at a random node, with the same id (E16).
-func (l *load) again(w *World, c *call) {
+// maybeRetry may retry a write of unknown outcome at a random node, with the same id (E16).
+func (l *load) maybeRetry(w *World, c *call) {
 	c.att.unsure = true
 	if c.tries >= 3 || l.stopped || !chance(l.rand, w.draw.Retry) {
 		return

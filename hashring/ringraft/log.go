@@ -36,7 +36,8 @@ const (
 	repeatMax   = 256 // messages remembered; raft has fewer
 )
 
-func (r *repeats) again(msg string) bool {
+// isRepeat reports whether msg was logged within repeatAfter. If not, it records msg as logged now.
+func (r *repeats) isRepeat(msg string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -68,7 +69,7 @@ func slogLevel(l hclog.Level) slog.Level {
 
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	to := slogLevel(level)
-	if to > slog.LevelDebug && (quiet(msg) || l.repeat.again(msg)) {
+	if to > slog.LevelDebug && (quiet(msg) || l.repeat.isRepeat(msg)) {
 		to = slog.LevelDebug
 	}
 	if l.log.Enabled(context.Background(), to) {

@@ -1,7 +1,7 @@
 // Package core is one shard of a node: a deterministic state machine over the partitions that the shard
 // is responsible for and the requests that it coordinates.
 //
-//	Step(now, events) -> Ready{ Batch, Now, AfterSync, Loads, Deadline }
+//	Step(now, events) -> Ready{ Batch, Now, AfterSync, Loads, Proposals, Reports, Deadline }
 //
 // Everything here relies on four invariants:
 //

@@ -102,7 +102,7 @@ func (l *Lifecycle) failoverLoop(ctx context.Context) {
 	l.session.Store(s)
 	defer func() { s.end(); l.session.CompareAndSwap(s, nil) }()
 	raft := l.parts.Load().raft
-	for wait := failoverIdle; raft.IsLeader() && s.waits(ctx, min(wait, failoverIdle)); {
+	for wait := failoverIdle; raft.IsLeader() && s.awaitReport(ctx, min(wait, failoverIdle)); {
 		st := raft.State()
 		if st == nil || st.Feature < hashring.FeatureStrong {
 			wait = failoverIdle
@@ -125,8 +125,8 @@ func (l *Lifecycle) failoverLoop(ctx context.Context) {
 	}
 }
 
-// waits returns shortly after a report arrives, or after most. It returns false if ctx is done.
-func (s *failoverSession) waits(ctx context.Context, most time.Duration) bool {
+// awaitReport returns shortly after a report arrives, or after most. It returns false if ctx is done.
+func (s *failoverSession) awaitReport(ctx context.Context, most time.Duration) bool {
 	t := time.NewTimer(most)
 	defer t.Stop()
 	select {

@@ -16,7 +16,8 @@ import (
 // successor.
 const reportTimeout = 700 * time.Millisecond
 
-// methodReports delivers reports on strong partitions to the Raft leader.
+// methodReports delivers reports on strong partitions to the Raft leader. The name "words", here and in
+// reportsRequest, is part of the wire format and must not change.
 const methodReports = "words"
 
 // reportsRequest carries reports from the caller's own store.

@@ -151,7 +151,7 @@ type Config struct {
 // Hard is a replica's durable state. It is written as one row, in the same batch as the data that it
 // describes.
 type Hard struct {
-	Promised  uint64   // epochs below it are refused for ever (S2)
+	Promised  uint64   // epochs below it are refused forever (S2)
 	Base      Position // the log starts after it
 	Commit    uint64   // a hint: at least this much is committed
 	Applied   uint64   // the values of Generation reflect this index
