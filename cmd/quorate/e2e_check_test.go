@@ -21,11 +21,11 @@ import (
 // Runs quorate check with kills and partitions. All guarantees must hold, and nothing may be left behind.
 func TestE2ECheck(t *testing.T) {
 	t.Parallel()
-	nodes, length, faults := 3, "9s", []string{"kill", "partition"}
+	nodes, length, faults := 3, 9*time.Second, []string{"kill", "partition"}
 	if long() {
-		nodes, length, faults = 5, "3m", []string{"kill", "pause", "partition", "membership"}
+		nodes, length, faults = 5, 3*time.Minute, []string{"kill", "pause", "partition", "membership"}
 	}
-	r := checked(t, nodes, length, faults)
+	r := checkedEnough(t, nodes, length, faults, func(*live.Report) bool { return true })
 	if len(r.Checks) < 18 {
 		t.Errorf("too little was looked at: %+v", r.Checks)
 	}
@@ -36,30 +36,40 @@ func TestE2EStrongCheck(t *testing.T) {
 	if !long() {
 		t.Parallel()
 	}
-	nodes, length, faults, least := 3, "10s", []string{"kill", "clock"}, 1
+	nodes, length, faults, least := 3, 10*time.Second, []string{"kill", "clock"}, 1
 	if long() {
 		least = 100
-		nodes, length, faults = 5, "2m", []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause", "membership"}
+		nodes, length, faults = 5, 2*time.Minute, []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause", "membership"}
 	}
-	r := checked(t, nodes, length, faults, "--workload", "register,append,create,counter,lock")
-	if r.Outcomes["writes mismatch"] < least { // a busy machine gets little done in ten seconds
-		t.Errorf("too few conditions were refused: %v", r.Outcomes)
+	kinds := []string{"leader", "quorum", "replica", "stale"}
+	if node.BootTime() { // other nodes answer as the leader
+		kinds = append(kinds, "lease")
 	}
-	for _, kind := range []string{"leader", "lease", "quorum", "replica", "stale"} {
-		if kind == "lease" && !node.BootTime() {
-			continue // such nodes answer as the leader
+	checkedEnough(t, nodes, length, faults, func(r *live.Report) bool {
+		return r.Outcomes["writes mismatch"] >= least && !slices.ContainsFunc(kinds, func(kind string) bool { return r.Reads[kind] < least })
+	}, "--workload", "register,append,create,counter,lock")
+}
+
+// checkedEnough also requires enough successful operations for the verdicts to mean something. A busy
+// machine gets little done in ten seconds of faults, so a short run is followed by a longer one if needed.
+func checkedEnough(t *testing.T, nodes int, length time.Duration, faults []string, enough func(*live.Report) bool, more ...string) *live.Report {
+	t.Helper()
+	for ; ; length *= 2 {
+		r := checked(t, nodes, length, faults, more...)
+		if r.Outcomes["reads ok"] >= 20 && r.Outcomes["writes ok"] >= 20 && enough(r) {
+			return r
 		}
-		if r.Reads[kind] < least {
-			t.Errorf("too few %s reads were answered: %v", kind, r.Reads)
+		if t.Failed() || length > 30*time.Second {
+			t.Fatalf("too few operations succeeded: outcomes %v, strong reads %v", r.Outcomes, r.Reads)
 		}
 	}
 }
 
 // checked runs quorate check and requires all guarantees to hold.
-func checked(t *testing.T, nodes int, length string, faults []string, more ...string) *live.Report {
+func checked(t *testing.T, nodes int, length time.Duration, faults []string, more ...string) *live.Report {
 	t.Helper()
 	tmp := t.TempDir()
-	cmd := exec.Command(binary, append([]string{"check", "--duration", length, "--nodes", strconv.Itoa(nodes), "--faults", strings.Join(faults, ","), "-o", "json"}, more...)...)
+	cmd := exec.Command(binary, append([]string{"check", "--duration", length.String(), "--nodes", strconv.Itoa(nodes), "--faults", strings.Join(faults, ","), "-o", "json"}, more...)...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	talk := &logBuffer{}
 	cmd.Stderr = talk
@@ -82,9 +92,6 @@ func checked(t *testing.T, nodes int, length string, faults []string, more ...st
 	}
 	if slices.Contains(faults, "membership") && !slices.Equal(r.Sizes, []int{5, 7, 4}) {
 		t.Errorf("the cluster had %v nodes:\n%s", r.Sizes, talk.String())
-	}
-	if r.Outcomes["reads ok"] < 20 || r.Outcomes["writes ok"] < 20 {
-		t.Errorf("too little was looked at: %+v", r)
 	}
 	if left, err := os.ReadDir(tmp); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
