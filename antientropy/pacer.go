@@ -40,6 +40,7 @@ const (
 	learnFrom  = 50      // minimum requests for a meaningful p99
 	learnOver  = 8       // windows without background work that the baseline is averaged over
 	learnSlow  = 64      // the same for windows at the floor, whose cost is accepted
+	noiseRatio = 2       // chance alone can put a window's p99 this far below the baseline
 	MaxTickets = 1024    // waiting tickets per class; more are refused
 	maxRate    = 4 << 30 // bytes per second; times 1e9 it fits in 63 bits
 	maxCost    = 1 << 30
@@ -116,7 +117,8 @@ func (p *Pacer) Target() Duration {
 }
 
 // learn updates the baseline. Under continuous background work it slowly learns from windows at the floor.
-// Otherwise a rise in foreground load would hold that work at the floor until it ends.
+// Otherwise a rise in foreground load would hold that work at the floor until it ends. Background work
+// never lowers latency, so a window far below the baseline shows that the foreground load has fallen.
 func (p *Pacer) learn(p99 Duration, n uint64, spent int64) {
 	switch {
 	case n < learnFrom:
@@ -124,6 +126,8 @@ func (p *Pacer) learn(p99 Duration, n uint64, spent int64) {
 		p.baseline = p99
 	case spent <= p.cfg.Floor/quietPart:
 		p.baseline += (p99 - p.baseline) / learnOver
+	case p99*noiseRatio < p.baseline:
+		p.baseline = p99 * noiseRatio
 	case p.rate == p.cfg.Floor && p.baseline != 0:
 		p.baseline += (p99 - p.baseline) / learnSlow
 	}

@@ -101,6 +101,20 @@ func TestPacerKnowsTheUndisturbed(t *testing.T) {
 	}
 }
 
+// Background work often follows a burst of client load, such as a mass delete. The latency of that burst
+// must not remain the baseline.
+func TestPacerForgetsAHeavierLoad(t *testing.T) {
+	p := NewPacer(paced)
+	p.Sample(time.Second, time.Second, 1000)
+	for now := 2 * time.Second; now < 20*time.Second; now += time.Second {
+		p.Charge(ClassExchange, p.Rate())
+		p.Sample(now, time.Millisecond, 1000)
+	}
+	if got := p.Target(); got < time.Millisecond || got > 3*time.Millisecond {
+		t.Errorf("the target is %v, while clients see 1 ms", got)
+	}
+}
+
 // Waiting work always gets the floor rate and never more than the rate plus a burst. Each class is served
 // in order.
 func TestPacerFloorAndBurst(t *testing.T) {
