@@ -8,17 +8,17 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// fullDisks returns the stores that lack space for one more place beyond those they are already receiving,
-// assuming places of average size. A store that does not answer is not considered full.
-func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.SID]bool {
-	full, disk, places := map[hashring.SID]bool{}, int64(0), 0
+// roomForPlaces returns how many places fit on each store beyond those it is already receiving, assuming
+// places of average size. It leaves out the stores that do not answer.
+func (n *Node) roomForPlaces(ctx context.Context, st *hashring.State) map[hashring.SID]int64 {
+	room, disk, places := map[hashring.SID]int64{}, int64(0), 0
 	seen := n.probeAll(ctx, st)
 	for sid, s := range seen {
 		if s.report != nil {
 			disk, places = disk+s.report.Disk-s.report.Dead, places+st.Holding(sid).Places
 		}
 	}
-	place := disk / int64(max(1, places))
+	place := max(1, disk/int64(max(1, places)))
 	coming := map[hashring.SID]int64{}
 	for p := range st.Partitions {
 		for _, sid := range st.Partitions[p].Building {
@@ -29,11 +29,11 @@ func (n *Node) fullDisks(ctx context.Context, st *hashring.State) map[hashring.S
 		}
 	}
 	for sid, s := range seen {
-		if s.report != nil && s.report.Room != nil && *s.report.Room <= place*(coming[sid]+1) {
-			full[sid] = true
+		if s.report != nil && s.report.Room != nil {
+			room[sid] = *s.report.Room/place - coming[sid]
 		}
 	}
-	return full
+	return room
 }
 
 // hundredths converts the already validated --capacity to hundredths. The default capacity becomes 0.

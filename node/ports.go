@@ -107,7 +107,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().ClusterMS },
 	}
 	if n.store != nil { // nil for a suspect store
-		cfg.Spare, cfg.Full = n.store.Spare(), n.fullDisks
+		cfg.Spare, cfg.Room = n.store.Spare(), n.roomForPlaces
 	}
 	if n.seams.membership != nil {
 		n.seams.membership(&cfg)

@@ -284,8 +284,8 @@ func TestDamagedValueInTheLog(t *testing.T) {
 // A node with a suspect store may lead the Raft group and plan moves, although it has no open store.
 func TestASuspectLeaderNeedsNoStore(t *testing.T) {
 	cfg := newNode(seams{}, Config{}, nil).membershipConfig(ports{})
-	if cfg.Full != nil {
-		cfg.Full(t.Context(), &hashring.State{Stores: make([]hashring.Store, 1)})
+	if cfg.Room != nil {
+		cfg.Room(t.Context(), &hashring.State{Stores: make([]hashring.Store, 1)})
 	}
 	if cfg.ClusterMS() <= 0 {
 		t.Error("it has no clock to measure silences with")

@@ -21,10 +21,43 @@ const movesAtOnce = 8
 // data moves at a time, so a join takes as many rounds of ring changes.
 func moveLimit(st *hashring.State) int { return movesAtOnce * min(max(1, len(st.Partitions)/64), 4) }
 
-// diskCheck caches the last result of Config.Full.
+// diskCheck holds the last result of Config.Room, less the places that have begun since.
 type diskCheck struct {
 	checked time.Time
-	full    map[hashring.SID]bool
+	room    map[hashring.SID]int64
+}
+
+func (d *diskCheck) full(sid hashring.SID) bool {
+	places, known := d.room[sid]
+	return known && places <= 0
+}
+
+func (d *diskCheck) anyFull() bool {
+	for sid := range d.room {
+		if d.full(sid) {
+			return true
+		}
+	}
+	return false
+}
+
+// take reports whether a store has room for another place, and if so counts it.
+func (d *diskCheck) take(sid hashring.SID) bool {
+	if d.full(sid) {
+		return false
+	}
+	if _, known := d.room[sid]; known {
+		d.room[sid]--
+	}
+	return true
+}
+
+// admit drops the new places that do not fit on their stores' disks.
+func (d *diskCheck) admit(changes []hashring.PlaceChange, grow []hashring.Place) ([]hashring.PlaceChange, []hashring.Place) {
+	changes = slices.DeleteFunc(changes, func(c hashring.PlaceChange) bool {
+		return (c.Kind == hashring.PlaceCopy || c.Kind == hashring.PlaceRebuild) && !d.take(c.To)
+	})
+	return changes, slices.DeleteFunc(grow, func(pl hashring.Place) bool { return !d.take(pl.SID) })
 }
 
 // idlePlan records the inputs of the last plan that started nothing. Planning is costly on a large ring,
@@ -50,17 +83,18 @@ func (l *Lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 	if t.idle.version == st.Version && t.idle.view == view && time.Since(t.idle.at) < l.cfg.Times.Disk {
 		return nil
 	}
-	aims := hashring.Aims{Alive: view.Alive, Gone: func(sid hashring.SID) bool { return l.gone(t, view, st, sid) }, Full: func(sid hashring.SID) bool { return t.disks.full[sid] }}
+	aims := hashring.Aims{Alive: view.Alive, Gone: func(sid hashring.SID) bool { return l.gone(t, view, st, sid) }, Full: t.disks.full}
 	plan := hashring.PlanBalance(st, aims)
 	if plan.Held {
 		l.logStatus(slog.LevelError, "so many nodes are silent that the network may be at fault: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
 			"silent_for_good", len(plan.Silent))
 	}
-	if !st.Paused && !plan.Empty() && l.cfg.Full != nil && time.Since(t.disks.checked) >= l.cfg.Times.Disk {
-		t.disks = diskCheck{time.Now(), l.cfg.Full(ctx, st)}
+	// A full disk may be why the plan is empty.
+	if !st.Paused && (!plan.Empty() || t.disks.anyFull()) && l.cfg.Room != nil && time.Since(t.disks.checked) >= l.cfg.Times.Disk {
+		t.disks = diskCheck{time.Now(), l.cfg.Room(ctx, st)}
 		plan = hashring.PlanBalance(st, aims)
 	}
-	changes, grow := startable(st, &plan, l.cfg.Manual)
+	changes, grow := t.disks.admit(startable(st, &plan, l.cfg.Manual))
 	if len(changes)+len(grow) == 0 {
 		t.idle = idlePlan{st.Version, view, time.Now()}
 		return l.endAccepted(ctx, st, &plan)

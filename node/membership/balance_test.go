@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -258,5 +260,68 @@ func TestSmallerPartitionsMoveMoreAtOnce(t *testing.T) {
 		if changes, _ := startable(st, &plan, false); len(changes) != want {
 			t.Errorf("%d partitions: %d moves begin, want %d", partitions, len(changes), want)
 		}
+	}
+}
+
+// One look at the disks must last for many rounds of moves, so every place that begins counts against it.
+// The leader looks again even though it has nothing to start.
+func TestLifeASmallDiskGetsOnlyWhatFits(t *testing.T) {
+	var fit atomic.Int64
+	fit.Store(3)
+	nodes := lifeCluster(t, 4, 3)
+	for _, n := range nodes {
+		n.change = func(c *Config) {
+			moving(c)
+			c.Room = func(_ context.Context, st *hashring.State) map[hashring.SID]int64 {
+				small, ok := hashring.NewRing(st).StoreByNode(nodes[3].name)
+				if !ok {
+					return nil
+				}
+				return map[hashring.SID]int64{small.SID: fit.Load() - int64(heldOrComing(st, small.SID))}
+			}
+		}
+	}
+	startAll(nodes[:3])
+	awaitRing(t, nodes[:3], 3, 3)
+	nodes[3].start()
+	got := 0
+	lifeEventually(t, "moves to the newcomer begin", func() bool {
+		got = heldOrComing(nodes[0].life.Ring().State, nodes[3].sid)
+		return got > 0
+	})
+	if got != 3 {
+		t.Fatalf("%d places move to a disk with room for 3", got)
+	}
+	has := func(want int) func() bool {
+		return func() bool {
+			pass(t, nodes)
+			got, settled := settledPlaces(nodes[0].life.Ring(), nodes)
+			return settled && got[3] == want
+		}
+	}
+	lifeEventually(t, "it has what fits", has(3))
+	fit.Store(16)
+	lifeEventually(t, "with more space it takes its share", has(12))
+}
+
+func heldOrComing(st *hashring.State, sid hashring.SID) (places int) {
+	for p := range st.Partitions {
+		if part := &st.Partitions[p]; slices.Contains(part.Replicas, sid) || part.Moving != nil && part.Moving.To == sid {
+			places++
+		}
+	}
+	return places
+}
+
+func TestPlacesCountAgainstFreeSpace(t *testing.T) {
+	small, unknown := hashring.SID{1}, hashring.SID{2}
+	d := diskCheck{room: map[hashring.SID]int64{small: 3}}
+	changes, grow := d.admit([]hashring.PlaceChange{{Kind: hashring.PlaceRebuild, To: small}, {Kind: hashring.PlaceCopy, To: small}}, []hashring.Place{{SID: small}, {SID: small}, {SID: unknown}})
+	if len(changes) != 2 || len(grow) != 2 || !d.full(small) || d.full(unknown) {
+		t.Errorf("%+v %+v %+v", changes, grow, d)
+	}
+	changes, _ = d.admit([]hashring.PlaceChange{{Kind: hashring.PlaceCopy, To: small}, {Kind: hashring.PlaceAbort, To: small}}, nil)
+	if len(changes) != 1 || changes[0].Kind != hashring.PlaceAbort {
+		t.Errorf("the next round: %+v", changes)
 	}
 }

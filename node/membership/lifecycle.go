@@ -168,8 +168,8 @@ type Config struct {
 	Capacity     uint32 // see hashring.Store
 	// ClusterMS returns the cluster time (E8) in Unix milliseconds. If nil, the local clock is used.
 	ClusterMS func() int64
-	// Full returns the stores that have no space for another place. It may be nil.
-	Full func(context.Context, *hashring.State) map[hashring.SID]bool
+	// Room returns how many more places fit on each store's disk, if that is known. It may be nil.
+	Room func(context.Context, *hashring.State) map[hashring.SID]int64
 	// Spare is reserved space that the Raft log may use on a full disk. It may be nil.
 	Spare *store.Spare
 	// RaftPaused cuts this node's Raft streams while it returns true. It may be nil.
