@@ -21,7 +21,7 @@ func TestSpareBytesAreKept(t *testing.T) {
 			}
 			n.kill()
 		}
-		n.conf = func(c *Config) { c.DiskReserve = 1 << 60 }
+		n.conf = func(c *Config) { c.TestingDiskFull = true }
 		b.startAll()
 		for _, path := range []string{"/readyz?verbose", "/v1/cluster"} {
 			if _, body := n.ask("GET", path, ""); !strings.Contains(body, noteFull) {
