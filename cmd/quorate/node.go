@@ -44,6 +44,9 @@ func freeText(n *int64) string {
 	if n == nil {
 		return "-"
 	}
+	if *n < 0 { // below the reserve
+		return "-" + bytesText(-*n)
+	}
 	return bytesText(*n)
 }
 
@@ -139,6 +142,7 @@ func removedText(d *nodeAnswer) string {
 }
 
 func newNodeReplace(a *app) *cobra.Command {
+	var fewerZones bool
 	c := &cobra.Command{Use: "replace NODE", Short: "Drain a node, wait until it is empty, and remove it", Args: cobra.ExactArgs(1),
 		Long: `Retire a node in favour of a new machine. First start the new node under a different name;
 you need not wait for it to fill. The old node's data moves to nodes with spare capacity,
@@ -147,7 +151,7 @@ mostly to the new one.
 After Ctrl-C the drain continues. Run this command again, or run "node remove" when the
 drain is complete.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			d, _, err := a.changeNode(c.Context(), args[0], "drain", nil)
+			d, _, err := a.changeNode(c.Context(), args[0], "drain", map[string]bool{"fewer_zones": fewerZones})
 			if err != nil {
 				return err
 			}
@@ -161,6 +165,7 @@ drain is complete.`,
 			}
 			return a.showNode(d, doc, removedText(d))
 		}}
+	c.Flags().BoolVar(&fewerZones, "fewer-zones", false, "allow partitions to span fewer zones than they do now")
 	a.clientFlags(c, asTable)
 	return c
 }

@@ -66,6 +66,7 @@ func TestNodeCommands(t *testing.T) {
 		{"node remove n4 --yes", 0, "its data directory can be deleted"},
 		{"node remove n1", exitConflict, "as planted"},
 		{"node replace n4", 0, "its data directory can be deleted"},
+		{"node replace n4 --fewer-zones", 0, "its data directory can be deleted"},
 		{"node stop-check n1 n2", exitConflict, "wait until n5 serves"},
 		{"ring moves", 0, "9.0 MiB  1.0 MiB/s         9s"},
 		{"ring pause", 0, "running"},
@@ -80,7 +81,8 @@ func TestNodeCommands(t *testing.T) {
 		}
 	}
 	want := []string{`POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:undrain  {}`,
-		`POST /v1/nodes/n4:decommission  {"accept_loss":true}`, `POST /v1/nodes/n1:decommission  {"accept_loss":false}`, `POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:decommission  {}`,
+		`POST /v1/nodes/n4:decommission  {"accept_loss":true}`, `POST /v1/nodes/n1:decommission  {"accept_loss":false}`,
+		`POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:decommission  {}`, `POST /v1/nodes/n4:drain  {"fewer_zones":true}`, `POST /v1/nodes/n4:decommission  {}`,
 		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`, `POST /v1/cluster/plans  {"drain":["n4"],"fewer_zones":false}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
 	if got := strings.Join(asked.all(), "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("asked\n%s", got)
@@ -96,5 +98,11 @@ func TestTimeLeftFollowsThePace(t *testing.T) {
 		if o.slowTo(c.moved, 10*time.Second); *o.ETAMS != c.want {
 			t.Errorf("%+v: %d ms", c, *o.ETAMS)
 		}
+	}
+}
+
+func TestFreeSpaceBelowTheReserve(t *testing.T) {
+	if short := int64(-3 << 20); freeText(&short) != "-3.0 MiB" {
+		t.Error(freeText(&short))
 	}
 }
