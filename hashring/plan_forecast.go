@@ -191,7 +191,7 @@ func (f *Forecast) refuse(end *State) {
 	}
 	for i := range f.Stores {
 		if st := &f.Stores[i]; st.Free != nil && *st.Free < 0 && st.In > 0 {
-			no("node %s would get %d bytes and has room for %d", end.nodeName(st.SID), st.In, *st.Free+st.In)
+			no("node %s would get %d bytes and has room for %d", end.nodeName(st.SID), st.In, max(0, *st.Free+st.In))
 		}
 	}
 	if n := len(f.FewerZones); n > 0 {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ type forecast struct {
 	hashring.Forecast
 	r            *hashring.Ring
 	building     int   // replicas that are being built
+	busiest      int64 // most bytes that one node has to send or receive, builds included
 	replicaBytes int64 // bytes per replica
 	records      int64 // records per replica
 	rate         int64 // lowest bytes per second that any node reported it may use; 0 if unknown
@@ -61,10 +63,15 @@ func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 			return 0, false
 		},
 	})
+	builds := map[hashring.SID]int64{}
 	for p := range s.Partitions {
-		f.building += len(s.Partitions[p].Building)
+		for _, sid := range s.Partitions[p].Building {
+			f.building++
+			builds[sid] += f.replicaBytes
+		}
 	}
 	for _, st := range f.Stores {
+		f.busiest = max(f.busiest, st.Out, st.In+builds[st.SID])
 		if st.Before+st.After > 0 {
 			n, _ := f.r.Store(st.SID)
 			if st.Before > 0 && !alive(st.SID) {
@@ -78,12 +85,16 @@ func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 }
 
 // duration returns how long the busiest node needs at the current rate, or false if the rate is unknown.
-func (f *forecast) duration() (time.Duration, bool) {
-	busiest := int64(0)
-	for i := range f.nodes {
-		busiest = max(busiest, f.nodes[i].Sends, f.nodes[i].Receives)
+func (f *forecast) duration() (time.Duration, bool) { return f.timeToMove(f.busiest) }
+
+// noRoom describes the first node whose disk cannot take what it is to receive, or returns "".
+func (f *forecast) noRoom() string {
+	for _, n := range f.nodes {
+		if n.Receives > 0 && n.FreeAtWorst != nil && *n.FreeAtWorst < 0 {
+			return fmt.Sprintf("moves wait once a disk is full: node %s would get %d bytes and has room for %d", n.Name, n.Receives, max(0, *n.FreeAtWorst+n.Receives))
+		}
 	}
-	return f.timeToMove(busiest)
+	return ""
 }
 
 // timeToMove returns how long it takes to move the given bytes. The pacer also charges per record, which

@@ -372,3 +372,35 @@ func TestEstimatesCountRecords(t *testing.T) {
 		t.Errorf("%s", a.body)
 	}
 }
+
+// Moves that wait for disk space say so, and promise no time.
+func TestMovesThatDoNotFit(t *testing.T) {
+	r := movingRig(t)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
+	room := int64(-500)
+	for i := range nodes {
+		nodes[i].Room, nodes[i].Disk, nodes[i].Rate = &room, 6000, 1000
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); o.ETAMS != nil || !strings.HasSuffix(o.Note, "node n4 would get 6000 bytes and has room for 0") {
+		t.Errorf("%+v", o)
+	}
+}
+
+func TestRebuildsTakeTime(t *testing.T) {
+	r := movingRig(t)
+	r.settle()
+	s := *r.b.ring.State
+	s.Partitions = slices.Clone(s.Partitions)
+	s.Partitions[2].Building = s.Partitions[2].Replicas[:1]
+	r.b.ring = hashring.NewRing(&s)
+	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
+	room := int64(1 << 20)
+	for i := range nodes {
+		nodes[i].Room, nodes[i].Disk, nodes[i].Rate = &room, 6000, 1000
+	}
+	r.b.status = ClusterStatus{Nodes: nodes}
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); o.BytesLeft < 1000 || o.ETAMS == nil || *o.ETAMS < 1000 {
+		t.Errorf("%+v", o)
+	}
+}

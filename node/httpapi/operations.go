@@ -98,7 +98,8 @@ func (f *forecast) moves() operationJSON {
 	}
 	left, known := f.duration()
 	bucket, resizing := f.r.ResizingBucket()
-	o = f.progress(o, left, known && !resizing) // the size of a single bucket is unknown
+	noRoom := f.noRoom()
+	o = f.progress(o, left, known && !resizing && noRoom == "") // the size of a single bucket is unknown
 	switch {
 	case f.r.Paused:
 		o.Note = `no moves start and no lost replicas are rebuilt until "quorate ring resume"`
@@ -106,6 +107,8 @@ func (f *forecast) moves() operationJSON {
 		o.Note = fmt.Sprintf("bucket %s is changing to n=%d: %d partitions are left, and each needs all its nodes to be up", bucket.Name, bucket.N, f.r.ResizeLeft())
 	case f.manual && !f.r.Accepted && o.Left > 0 && o.Moving == 0 && !slices.ContainsFunc(f.r.Stores, func(s hashring.Store) bool { return s.State == hashring.StoreDraining }):
 		o.State, o.Note = "paused", `with --rebalance manual, moves wait for "quorate ring apply"; "quorate ring plan" shows what would move`
+	case noRoom != "":
+		o.Note = noRoom
 	case f.silent > 0:
 		o.Note = fmt.Sprintf("%d nodes with data are not serving: their replicas are rebuilt after --replace-after, unless so many are down that the network may be at fault", f.silent)
 	}
@@ -127,6 +130,9 @@ func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 		}
 	}
 	left, known := f.timeToMove(o.BytesLeft)
+	if noRoom := f.noRoom(); noRoom != "" && h.Places > 0 {
+		o.Note, known = noRoom, false
+	}
 	return f.progress(o, left, known)
 }
 
