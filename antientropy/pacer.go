@@ -40,7 +40,8 @@ const (
 	learnFrom  = 50      // minimum requests for a meaningful p99
 	learnOver  = 8       // windows without background work that the baseline is averaged over
 	learnSlow  = 64      // the same for windows at the floor, whose cost is accepted
-	noiseRatio = 2       // chance alone can put a window's p99 this far below the baseline
+	learnFirst = 4       // windows for which the rate stays at the floor while there is no baseline
+	staleRatio = 4       // a p99 this far below the baseline shows that the foreground's load has fallen
 	MaxTickets = 1024    // waiting tickets per class; more are refused
 	maxRate    = 4 << 30 // bytes per second; times 1e9 it fits in 63 bits
 	maxCost    = 1 << 30
@@ -70,6 +71,7 @@ type Pacer struct {
 	visited  bool     // this turn's quantum has been added
 	spent    int64    // bytes granted since the last sample
 	baseline Duration // the foreground's p99 without background work; 0: not known
+	windows  int      // how many the baseline is the average of, at most learnOver
 	// Granted counts the bytes of each class.
 	Granted [classCount]int64
 }
@@ -98,6 +100,8 @@ func (p *Pacer) Sample(now, p99 Duration, n uint64) {
 	p.learn(p99, n, spent)
 	target := p.Target()
 	switch {
+	case n >= learnFrom && p.windows < learnFirst:
+		p.rate = p.cfg.Floor
 	case n > 0 && p99 > target:
 		p.rate = max(p.cfg.Floor, p.rate*backOffNum/backOffDen)
 	case spent < p.rate/2:
@@ -116,19 +120,23 @@ func (p *Pacer) Target() Duration {
 	return min(p.cfg.Target, p.baseline*addsNum/addsDen)
 }
 
-// learn updates the baseline. Under continuous background work it slowly learns from windows at the floor.
-// Otherwise a rise in foreground load would hold that work at the floor until it ends. Background work
-// never lowers latency, so a window far below the baseline shows that the foreground load has fallen.
+// learn updates the baseline, from windows without background work or else from those at the floor.
+//
+// Such work often follows a burst of client load, as purging follows a mass delete, so a baseline that is
+// far too high is learned anew. One that is too low rises slowly. Otherwise a rise in foreground load would
+// hold the work at the floor until it ends.
 func (p *Pacer) learn(p99 Duration, n uint64, spent int64) {
-	switch {
-	case n < learnFrom:
-	case spent <= p.cfg.Floor/quietPart && p.baseline == 0:
-		p.baseline = p99
-	case spent <= p.cfg.Floor/quietPart:
-		p.baseline += (p99 - p.baseline) / learnOver
-	case p99*noiseRatio < p.baseline:
-		p.baseline = p99 * noiseRatio
-	case p.rate == p.cfg.Floor && p.baseline != 0:
+	if n < learnFrom {
+		return
+	}
+	if p99*staleRatio < p.baseline {
+		p.baseline, p.windows = 0, 0
+	}
+	switch atFloor := p.rate == p.cfg.Floor; {
+	case spent <= p.cfg.Floor/quietPart, atFloor && p.windows < learnFirst:
+		p.windows = min(p.windows+1, learnOver)
+		p.baseline += (p99 - p.baseline) / Duration(p.windows)
+	case atFloor:
 		p.baseline += (p99 - p.baseline) / learnSlow
 	}
 }

@@ -66,7 +66,8 @@ func TestPacerKnowsTheUndisturbed(t *testing.T) {
 		p.Sample(now, p99, n)
 		return p.Rate()
 	}
-	sample(p.Rate(), time.Millisecond, 1000)
+	sample(p.Rate(), 8*time.Millisecond, learnFrom-1)
+	sample(p.Rate(), time.Millisecond, 1000) // above the floor by now
 	sample(0, 8*time.Millisecond, learnFrom-1)
 	if p.Target() != paced.Target {
 		t.Errorf("work was under way, or too few asked: %v", p.Target())
@@ -101,17 +102,25 @@ func TestPacerKnowsTheUndisturbed(t *testing.T) {
 	}
 }
 
-// Background work often follows a burst of client load, such as a mass delete. The latency of that burst
-// must not remain the baseline.
-func TestPacerForgetsAHeavierLoad(t *testing.T) {
-	p := NewPacer(paced)
-	p.Sample(time.Second, time.Second, 1000)
-	for now := 2 * time.Second; now < 20*time.Second; now += time.Second {
-		p.Charge(ClassExchange, p.Rate())
-		p.Sample(now, time.Millisecond, 1000)
-	}
-	if got := p.Target(); got < time.Millisecond || got > 3*time.Millisecond {
-		t.Errorf("the target is %v, while clients see 1 ms", got)
+// Work that never pauses still finds the baseline: after a start, and after a burst of client load whose
+// latency is no longer the usual one.
+func TestPacerLearnsUnderContinuousWork(t *testing.T) {
+	for name, burst := range map[string]int{"after a start": 0, "after a burst": 20} {
+		p := NewPacer(paced)
+		now, fastest := Duration(0), int64(0)
+		for range burst {
+			now += time.Second
+			p.Sample(now, time.Second, 1000)
+		}
+		for range 60 {
+			now += time.Second
+			p.Charge(ClassExchange, p.Rate())
+			p.Sample(now, 900*time.Microsecond+Duration(p.Rate()-paced.Floor)*time.Millisecond/Duration(paced.Ceiling), 1000)
+			fastest = max(fastest, p.Rate())
+		}
+		if p.Target() != 1200*time.Microsecond || fastest <= paced.Floor || fastest > paced.Ceiling/2 {
+			t.Errorf("%s: target %v, highest rate %d", name, p.Target(), fastest)
+		}
 	}
 }
 
