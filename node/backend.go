@@ -84,7 +84,7 @@ type nodeReport struct {
 	Dirty    []uint32  `json:"dirty,omitempty"` // partitions in which a store has missed writes that no hint covers
 	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
 	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be repaired
-	// Room is the free disk space above the reserve and Disk the space that the store uses, in bytes.
+	// Room is the result of roomForMoves, and Disk the space that the store uses, in bytes.
 	Room       *int64 `json:"room,omitempty"`
 	Disk       int64  `json:"disk,omitempty"`
 	Rate       int64  `json:"rate,omitempty"` // bytes per second that background work may use

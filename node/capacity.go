@@ -8,6 +8,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
+// headroomPart is the part of a store's possible size, a tenth, that moves leave to clients. A node that
+// moves had filled to its reserve would reject writes.
+const headroomPart = 10
+
+// roomForMoves returns the bytes that moves may bring to a store of the given size, if free bytes are left
+// above the reserve.
+func roomForMoves(free, size int64) int64 { return free - max(0, free+size)/headroomPart }
+
 // roomForPlaces returns how many places fit on each store beyond those it is already receiving, assuming
 // places of average size. It leaves out the stores that do not answer.
 func (n *Node) roomForPlaces(ctx context.Context, st *hashring.State) map[hashring.SID]int64 {

@@ -35,7 +35,7 @@ type Config struct {
 	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill." default:"134217728"`
 	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"Time in which the scrub verifies every record and hash tree once." default:"24h"`
 	StrongLease     time.Duration `koanf:"strong-lease" doc:"Duration of the leases this store grants to primaries of strong partitions, 500ms to 2s; 0s disables leases. A primary with a lease answers consistency=lease reads locally, but failover after its crash takes this much longer. Clock rates must differ by less than a tenth." default:"0s"`
-	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Refuse new values with 507 when free space falls below this; 0 disables it. Half of it is held as a file in the data directory, so that the node can run and restart on a disk that other programs have filled." default:"268435456"`
+	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Refuse new values with 507 when free space falls below this; 0 disables it. Half of it, at most 256 MiB, is held as a file in the data directory, so that the node can run and restart on a disk that other programs have filled." default:"268435456"`
 	ShutdownTimeout time.Duration `koanf:"shutdown-timeout" doc:"How long shutdown waits for requests in flight." default:"10s"`
 	NameWait        time.Duration `koanf:"name-wait" hidden:"true" doc:"How long a new store waits for a node name that is taken." default:"30s"`
 	Profile         bool          `koanf:"profile" doc:"Serve /debug/pprof on the API address." default:"false"`

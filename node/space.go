@@ -10,6 +10,13 @@ import (
 // spaceEvery is how often free space is checked.
 const spaceEvery = time.Second
 
+// maxSpare bounds the spare file. A compaction needs far less, and a mistyped reserve must not take the
+// whole disk.
+const maxSpare = 256 << 20
+
+// spareBytes returns the size of the spare file for a reserve.
+func spareBytes(reserve int64) int64 { return min(reserve/2, maxSpare) }
+
 // noteFull is the status note of a node below the reserve.
 const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but no new values"
 
@@ -20,7 +27,7 @@ type space struct {
 	noSpare bool                  // the spare file could not be allocated; used only by watchSpace
 }
 
-// watchSpace tells the shards when free space crosses the reserve (D3). It keeps half of the reserve
+// watchSpace tells the shards when free space crosses the reserve (D3). It keeps part of the reserve
 // allocated in the spare file, enough for one compaction if another program fills the disk. Space that the
 // store frees on a full disk returns to that file, so the node can restart there repeatedly.
 func (n *Node) watchSpace() {
@@ -37,9 +44,9 @@ func (n *Node) watchSpace() {
 		room = min(room, 0)
 	}
 	n.space.room.Store(&room)
-	err = spare.Keep(reserve/2, free)
+	err = spare.Keep(spareBytes(reserve), free)
 	if err != nil && !low && !n.space.noSpare {
-		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", reserve/2, "err", err)
+		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", spareBytes(reserve), "err", err)
 	}
 	n.space.noSpare = err != nil
 	if n.space.low.Swap(low) == low {

@@ -33,3 +33,19 @@ func TestSpareBytesAreKept(t *testing.T) {
 		}
 	})
 }
+
+// The test above does not try a huge reserve on a real node: without the bound, that fills the machine's disk.
+func TestAHugeReserveDoesNotTakeTheDisk(t *testing.T) {
+	if got := spareBytes(1 << 60); got != 256<<20 {
+		t.Errorf("the spare file would have %d bytes", got)
+	}
+}
+
+// Moves fill a store to nine tenths of what its disk allows, so that clients can still write there.
+func TestMovesLeaveHeadroom(t *testing.T) {
+	for _, c := range []struct{ free, size, want int64 }{{1000, 0, 900}, {500, 500, 400}, {100, 900, 0}, {50, 950, -50}, {-20, 10, -20}} {
+		if got := roomForMoves(c.free, c.size); got != c.want {
+			t.Errorf("%d free beside %d stored: %d, want %d", c.free, c.size, got, c.want)
+		}
+	}
+}

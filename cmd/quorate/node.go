@@ -44,7 +44,7 @@ func freeText(n *int64) string {
 	if n == nil {
 		return "-"
 	}
-	if *n < 0 { // below the reserve
+	if *n < 0 { // less than moves must leave free
 		return "-" + bytesText(-*n)
 	}
 	return bytesText(*n)

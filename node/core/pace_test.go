@@ -122,3 +122,21 @@ func TestRefillAtTheFloor(t *testing.T) {
 	w.run(time.Second)
 	w.converge(30 * time.Second)
 }
+
+// A purge pays for the records that it scans, not for their values or the rest of the partition. After a
+// mass delete it would otherwise take hours at the floor.
+func TestPurgeSliceCost(t *testing.T) {
+	for name, c := range map[string]struct {
+		counters Counters
+		want     int64
+	}{
+		"every other key is deleted": {Counters{Keys: 4000, Tombstones: 4000, Bytes: 4 << 20}, 2 * purgeRows * scanCost},
+		"one key is deleted":         {Counters{Keys: 8000, Tombstones: 1, Bytes: 8 << 20}, purgeSlice},
+		"keys only expire":           {Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
+		"a small partition":          {Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
+	} {
+		if got := sliceCost(c.counters, purgeRows); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}

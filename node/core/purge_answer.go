@@ -13,6 +13,7 @@ const (
 	maxSurveys    = 8                          // concurrent surveys per shard; a lead asks again
 	maxSurveyRows = 64 << 10                   // per survey; the rest waits for the next round
 	purgeSlice    = 4 * LoadSliceBytes         // approximate bytes scanned per slice, mostly skipped records
+	scanCost      = 256                        // bytes per record scanned; large values are not read
 	maxSeen       = hashring.MaxClockBytes / 9 // actors: more would not fit a purge clock
 )
 
@@ -127,11 +128,16 @@ func (s *survey) loaded(l *Loaded) {
 	}
 }
 
-// loadSlice reads a slice when the pacer allows it. The engine scans at most the partition, and stops
-// after a few times the slice's size.
+// sliceCost estimates the bytes that are scanned to find a number of tombstones. The engine scans at most
+// the partition, and stops after purgeSlice.
+func sliceCost(c Counters, tombstones int) int64 {
+	rows := uint64(tombstones) * (c.Keys + c.Tombstones) / max(1, c.Tombstones)
+	return int64(min(rows*scanCost, c.Bytes, purgeSlice))
+}
+
+// loadSlice reads a slice when the pacer allows it.
 func (c *purger) loadSlice(l Load, then func(*Loaded)) {
-	cost := int64(min(c.part(l.Partition).counters.Bytes, purgeSlice))
-	c.pay(antientropy.ClassExchange, cost, func() {
+	c.pay(antientropy.ClassExchange, sliceCost(c.part(l.Partition).counters, l.MaxRows), func() {
 		if len(c.loads) >= MaxLoads {
 			then(&Loaded{Err: errTooManyLoads})
 			return

@@ -62,7 +62,7 @@ type NodeStatus struct {
 	Hints      uint64 `json:"hints"` // held for others
 	HintBytes  uint64 `json:"hint_bytes"`
 	DebtKeys   uint64 `json:"debt_keys"` // approximate keys known to differ from its peers and not yet repaired
-	// Room is the free disk space beyond the reserve, Disk the store's size, and Rate the bytes per second
+	// Room is the free disk space that moves may use, Disk the store's size, and Rate the bytes per second
 	// currently allowed for moves and repair. They are absent if the node did not report them.
 	Room *int64 `json:"room_bytes,omitempty"`
 	Disk int64  `json:"disk_bytes,omitempty"`

@@ -33,7 +33,7 @@ type nodeForecast struct {
 	PlacesThen int    `json:"places_then"`
 	Receives   int64  `json:"receives_bytes"`
 	Sends      int64  `json:"sends_bytes"`
-	// FreeAtWorst is the free disk space beyond the reserve before the node drops the replicas it hands
+	// FreeAtWorst is the disk space left for moves before the node drops the replicas it hands
 	// over. It is nil if the node did not report its free space.
 	FreeAtWorst *int64 `json:"room_worst_bytes"`
 }

@@ -937,7 +937,7 @@ paths:
                         places_then: {type: integer}
                         receives_bytes: {type: integer}
                         sends_bytes: {type: integer}
-                        room_worst_bytes: {type: integer, nullable: true, description: Its lowest free disk space beyond the reserve during the moves; null if not reported.}
+                        room_worst_bytes: {type: integer, nullable: true, description: Its lowest `room_bytes` during the moves; null if not reported.}
                   fewer_zones: {type: integer, description: Partitions that end up in fewer zones.}
                   exposed: {type: integer, description: Partitions that end up one node failure away from losing their quorum. The moves expose no others.}
                   refused: {type: string, nullable: true, description: Why it cannot be carried out.}
@@ -1713,7 +1713,7 @@ components:
               hints: {type: integer, description: Held for others.}
               hint_bytes: {type: integer}
               debt_keys: {type: integer, description: Approximate number of keys known to differ between replicas and not yet repaired.}
-              room_bytes: {type: integer, description: Free disk space beyond the reserve. Absent if not reported.}
+              room_bytes: {type: integer, description: 'Free disk space that moves may use: all but the reserve and a tenth of the size that the store could reach. Absent if not reported.'}
               disk_bytes: {type: integer, description: Size of its store on disk.}
               dead_bytes: {type: integer, description: 'The part of `disk_bytes` that held deleted or overwritten data when last counted; the rest is live.'}
               reclaiming: {type: boolean, description: The store is rewriting data to give space back.}
