@@ -173,7 +173,7 @@ func (s *State) PlanPicture(p Plan) string {
 	for _, n := range []struct {
 		n    int
 		what string
-	}{{p.Moving, "moving"}, {p.Later, "later"}, {p.Stuck, "without a store to go to"}, {len(p.Long), "lists too long"}, {len(p.Silent), "stores silent for good"}} {
+	}{{p.Moving, "moving"}, {p.Later, "later"}, {p.Stuck, "without a store to go to"}, {len(p.Long), "lists too long"}, {len(p.Silent), "stores permanently silent"}} {
 		if n.n > 0 {
 			fmt.Fprintf(&out, ", %d %s", n.n, n.what)
 		}

@@ -169,16 +169,16 @@ func (b *balance) answering(part *Partition) (n int) {
 }
 
 // next returns the task for place i of partition p.
-func (b *balance) next(p, i int, st *seat) task {
+func (b *balance) next(p, i int, st *placePlan) task {
 	part := &b.s.Partitions[p]
 	var to SID
 	now := false
-	if st.at != nobody {
+	if st.at != noIndex {
 		to, now = b.stores[st.at].sid, b.ready(p, st.at)
 	}
-	if st.was == nobody {
+	if st.was == noIndex {
 		switch {
-		case st.at == nobody:
+		case st.at == noIndex:
 			return task{class: rests} // no store is available
 		case !now || part.Moving != nil || len(part.Building) > 0:
 			return task{class: later}
@@ -186,14 +186,14 @@ func (b *balance) next(p, i int, st *seat) task {
 		return task{class: endangered, change: PlaceChange{To: to}}
 	}
 	from := part.Replicas[i]
-	if b.rebuilt(from) && st.at != nobody {
+	if b.rebuilt(from) && st.at != noIndex {
 		if !now || !b.mayRebuild(part, i) {
 			return task{class: later}
 		}
 		return task{class: endangered, change: PlaceChange{Kind: PlaceRebuild, From: from, To: to}}
 	}
 	if m := part.Moving; m != nil && m.From == from {
-		if st.at == st.way && st.at != nobody && !b.stalls(part) {
+		if st.at == st.way && st.at != noIndex && !b.stalls(part) {
 			return task{class: moving}
 		}
 		return task{class: unwanted, change: PlaceChange{Kind: PlaceAbort, From: m.From, To: m.To}}
@@ -201,7 +201,7 @@ func (b *balance) next(p, i int, st *seat) task {
 	switch {
 	case st.at == st.was:
 		return task{class: rests}
-	case st.at == nobody:
+	case st.at == noIndex:
 		return task{class: stuck}
 	}
 	return b.copy(part, i, PlaceChange{Kind: PlaceCopy, From: from, To: to}, now)

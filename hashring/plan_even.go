@@ -27,7 +27,7 @@ func (l *layout) even() {
 	l.held, l.next = make([][]int32, len(l.stores)), make([]int, len(l.stores))
 	for p := range l.lists {
 		for i := range l.lists[p] {
-			if at := l.lists[p][i].at; at != nobody {
+			if at := l.lists[p][i].at; at != noIndex {
 				l.held[at] = append(l.held[at], int32(p))
 			}
 		}
@@ -69,7 +69,7 @@ func (l *layout) uneven() bool {
 func (l *layout) count(p int, by int32) {
 	for i := range l.lists[p] {
 		st := &l.lists[p][i]
-		if st.at == nobody || st.held {
+		if st.at == noIndex || st.held {
 			continue
 		}
 		for t := range l.stores {
@@ -98,25 +98,25 @@ func (l *layout) way(u, v int) (cost int, ok bool) {
 const maxCandidates = 32
 
 // pick finds a place that can move from u to v at the given cost. It prefers a list position where u has
-// many places and v few, which also balances buckets with a smaller n. p is nobody if there is no such
+// many places and v few, which also balances buckets with a smaller n. p is noIndex if there is no such
 // place.
 func (l *layout) pick(u, v, cost int) (p, i int) {
 	lists, from, seen, key := l.held[u], l.next[u], 0, 0
-	p = nobody
+	p = noIndex
 	for k := range lists {
 		at := (from + k) % len(lists)
 		q := int(lists[at])
-		j := slices.IndexFunc(l.lists[q], func(st seat) bool { return st.at == u })
+		j := slices.IndexFunc(l.lists[q], func(st placePlan) bool { return st.at == u })
 		if j < 0 {
 			continue
 		}
 		if _, c, ok := l.exchange(q, j, v); !ok || c != cost {
 			continue
 		}
-		if p == nobody {
+		if p == noIndex {
 			l.next[u] = at // earlier entries are stale or rarely usable
 		}
-		if k := l.cross[j][u] - l.cross[j][v]; p == nobody || k > key {
+		if k := l.cross[j][u] - l.cross[j][v]; p == noIndex || k > key {
 			p, i, key = q, j, k
 		}
 		if seen++; seen == maxCandidates {
@@ -151,7 +151,7 @@ func (l *layout) step(from, to []int) bool {
 			if !ok {
 				continue
 			}
-			if p, i := l.pick(u, v, cost); p != nobody {
+			if p, i := l.pick(u, v, cost); p != noIndex {
 				l.put(p, i, v)
 				return true
 			}
@@ -168,7 +168,7 @@ func (l *layout) findCycle() []int {
 	n := len(l.stores)
 	dist, prev := make([]int64, n+1), make([]int, n+1)
 	for x := range prev {
-		prev[x] = nobody
+		prev[x] = noIndex
 	}
 	for range n + 2 {
 		changed := false
@@ -208,11 +208,11 @@ func cycleOf(prev []int) []int {
 	met := make([]int, len(prev)) // the walk that visited each vertex, counted from 1
 	for from := range prev {
 		x := from
-		for x != nobody && met[x] == 0 {
+		for x != noIndex && met[x] == 0 {
 			met[x] = from + 1
 			x = prev[x]
 		}
-		if x == nobody || met[x] != from+1 {
+		if x == noIndex || met[x] != from+1 {
 			continue
 		}
 		loop := []int{x}
@@ -245,7 +245,7 @@ func (l *layout) applyCycle(loop []int) {
 			continue
 		}
 		p, i := l.pick(u, v, costs[k])
-		if p == nobody {
+		if p == noIndex {
 			l.barred[u*len(l.stores)+v] = true
 			for _, d := range slices.Backward(done) {
 				l.back(d.p, d.was)

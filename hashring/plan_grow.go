@@ -26,7 +26,7 @@ func PlanGrow(s *State, alive func(SID) bool) []Place {
 	l.even()
 	var places []Place
 	for p, list := range l.lists {
-		if last := list[len(list)-1]; last.was == nobody && last.at != nobody {
+		if last := list[len(list)-1]; last.was == noIndex && last.at != noIndex {
 			places = append(places, Place{Partition: uint32(p), Epoch: s.Partitions[p].PlanEpoch(), SID: l.stores[last.at].sid})
 		}
 	}
@@ -36,6 +36,6 @@ func PlanGrow(s *State, alive func(SID) bool) []Place {
 // lengthen pads list p to length n with empty places.
 func (l *layout) lengthen(p, n int) {
 	for len(l.lists[p]) < n {
-		l.lists[p] = append(l.lists[p], seat{was: nobody, home: nobody, way: nobody, at: nobody})
+		l.lists[p] = append(l.lists[p], placePlan{was: noIndex, home: noIndex, way: noIndex, at: noIndex})
 	}
 }

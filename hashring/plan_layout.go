@@ -20,8 +20,8 @@ import (
 type layout struct {
 	s      *State
 	stores []member
-	number []int // by index in State.Stores: the index in stores, or nobody
-	lists  [][]seat
+	number []int // by index in State.Stores: the index in stores, or noIndex
+	lists  [][]placePlan
 	cross  [][]int   // [position][store]: number of places
 	held   [][]int32 // [store]: the lists it is in, plus stale entries; nil until needed
 	next   []int     // [store]: where to resume searching held
@@ -41,8 +41,8 @@ type member struct {
 	now    bool // it can also receive one right now
 }
 
-// seat is one place of a list. The stores are indices into layout.stores, or nobody.
-type seat struct {
+// placePlan is one place of a list. The stores are indices into layout.stores, or noIndex.
+type placePlan struct {
 	was  int  // the current store
 	home int  // the current store, if it may keep the place
 	way  int  // the destination of a move in progress
@@ -52,11 +52,11 @@ type seat struct {
 
 type seated struct{ i, at int }
 
-const nobody = -1
+const noIndex = -1
 
 // cost returns the number of new moves needed to assign the place to at. Staying, or finishing a move in
 // progress, is free.
-func (st *seat) cost(at int) int {
+func (st *placePlan) cost(at int) int {
 	if at == st.home || at == st.way {
 		return 0
 	}
@@ -66,13 +66,13 @@ func (st *seat) cost(at int) int {
 // newLayout loads the current lists. role reports whether a store may have places, and whether it can
 // receive one now.
 func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
-	l := &layout{s: s, number: make([]int, len(s.Stores)), lists: make([][]seat, len(s.Partitions))}
+	l := &layout{s: s, number: make([]int, len(s.Stores)), lists: make([][]placePlan, len(s.Partitions))}
 	zones, _ := zoneNumbers(s.Stores)
 	owns := s.owning()
 	for i := range s.Stores {
 		st := &s.Stores[i]
 		takes, now := role(st)
-		if l.number[i] = nobody; takes || owns[i] {
+		if l.number[i] = noIndex; takes || owns[i] {
 			l.number[i] = len(l.stores)
 			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.weight(), takes: takes, now: takes && now})
 		}
@@ -82,7 +82,7 @@ func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
 		l.cross[i] = make([]int, len(l.stores))
 	}
 	n := s.Replicas
-	seats := make([]seat, n*len(s.Partitions)) // one allocation for all lists
+	seats := make([]placePlan, n*len(s.Partitions)) // one allocation for all lists
 	for p := range s.Partitions {
 		l.lists[p] = seats[p*n : p*n : (p+1)*n]
 		l.read(p)
@@ -112,7 +112,7 @@ func (s *State) owning() []bool {
 func (l *layout) member(sid SID) int {
 	i, ok := l.s.find(sid)
 	if !ok {
-		return nobody
+		return noIndex
 	}
 	return l.number[i]
 }
@@ -122,9 +122,9 @@ func (l *layout) read(p int) {
 	part := &l.s.Partitions[p]
 	for i, sid := range part.Replicas[:min(len(part.Replicas), l.s.Replicas)] {
 		x := l.member(sid)
-		st := seat{was: x, home: x, way: nobody, at: nobody}
+		st := placePlan{was: x, home: x, way: noIndex, at: noIndex}
 		if !l.stores[x].takes {
-			st.home = nobody
+			st.home = noIndex
 		}
 		to := st.home
 		if m := part.Moving; m != nil && m.From == sid && !plant.Is(plant.PlanForgetsMoves) {
@@ -137,14 +137,14 @@ func (l *layout) read(p int) {
 	}
 }
 
-// assign assigns a place to a store, or to nobody.
+// assign assigns a place to a store, or to noIndex.
 func (l *layout) assign(p, i, to int) {
 	st := &l.lists[p][i]
-	if st.at != nobody {
+	if st.at != noIndex {
 		l.stores[st.at].load--
 		l.cross[i][st.at]--
 	}
-	if st.at = to; to != nobody {
+	if st.at = to; to != noIndex {
 		l.stores[to].load++
 		l.cross[i][to]++
 		if l.held != nil {
@@ -156,10 +156,10 @@ func (l *layout) assign(p, i, to int) {
 // give performs the change that exchange evaluates, and returns the previous assignments.
 func (l *layout) give(p, i, t int) (was [2]seated) {
 	k, _, _ := l.exchange(p, i, t)
-	was = [2]seated{{i, l.lists[p][i].at}, {k, nobody}}
-	if k != nobody {
+	was = [2]seated{{i, l.lists[p][i].at}, {k, noIndex}}
+	if k != noIndex {
 		was[1].at = l.lists[p][k].at
-		l.assign(p, i, nobody)
+		l.assign(p, i, noIndex)
 		l.assign(p, k, t)
 		t = was[1].at
 	}
@@ -178,7 +178,7 @@ func (l *layout) put(p, i, t int) [2]seated {
 func (l *layout) back(p int, was [2]seated) {
 	l.count(p, -1)
 	for _, w := range was {
-		if w.i != nobody {
+		if w.i != noIndex {
 			l.assign(p, w.i, w.at)
 		}
 	}
@@ -187,14 +187,14 @@ func (l *layout) back(p int, was [2]seated) {
 
 // exchange reports whether store t can replace the store at place i of list p without the list losing a
 // zone, and the cost, from -1 to 1. If t has or is receiving another place k that it was going to lose, it
-// keeps k, and i goes to the store that would have received k. Otherwise k is nobody.
+// keeps k, and i goes to the store that would have received k. Otherwise k is noIndex.
 func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 	list, to := l.lists[p], &l.stores[t]
 	st := &list[i]
 	if !to.takes || st.held || st.at == t {
-		return nobody, 0, false
+		return noIndex, 0, false
 	}
-	k = nobody
+	k = noIndex
 	fresh, lone := true, true // whether no other place is in t's zone, or in the old store's zone
 	for j := range list {
 		o := &list[j]
@@ -202,26 +202,26 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 			continue
 		}
 		if o.at == t {
-			return nobody, 0, false
+			return noIndex, 0, false
 		}
 		if o.home == t || o.way == t {
 			k = j
 		}
-		if o.at != nobody {
+		if o.at != noIndex {
 			zone := l.stores[o.at].zone
 			fresh = fresh && zone != to.zone
-			lone = lone && (st.at == nobody || zone != l.stores[st.at].zone)
+			lone = lone && (st.at == noIndex || zone != l.stores[st.at].zone)
 		}
 	}
-	if st.at != nobody && lone && !fresh {
-		return nobody, 0, false
+	if st.at != noIndex && lone && !fresh {
+		return noIndex, 0, false
 	}
 	get := t
-	if k != nobody {
+	if k != noIndex {
 		get, cost = list[k].at, -list[k].cost(list[k].at)
 	}
-	if get == nobody || st.home == nobody && st.way != get && !l.ready(p, get) {
-		return nobody, 0, false // a departing store must not wait for one that is not ready
+	if get == noIndex || st.home == noIndex && st.way != get && !l.ready(p, get) {
+		return noIndex, 0, false // a departing store must not wait for one that is not ready
 	}
 	return k, max(-1, cost+st.cost(get)-st.cost(st.at)), true
 }
@@ -234,7 +234,7 @@ func (l *layout) ready(p, t int) bool {
 // fresh reports whether t's zone is absent from list p, ignoring place i.
 func (l *layout) fresh(p, i, t int) bool {
 	for j := range l.lists[p] {
-		if at := l.lists[p][j].at; j != i && at != nobody && l.stores[at].zone == l.stores[t].zone {
+		if at := l.lists[p][j].at; j != i && at != noIndex && l.stores[at].zone == l.stores[t].zone {
 			return false
 		}
 	}
@@ -245,20 +245,20 @@ func (l *layout) fresh(p, i, t int) bool {
 func (l *layout) seatAll() {
 	for p := range l.lists {
 		for i := range l.lists[p] {
-			if l.lists[p][i].at != nobody {
+			if l.lists[p][i].at != noIndex {
 				continue
 			}
-			best, fresh := nobody, false
+			best, fresh := noIndex, false
 			for t := range l.stores {
 				if _, _, ok := l.exchange(p, i, t); !ok {
 					continue
 				}
 				f := l.fresh(p, i, t)
-				if best == nobody || f && !fresh || f == fresh && l.lighter(i, t, best) {
+				if best == noIndex || f && !fresh || f == fresh && l.lighter(i, t, best) {
 					best, fresh = t, f
 				}
 			}
-			if best != nobody {
+			if best != noIndex {
 				l.give(p, i, best)
 			}
 		}
@@ -291,12 +291,12 @@ func (l *layout) spreadZones() {
 func (l *layout) distinct(p int) (zones int) {
 	for i := range l.lists[p] {
 		at := l.lists[p][i].at
-		if at == nobody {
+		if at == noIndex {
 			continue
 		}
 		zones++
 		for _, o := range l.lists[p][:i] {
-			if o.at != nobody && l.stores[o.at].zone == l.stores[at].zone {
+			if o.at != noIndex && l.stores[o.at].zone == l.stores[at].zone {
 				zones--
 				break
 			}
@@ -306,11 +306,11 @@ func (l *layout) distinct(p int) (zones int) {
 }
 
 func (l *layout) spreadOne(p int) bool {
-	best, to := nobody, nobody
+	best, to := noIndex, noIndex
 	var least [3]int64
 	for i := range l.lists[p] {
 		st := &l.lists[p][i]
-		if st.at == nobody || l.fresh(p, i, st.at) {
+		if st.at == noIndex || l.fresh(p, i, st.at) {
 			continue
 		}
 		for t := range l.stores {
@@ -319,13 +319,13 @@ func (l *layout) spreadOne(p int) bool {
 				continue
 			}
 			key := [3]int64{int64(cost), l.stores[t].up() - l.stores[st.at].down(), int64(l.cross[i][t] - l.cross[i][st.at])}
-			if best == nobody || slices.Compare(key[:], least[:]) < 0 {
+			if best == noIndex || slices.Compare(key[:], least[:]) < 0 {
 				best, to, least = i, t, key
 			}
 		}
 	}
-	if best != nobody {
+	if best != noIndex {
 		l.give(p, best, to)
 	}
-	return best != nobody
+	return best != noIndex
 }

@@ -33,7 +33,7 @@ type stage struct {
 	level    uint16 // feature level that the stores speak
 	s        *State
 	down     map[SID]bool
-	gone     map[SID]bool // silent for good
+	gone     map[SID]bool // permanently silent
 }
 
 // commands holds each command with its minimum number of arguments.

@@ -49,25 +49,25 @@ func Measure(f Figure, rounds []Runs) Measured {
 			m.Why = fmt.Sprintf("round %d: %s", i+1, why)
 		}
 	}
-	return m.Judged()
+	return m.WithVerdict()
 }
 
-// Judged returns m with its median, range and verdict computed from Rounds.
-func (m Measured) Judged() Measured {
+// WithVerdict returns m with its median, range and verdict computed from Rounds.
+func (m Measured) WithVerdict() Measured {
 	if len(m.Rounds) == 0 {
 		m.Verdict = Unmeasured
 		return m
 	}
 	sorted := slices.Sorted(slices.Values(m.Rounds))
 	m.Median, m.Min, m.Max = Median(sorted), sorted[0], sorted[len(sorted)-1]
-	m.Verdict = m.judge(m.Median)
+	m.Verdict = m.verdictOf(m.Median)
 	if m.ID == "overload-lost" { // a lost write in any round is a failure
-		m.Verdict = m.judge(m.Max)
+		m.Verdict = m.verdictOf(m.Max)
 	}
 	return m
 }
 
-func (f Figure) judge(v float64) Verdict {
+func (f Figure) verdictOf(v float64) Verdict {
 	reached := func(mark float64) bool {
 		if f.Better == Higher {
 			return v >= mark

@@ -86,8 +86,8 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// judge computes each figure's verdict from the rounds that measured it.
-func judge(o options, rounds []round) (out []figures.Measured) {
+// evaluate computes each figure's verdict from the rounds that measured it.
+func evaluate(o options, rounds []round) (out []figures.Measured) {
 	for _, r := range rounds {
 		for i, v := range append(r.loadReadings(o), r.Reclaim.readings()...) {
 			if i == len(out) {
@@ -98,7 +98,7 @@ func judge(o options, rounds []round) (out []figures.Measured) {
 				m.Rounds, m.Other = append(m.Rounds, v.value), max(m.Other, v.other)
 			}
 			m.Why = cmp.Or(m.Why, v.remark)
-			out[i] = m.Judged()
+			out[i] = m.WithVerdict()
 		}
 	}
 	return out

@@ -19,7 +19,7 @@ func steps(rates ...float64) (out []step) {
 func TestReport(t *testing.T) {
 	o := options{keys: 2000, oldKeys: 1000, steps: 2}
 	rep := report{Rounds: []round{{New: steps(100, 90), Old: steps(25)}, {New: steps(100, 80)}, {New: steps(1)}}} // the last was cut short
-	rep.Figures = judge(o, rep.Rounds)
+	rep.Figures = evaluate(o, rep.Rounds)
 	text := rep.markdown(o)
 	for _, want := range []string{
 		"| 0.80x | 0.95x | 0.85x (0.80 to 0.90) | floor met |",

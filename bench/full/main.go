@@ -102,7 +102,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil { // still report the results so far
 		rep.Cut = err.Error()
 	}
-	rep.Figures = judge(o, rep.Rounds)
+	rep.Figures = evaluate(o, rep.Rounds)
 	if o.svg != "" {
 		err = errors.Join(err, os.WriteFile(o.svg, []byte(plot(rep.builds(), o.keys)), 0o644))
 	}

@@ -34,8 +34,8 @@ func findings(files []*source) (out []finding) {
 	return out
 }
 
-// TestHouse checks the whole module against the rules.
-func TestHouse(t *testing.T) {
+// TestModule checks the whole module against the rules.
+func TestModule(t *testing.T) {
 	root, err := moduleRoot()
 	if err != nil {
 		t.Fatal(err)

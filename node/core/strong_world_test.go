@@ -10,7 +10,7 @@ import (
 )
 
 // strongWorld is a world with strong buckets "s" and "t", and an authority that stands
-// for the Raft group: it goes by the words of the stores, as a Judge would.
+// for the Raft group: it follows the reports of the stores, as the failover controller would.
 type strongWorld struct {
 	*world
 	silent map[uint32]map[hashring.SID]strong.Report // by partition, of its present epoch

@@ -110,7 +110,7 @@ func (f *forecast) moves() operationJSON {
 	case noRoom != "":
 		o.Note = noRoom
 	case f.silent > 0:
-		o.Note = fmt.Sprintf("%d nodes with data are not serving: their replicas are rebuilt after --replace-after, unless so many are down that the network may be at fault", f.silent)
+		o.Note = fmt.Sprintf("nodes with data that are not serving: %d. Their replicas are rebuilt after --replace-after, unless so many are down that the network may be at fault", f.silent)
 	}
 	return o
 }

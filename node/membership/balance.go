@@ -87,7 +87,7 @@ func (l *Lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 	plan := hashring.PlanBalance(st, aims)
 	if plan.Held {
 		l.logStatus(slog.LevelError, "so many nodes are silent that the network may be at fault: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
-			"silent_for_good", len(plan.Silent))
+			"permanently_silent", len(plan.Silent))
 	}
 	// A full disk may be why the plan is empty.
 	if !st.Paused && (!plan.Empty() || t.disks.anyFull()) && l.cfg.Room != nil && time.Since(t.disks.checked) >= l.cfg.Times.Disk {

@@ -140,11 +140,11 @@ func TestLifeControllerThatIsRefusedGoesOn(t *testing.T) {
 	}
 	startAll(nodes)
 	awaitRing(t, nodes, 1, 1)
-	lifeEventually(t, "the judge is asked again", func() bool { return ctrl.asked.Load() > 5 })
+	lifeEventually(t, "the controller is asked again", func() bool { return ctrl.asked.Load() > 5 })
 	began, before := time.Now(), ctrl.asked.Load()
 	lifeEventually(t, "and again", func() bool { return ctrl.asked.Load() > before+10 })
 	if each := time.Since(began) / 10; each < failoverPause {
-		t.Errorf("a judge that is refused is asked every %v", each)
+		t.Errorf("a controller that is refused is asked every %v", each)
 	}
 	if nodes[0].life.session.Load() == nil {
 		t.Error("the node leads no more")
