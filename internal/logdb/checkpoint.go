@@ -40,6 +40,7 @@ func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64) error {
 	if err != nil {
 		return err
 	}
+	defer db.written.Add(1) // no walk has seen this segment, so one is due even if no write follows
 	return db.cover(id, segments, rest)
 }
 

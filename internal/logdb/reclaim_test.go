@@ -308,6 +308,20 @@ func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
 	})
 }
 
+// Compacting the tree covers the newest segment after the walk. No write may ever follow.
+func TestSegmentCoveredAfterTheLastWalk(t *testing.T) {
+	fs := crashfs.New(1)
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		must(t, errors.Join(db.StartLog(), m.write(db, model{key(0): value(0, 200), key(1): value(1, 5000)})))
+		for i := 1; i < 10; i++ { // enough for a compaction
+			must(t, m.write(db, model{key(i): gone}))
+		}
+		if time.Sleep(betweenTicks); logBytes(fs) > 1000 || db.reclaimDue() {
+			t.Errorf("%d bytes are left, %d of them known to be dead; another pass is due: %v", logBytes(fs), db.Stats().Dead, db.reclaimDue())
+		}
+	})
+}
+
 // Removals are not synced, so a power cut may bring a segment back.
 func TestStartRemovesUnusedSegments(t *testing.T) {
 	fs := crashfs.New(1)
