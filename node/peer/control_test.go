@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -175,6 +176,10 @@ func TestRaftStreamsNameTheVoter(t *testing.T) {
 	var refusal *RefusedError
 	if _, err := a.Raft().Dial(b.Addr().String(), b.sid, time.Second); !errors.As(err, &refusal) || refusal.Code != RefusedTarget {
 		t.Errorf("the store that is no voter: %v", err)
+	}
+	early := start(t, 3, func(c *Config) { c.Voter = func() hashring.SID { return hashring.SID{} } })
+	if _, err := a.Raft().Dial(early.Addr().String(), early.sid, time.Second); !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, "has not started Raft") {
+		t.Errorf("a node that is starting: %v", err)
 	}
 }
 
