@@ -204,7 +204,8 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		// may consist entirely of stores that do not know they were replaced.
 		majority := 2*r > owners && (req.R <= 0 || 2*r > n.ownersKnown(b.Name, kt.partition))
 		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (majority || n.knowsStage(ring, kt.partition))
-		if owners > 1 && len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, func(a *attempt) bool { return a.need == 1 }) {
+		oneOfSeveral := func(a *attempt) bool { return a.need == 1 && max(owners, a.owners) > 1 }
+		if len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, oneOfSeveral) {
 			c.strict = false // V14: the absent store may be the only one that acknowledged a write
 		}
 		// Two reads overlap only if 2R>N. Without that, a read may miss an unacked write that an earlier
@@ -223,7 +224,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			binary.BigEndian.PutUint64(req.ID[8:], l.reqSeq)
 		}
 		a := &attempt{key: kt, id: req.ID, asked: w.now, op: len(l.history), value: valueName(req.Value), deletes: req.Op == core.OpDelete, has: req.HasContext,
-			epoch: w.auth.agreed(kt.partition), need: wr, sloppy: sloppy, pw: max(0, int(req.PW)), ttl: cmp.Or(req.TTL, b.TTL)}
+			epoch: w.auth.agreed(kt.partition), need: wr, owners: n.ownersKnown(b.Name, kt.partition), sloppy: sloppy, pw: max(0, int(req.PW)), ttl: cmp.Or(req.TTL, b.TTL)}
 		if c.token != nil && req.HasContext {
 			a.knows = c.token.knows
 			op.HasContext, op.Context = true, c.token.values

@@ -59,6 +59,7 @@ type attempt struct {
 	knows    []*mint // the versions that its context covers
 	mints    []*mint
 	need, pw int
+	owners   int // of the key, in the ring of the node that was asked
 	sloppy   bool
 	waiting  int // copies that await a reply
 	answered bool

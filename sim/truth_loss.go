@@ -153,6 +153,9 @@ func (t *truth) filled(pl hashring.Place) {
 		}
 		n := ring.Counted(b, kt.partition)
 		full := ring.Full(kt.partition, n)
+		if len(full) == 0 { // the bucket's own owners are still building, so reads are refused
+			continue
+		}
 		read, write := ring.Quorum(kt.partition, n)
 		for _, a := range kt.attempts {
 			if !a.answered || a.outcome != core.Applied || a.forfeit || a.nothing || a.sloppy || a.need < write {
