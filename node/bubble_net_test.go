@@ -125,6 +125,8 @@ func tcpAddr(s string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParse
 
 // seams put a node of this process on the network.
 func (h *memHost) seams(gossipPort uint16) seams {
+	h.net.mu.Lock() // other nodes may be dialling this host already
+	defer h.net.mu.Unlock()
 	h.gossip = &memGossip{host: h, port: gossipPort, packets: make(chan *memberlist.Packet, packetsMost), streams: make(chan net.Conn, backlogMost)}
 	return seams{listen: h.listen, dial: h.dial, gossip: h.gossip}
 }
