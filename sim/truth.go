@@ -229,6 +229,7 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 			if kt := t.keys[truthKey{w.Bucket, string(w.Key)}]; kt != nil {
 				t.look(s, kt, w.Object, false)
 				if w.Object == nil {
+					t.lookMessages(s, r, kt) // a fallback without room for its own hint may have minted from this one
 					t.handedOff(s, kt, w.Target)
 				} else if old := t.row(s.n, kt, w.Target); old != nil && !w.Object.Context.Dominates(old.Context) {
 					t.w.violate(t.wrong(kt, "hints", "2.3", "%s replaces the hint %v with %v, which does not cover it", s.n.name, old, w.Object))
@@ -237,19 +238,24 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 			}
 		}
 	}
+	t.lookMessages(s, r, nil)
+}
+
+// lookMessages looks at the objects that a step sent: those of one key, or all if only is nil.
+func (t *truth) lookMessages(s *shard, r *core.Ready, only *keyTruth) {
 	for i := range r.Now {
-		t.lookMessage(s, r.Now[i].Message)
+		t.lookMessage(s, r.Now[i].Message, only)
 	}
 	for i := range r.AfterSync {
-		t.lookMessage(s, r.AfterSync[i].Out.Message)
+		t.lookMessage(s, r.AfterSync[i].Out.Message, only)
 	}
 }
 
-func (t *truth) lookMessage(s *shard, m *core.Message) {
+func (t *truth) lookMessage(s *shard, m *core.Message, only *keyTruth) {
 	if m == nil || m.Object == nil || m.Object == t.last || m.Kind != core.MsgWrite && m.Kind != core.MsgHint {
 		return
 	}
-	if kt := t.keys[truthKey{m.Bucket, string(m.Key)}]; kt != nil {
+	if kt := t.keys[truthKey{m.Bucket, string(m.Key)}]; kt != nil && (only == nil || kt == only) {
 		t.look(s, kt, m.Object, m.Kind == core.MsgWrite)
 	}
 }
