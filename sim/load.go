@@ -200,6 +200,9 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 	switch req.Op {
 	case core.OpGet:
 		op.Kind = check.Read
+		if known := n.bucketKnown(b.Name); req.R == 0 && known != nil && known.R > 0 {
+			r = min(r, known.R) // n may not have heard that the default was raised
+		}
 		// While owners are missing, only the default R is sure to overlap earlier acked writes. A minority
 		// may consist entirely of stores that do not know they were replaced.
 		majority := 2*r > owners && (req.R <= 0 || 2*r > n.ownersKnown(b.Name, kt.partition))
@@ -258,12 +261,20 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 // ownersKnown returns the number of owners in n's own ring, or 0. After the number was lowered, a numeric
 // R can be a majority of the current owners and still a minority of those that n asks.
 func (n *node) ownersKnown(bucket string, p uint32) int {
-	if n.ring != nil && n.ring.HasRing() {
-		if b, ok := n.ring.Bucket(bucket); ok {
-			return n.ring.Counted(b, p)
-		}
+	if b := n.bucketKnown(bucket); b != nil {
+		return n.ring.Counted(b, p)
 	}
 	return 0
+}
+
+// bucketKnown returns a bucket as n's own ring describes it, or nil.
+func (n *node) bucketKnown(name string) *hashring.Bucket {
+	if n.ring != nil && n.ring.HasRing() {
+		if b, ok := n.ring.Bucket(name); ok {
+			return b
+		}
+	}
+	return nil
 }
 
 // knowsStage reports whether n's ring has the current owners of partition p.
