@@ -35,6 +35,8 @@ type Config struct {
 	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill." default:"134217728"`
 	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"Time in which the scrub verifies every record and hash tree once." default:"24h"`
 	StrongLease     time.Duration `koanf:"strong-lease" doc:"Duration of the leases this store grants to primaries of strong partitions, 500ms to 2s; 0s disables leases. A primary with a lease answers consistency=lease reads locally, but failover after its crash takes this much longer. Clock rates must differ by less than a tenth." default:"0s"`
+	HotKeys         string        `koanf:"hot-keys" doc:"relieve detects hot keys and takes load off them, watch only detects them, and off does neither." default:"relieve"`
+	HotKeyRate      int           `koanf:"hot-key-rate" doc:"Reads or writes per second at one node that make a key hot. It is cold again below half of this." default:"200"`
 	DiskReserve     int64         `koanf:"disk-reserve-bytes" doc:"Refuse new values with 507 when free space falls below this; 0 disables it. Half of it, at most 256 MiB, is held as a file in the data directory, so that the node can run and restart on a disk that other programs have filled." default:"268435456"`
 	ShutdownTimeout time.Duration `koanf:"shutdown-timeout" doc:"How long shutdown waits for requests in flight." default:"10s"`
 	NameWait        time.Duration `koanf:"name-wait" hidden:"true" doc:"How long a new store waits for a node name that is taken." default:"30s"`

@@ -178,11 +178,15 @@ func (n *Node) buildShards() {
 		cfg := core.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
 			Starts: n.store.Identity().Boot, RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
+			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.sendReports))
 	}
 }
+
+// hotModes maps the values of --hot-keys to the shards' modes.
+var hotModes = map[string]core.HotMode{"relieve": core.HotRelieve, "watch": core.HotWatch, "off": core.HotOff}
 
 func (n *Node) runShards() {
 	for _, s := range n.router.shards {

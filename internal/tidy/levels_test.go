@@ -34,6 +34,7 @@ var table = []unit{
 	{dir: "internal/plant", level: 0, class: pure},
 	{dir: "internal/buildinfo", level: 0, class: plain},
 	{dir: "internal/process", level: 0, class: adapter},
+	{dir: "internal/topk", level: 0, class: pure},
 	{dir: "internal/workload", level: 0, class: adapter},
 	{dir: "internal/freeport", level: 0, class: adapter},
 	{dir: "internal/httpsent", level: 0, class: adapter},

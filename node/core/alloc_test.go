@@ -21,12 +21,12 @@ const (
 
 // bare is one core whose peers are played by the test.
 type bare struct {
-	core *Core
-	disk *disk
-	now  Now
-	ids  uint64
-	key  []byte
-	ev   [1]Event
+	core     *Core
+	disk     *disk
+	now      Now
+	requests int
+	key      []byte
+	ev       [1]Event
 
 	other  []byte
 	theirs *version.Object
@@ -49,9 +49,16 @@ func (b *bare) step(e Event) *Ready {
 	return b.core.Step(b.now, b.ev[:])
 }
 
+// expireTimers drops old timers after every 100th request. That includes a tick, which allocates.
+func (b *bare) expireTimers() {
+	if b.requests++; b.requests%100 == 0 {
+		b.now.Mono += finishFor
+		b.step(Event{})
+	}
+}
+
 // put is a whole write: two peers answer after the own sync.
 func (b *bare) put(value []byte) {
-	b.ids++
 	r := b.step(Event{Request: &Request{Op: OpPut, Bucket: "strict", Key: b.key, Value: value}})
 	var id uint64
 	var seq uint64
@@ -69,8 +76,7 @@ func (b *bare) put(value []byte) {
 	for _, peer := range "bc" {
 		b.step(Event{Message: &Message{Kind: MsgWriteAck, From: sidOf(string(peer)), ID: id, RingVersion: 10, Epoch: 5}})
 	}
-	b.now.Mono += finishFor // timers of the past go
-	b.step(Event{})
+	b.expireTimers()
 }
 
 func (b *bare) get(need Count) {
@@ -80,8 +86,7 @@ func (b *bare) get(need Count) {
 	}
 	id := r.Now[0].Message.ID
 	b.step(Event{Message: &Message{Kind: MsgReadReply, From: sidOf("b"), ID: id, RingVersion: 10, Epoch: 5, Object: b.disk.records[rowKey{bucket: 3, key: string(b.key)}]}})
-	b.now.Mono += finishFor
-	b.step(Event{})
+	b.expireTimers()
 }
 
 // merge is a write that another node coordinates, from its message to its ack.

@@ -63,6 +63,10 @@ type Config struct {
 	// ScrubEvery is the duration of one full scrub. 0: a day.
 	ScrubEvery time.Duration
 
+	Hot HotMode
+	// HotRate is the reads or writes per second, from this node's clients, at which a key becomes hot. 0: 200.
+	HotRate float64
+
 	// Strong configures the replicas of strong partitions.
 	Strong strong.Options
 	// WaitCount and WaitBytes limit the long-waiting client requests to strong buckets and the total size
@@ -88,6 +92,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.PurgeEvery == 0 {
 		cfg.PurgeEvery = purgeEvery
+	}
+	if cfg.HotRate == 0 {
+		cfg.HotRate = defaultHotRate
 	}
 	if cfg.WaitCount == 0 {
 		cfg.WaitCount = defaultWaitCount

@@ -195,6 +195,7 @@ func (c *Core) tick() {
 	c.expireParked()
 	c.strong.shed()
 	c.pace.sample(c.now.Mono)
+	c.hot.tick(c.cfg.HotRate)
 	c.strong.scrubTick()
 	c.strong.spreadTick()
 	c.repair.tick()

@@ -31,7 +31,7 @@
 //	convergence   repair*, exchange*, and the four components that use them: handoff*, purge*, fill, leave
 //	strongDriver  strong*
 //	kernel        kernel (ops), batch, overlay, part, timers, load, reply, ring, suspect, merge, guard,
-//	              quarantine, pace, turns, fifo; exported types: config, ready, request, message, engine, stats
+//	              quarantine, pace, turns, hot, fifo; exported types: config, ready, request, message, engine, stats
 //
 // Each component is a struct that owns its state and embeds the kernel. Requests, convergence and the
 // strong driver do not refer to each other or to Core, and the kernel refers to none of them. Where one

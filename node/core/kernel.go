@@ -41,6 +41,7 @@ type kernel struct {
 	callbacks fifo[durableWait]
 	turns     turns
 	pace      pacing
+	hot       hotKeys
 
 	batch                   *Batch
 	touched                 []*part // their counters go into batch
@@ -66,6 +67,7 @@ func newKernel(cfg Config, eng Engine) kernel {
 		loads:     map[uint64]func(*Loaded){},
 		turns:     newTurns(cfg.Shards),
 		pace:      newPacing(&cfg),
+		hot:       newHotKeys(),
 	}
 }
 

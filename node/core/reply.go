@@ -13,6 +13,7 @@ type origin struct {
 	from   hashring.SID // zero: a local client
 	id     uint64
 	waiter any
+	req    *Request // as the local client sent it
 	// maybeApplied is set if an earlier forward may have applied the write, which rules out not_applied.
 	maybeApplied bool
 	began        time.Duration // 0: the pacer ignores this request's latency
@@ -42,6 +43,9 @@ func (k *kernel) answer(to origin, r *Reply) {
 	if to.from.IsZero() {
 		r.AtMS = k.now.ClusterMS
 		k.endTurn(&to, r)
+		if k.cfg.Hot != HotOff {
+			k.hot.count(to.req, r)
+		}
 		k.ready.Now = append(k.ready.Now, Out{Reply: r, Waiter: to.waiter})
 		return
 	}

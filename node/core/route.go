@@ -9,7 +9,7 @@ import (
 
 // onClient handles a request from one of this node's front ends.
 func (c *Core) onClient(r *Request) {
-	to := origin{waiter: r.Waiter}
+	to := origin{waiter: r.Waiter, req: r}
 	if r.Op == OpGet || r.Op == OpPut || r.Op == OpDelete {
 		to.began = c.now.Mono
 	}

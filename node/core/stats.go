@@ -24,6 +24,7 @@ type Stats struct {
 	Corrupt                          uint64 // reads of a record that failed its checksum
 	Purge                            PurgeStats
 	Strong                           StrongStats
+	Hot                              HotStats
 	Ops, OverlayBytes, Parked, Loads int // gauges
 	Repair                           RepairStats
 	Keys, Tombstones, Bytes          uint64 // gauges, over this shard's partitions

@@ -13,7 +13,7 @@ func (c *Core) Stats() Stats {
 	s := c.stats
 	s.Purge, s.Strong = c.purge.currentStats(), c.strong.currentStats()
 	s.Ops, s.OverlayBytes, s.Parked, s.Loads = len(c.ops)+c.strong.running, c.overlay.bytes, len(c.parked), len(c.loads)
-	s.Repair = c.repair.currentStats()
+	s.Repair, s.Hot = c.repair.currentStats(), c.hot.stats
 	s.HintsByTarget = map[hashring.SID]uint64{}
 	for _, id := range sortedKeys(c.parts) {
 		n := &c.parts[id].counters

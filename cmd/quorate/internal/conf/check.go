@@ -83,6 +83,7 @@ func check(l *Loaded) error {
 		{"repair-floor", c.RepairFloor, repairFloorMin, repairRateMax},
 		{"repair-ceiling", c.RepairCeiling, c.RepairFloor, repairRateMax},
 		{"disk-reserve-bytes", c.DiskReserve, 0, bytesUnlimited},
+		{"hot-key-rate", int64(c.HotKeyRate), 1, 1e9},
 	} {
 		if r.v < r.low || r.v > r.high {
 			fault(r.key, fmt.Errorf("%d is outside %d to %d", r.v, r.low, r.high))
@@ -101,6 +102,7 @@ func check(l *Loaded) error {
 	}
 	fault("strong-lease", checkLease(c.StrongLease, node.BootTime()))
 	fault("capacity", checkCapacity(c.Capacity))
+	fault("hot-keys", oneOf(c.HotKeys, "relieve", "watch", "off"))
 	fault("rebalance", oneOf(c.Rebalance, "auto", "manual"))
 	if c.ReplaceAfter != 0 && c.ReplaceAfter < replaceAfterMin {
 		fault("replace-after", fmt.Errorf("%v is neither 0s nor at least %v: a restart must not move data", c.ReplaceAfter, replaceAfterMin))

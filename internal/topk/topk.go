@@ -1,0 +1,107 @@
+// Package topk finds the heaviest items of a stream in fixed memory, with the Space-Saving algorithm
+// (Metwally, Agrawal and El Abbadi, 2005) and exponential decay.
+//
+// With w as an item's true weight, decayed like the counts, a Sketch of size k guarantees:
+//
+//  1. For a tracked item, Count - Error <= w <= Count.
+//  2. For any other item, w <= Floor.
+//  3. Error and Floor are at most Total / k, so every item above that share is tracked.
+//
+// Items are told apart by their 64-bit hash alone. A sketch is a few flat arrays: at the sizes used here,
+// scanning them is faster than the paper's linked buckets or a heap with a map.
+package topk
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Item is one tracked item.
+type Item struct {
+	Hash  uint64
+	Group string // a namespace for Name, such as a bucket
+	Name  []byte
+	Count float64 // an upper bound on its weight
+	Error float64 // by how much Count may be too high
+}
+
+// Sketch tracks the heaviest items. It is not safe for concurrent use.
+type Sketch struct {
+	hashes []uint64
+	counts []float64
+	rest   []details
+	total  float64
+}
+
+// details is the part of an item that Add does not scan.
+type details struct {
+	group string
+	name  []byte
+	error float64
+}
+
+// New returns a sketch that tracks up to k items; k must be positive.
+func New(k int) *Sketch {
+	return &Sketch{hashes: make([]uint64, 0, k), counts: make([]float64, 0, k), rest: make([]details, 0, k)}
+}
+
+// Add counts an item with a positive weight. It copies name, into memory that it reuses.
+func (s *Sketch) Add(hash uint64, group string, name []byte, weight float64) {
+	s.total += weight
+	at := slices.Index(s.hashes, hash)
+	if at < 0 {
+		at = s.evict()
+		d := &s.rest[at]
+		s.hashes[at], d.group, d.name, d.error = hash, group, append(d.name[:0], name...), s.counts[at]
+	}
+	s.counts[at] += weight
+}
+
+// evict returns a free slot, or else that of the lightest item.
+func (s *Sketch) evict() int {
+	if n := len(s.hashes); n < cap(s.hashes) {
+		s.hashes, s.counts, s.rest = s.hashes[:n+1], s.counts[:n+1], s.rest[:n+1]
+		return n
+	}
+	at, least := 0, s.counts[0]
+	for i, c := range s.counts {
+		if c < least {
+			at, least = i, c
+		}
+	}
+	return at
+}
+
+// Decay halves all weights. If it is called once a second, the counts right after it are rates per second,
+// averaged over the last few seconds.
+func (s *Sketch) Decay() {
+	s.total /= 2
+	for i := range s.counts {
+		s.counts[i] /= 2
+		s.rest[i].error /= 2
+	}
+}
+
+// Summary is a copy of a sketch's contents.
+type Summary struct {
+	Items []Item  // heaviest first
+	Total float64 // the weight of all items, tracked or not
+	Floor float64 // an upper bound on the weight of any item that is not listed
+}
+
+// Summary returns a copy that shares no memory with the sketch.
+func (s *Sketch) Summary() Summary {
+	out := Summary{Items: make([]Item, len(s.hashes)), Total: s.total}
+	for i, d := range s.rest {
+		out.Items[i] = Item{Hash: s.hashes[i], Group: d.group, Name: slices.Clone(d.name), Count: s.counts[i], Error: d.error}
+	}
+	if len(s.counts) == cap(s.counts) {
+		out.Floor = slices.Min(s.counts)
+	}
+	slices.SortFunc(out.Items, heaviestFirst)
+	return out
+}
+
+func heaviestFirst(a, b Item) int {
+	return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Hash, b.Hash))
+}

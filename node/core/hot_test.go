@@ -1,0 +1,53 @@
+package core
+
+import (
+	"strconv"
+	"testing"
+)
+
+// second counts one second of requests and returns the hot keys after it.
+func (h *hotKeys) second(op Op, rates map[string]int, uniform int) (hot string) {
+	for i := range uniform {
+		h.count(&Request{Op: op, Bucket: "b", Key: []byte(strconv.Itoa(i))}, &Reply{})
+	}
+	for _, key := range sortedKeys(rates) {
+		for range rates[key] {
+			h.count(&Request{Op: op, Bucket: "b", Key: []byte(key)}, &Reply{})
+		}
+	}
+	h.tick(200)
+	for _, key := range h.stats.Keys {
+		hot += string(key.Key)
+	}
+	return hot
+}
+
+func TestAKeyIsHotUntilItsRateHasHalved(t *testing.T) {
+	for _, op := range []Op{OpGet, OpPut, OpIncrement} {
+		h := newHotKeys()
+		for i, c := range []struct {
+			rate int
+			want string
+		}{{190, ""}, {190, ""}, {190, ""}, {400, "x"}, {110, "x"}, {110, "x"}, {110, "x"}, {50, ""}, {190, ""}} {
+			if got := h.second(op, map[string]int{"x": c.rate}, 0); got != c.want {
+				t.Fatalf("op %d, second %d at %d a second: hot keys %q, want %q", op, i, c.rate, got, c.want)
+			}
+		}
+		if h.stats.Heated != 1 || h.stats.Cooled != 1 {
+			t.Errorf("heated %d times and cooled %d times, want once each", h.stats.Heated, h.stats.Cooled)
+		}
+	}
+}
+
+// Every tracked key then has a count far above the threshold, nearly all of it error.
+func TestAUniformLoadHasNoHotKeys(t *testing.T) {
+	h := newHotKeys()
+	for range 3 {
+		if got := h.second(OpGet, nil, 50_000); got != "" {
+			t.Fatalf("hot keys %q", got)
+		}
+	}
+	if got := h.second(OpGet, map[string]int{"x": 1000}, 50_000); got != "x" {
+		t.Fatalf("hot keys %q, want x", got)
+	}
+}
