@@ -31,6 +31,10 @@ R+W>N and --sloppy=false, a stale read during the run is also a failure. In a st
 each write is a compare-and-set on the previous version, no read may be stale, and the final
 read asks a majority instead of the primary.
 
+--hot 0.8 sends 80 % of the operations to one key; "quorate hotkeys" shows what the cluster
+does about it. With --verify, workers take turns at writing that key, and one that finds
+another writing reads it instead.
+
 The exit code is 1 if a write was lost or an operation failed.`
 
 func newBench(a *app) *cobra.Command {
@@ -43,6 +47,7 @@ func newBench(a *app) *cobra.Command {
 	f.Float64Var(&o.Rate, "rate", 0, "operations per second (open loop); 0 selects a closed loop")
 	f.IntVar(&o.Keys, "keys", o.Keys, "number of keys")
 	f.StringVar(&o.Dist, "dist", o.Dist, "key distribution: uniform or zipfian (theta 0.99)")
+	f.Float64Var(&o.Hot, "hot", 0, "share of the operations that go to one hot key, from 0 to 1")
 	f.IntVar(&o.ReadPercent, "mix", o.ReadPercent, "percentage of operations that are reads")
 	f.IntVar(&o.ValueSize, "value-size", o.ValueSize, "value size in bytes")
 	f.DurationVar(&o.Duration, "duration", o.Duration, "length of the run, including the warm-up")
@@ -108,6 +113,9 @@ func benchText(r *bench.Report) string {
 		loop = fmt.Sprintf("open loop, %.0f ops/s, at most %d in flight", r.Rate, r.Concurrency)
 	}
 	g.add("load", fmt.Sprintf("%s, %d%% reads, %d keys %s, values of %d bytes", loop, r.ReadPercent, r.Keys, r.Dist, r.ValueSize))
+	if r.Hot > 0 {
+		g.add("hot key", fmt.Sprintf("%.4g%% of the operations", 100*r.Hot))
+	}
 	g.add("operations", fmt.Sprintf("%d in %.1f s = %.0f/s (%d reads, %d writes, %d not found)", r.Ops, r.MeasuredS, r.OpsPerS, r.Reads, r.Writes, r.NotFound))
 	g.add("errors", fmt.Sprintf("%d%s", r.Errors, byReason(r.ErrorsBy)))
 	g.add("retries", fmt.Sprintf("%d%s", r.Retries, byReason(r.RetriesBy)))

@@ -36,3 +36,13 @@ func Zipf(n int) Keys {
 		}
 	}
 }
+
+// Hot chooses index 0 with probability share, and otherwise one more than rest's choice.
+func Hot(share float64, rest Keys) Keys {
+	return func(r *rand.Rand) int {
+		if r.Float64() < share {
+			return 0
+		}
+		return 1 + rest(r)
+	}
+}

@@ -291,6 +291,7 @@ func TestOptionsCheck(t *testing.T) {
 	for name, change := range map[string]func(*Options){
 		"concurrency": func(o *Options) { o.Concurrency = 0 },
 		"keys":        func(o *Options) { o.Keys = KeysMax + 1 },
+		"hot":         func(o *Options) { o.Hot = 80 },
 		"mix":         func(o *Options) { o.ReadPercent = 101 },
 		"value-size":  func(o *Options) { o.ValueSize = -1 },
 		"dist":        func(o *Options) { o.Dist = "latest" },

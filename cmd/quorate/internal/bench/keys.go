@@ -6,11 +6,16 @@ import (
 	"github.com/quoratedb/quorate/internal/workload"
 )
 
-func newChooser(dist string, n int) workload.Keys {
-	if dist == Zipfian {
-		return workload.Zipf(n)
+// newChooser chooses among n ordinary keys. With a hot key, that has index 0 and the others follow it.
+func newChooser(o *Options, n int) workload.Keys {
+	keys := workload.Uniform(n)
+	if o.Dist == Zipfian {
+		keys = workload.Zipf(n)
 	}
-	return workload.Uniform(n)
+	if o.Hot > 0 {
+		return workload.Hot(o.Hot, keys)
+	}
+	return keys
 }
 
 // keyName returns a fixed-width key, so that all keys cost the same.

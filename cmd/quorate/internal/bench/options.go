@@ -30,7 +30,8 @@ type Options struct {
 	Concurrency int     // number of workers, which also limits the requests in flight
 	Rate        float64 // total operations per second; 0 selects a closed loop
 	Keys        int
-	Dist        string // Uniform or Zipfian
+	Dist        string  // Uniform or Zipfian
+	Hot         float64 // the share of operations that go to the first key; the other keys follow Dist
 	ReadPercent int
 	ValueSize   int
 	Duration    time.Duration // 0 runs until the context is done
@@ -57,6 +58,14 @@ func Default() Options {
 	}
 }
 
+// hotKeys returns how many of the keys are hot: 0 or 1.
+func (o *Options) hotKeys() int {
+	if o.Hot > 0 {
+		return 1
+	}
+	return 0
+}
+
 // Check validates the options.
 func (o *Options) Check() error {
 	for _, c := range []struct {
@@ -65,7 +74,8 @@ func (o *Options) Check() error {
 		min, max float64
 	}{
 		{"concurrency", float64(o.Concurrency), 1, ConcurrencyMax},
-		{"keys", float64(o.Keys), 1, KeysMax},
+		{"keys", float64(o.Keys), float64(1 + o.hotKeys()), KeysMax},
+		{"hot", o.Hot, 0, 1},
 		{"mix", float64(o.ReadPercent), 0, 100},
 		{"value-size", float64(o.ValueSize), 0, valueSizeMax},
 		{"rate", o.Rate, 0, rateMax},
@@ -77,7 +87,7 @@ func (o *Options) Check() error {
 		{"op-timeout", o.OpTimeout.Seconds(), 0.001, 3600},
 		{"settle-timeout", o.SettleTimeout.Seconds(), 0.001, 3600},
 	} {
-		if c.v < c.min || c.v > c.max {
+		if !(c.v >= c.min && c.v <= c.max) { // also rejects NaN
 			return fmt.Errorf("--%s: %v is outside %v to %v", c.name, c.v, c.min, c.max)
 		}
 	}
@@ -87,8 +97,8 @@ func (o *Options) Check() error {
 	if o.Duration > 0 && o.Warmup >= o.Duration {
 		return fmt.Errorf("--warmup: %v must be shorter than --duration %v", o.Warmup, o.Duration)
 	}
-	if o.Verify && o.Keys < o.Concurrency {
-		return fmt.Errorf("--keys: %d is less than --concurrency %d; with --verify each worker needs its own key", o.Keys, o.Concurrency)
+	if o.Verify && o.Keys < o.Concurrency+o.hotKeys() {
+		return fmt.Errorf("--keys: %d is too few for --concurrency %d; with --verify each worker needs its own key", o.Keys, o.Concurrency)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ type Report struct {
 	Rate        float64  `json:"rate,omitempty"`
 	Keys        int      `json:"keys"`
 	Dist        string   `json:"dist"`
+	Hot         float64  `json:"hot,omitempty"` // the share of operations that went to one key
 	ReadPercent int      `json:"read_percent"`
 	ValueSize   int      `json:"value_size"`
 	R           int      `json:"r,omitempty"`
@@ -98,7 +99,7 @@ func (r *Report) Failed() error {
 func (b *Run) report(took time.Duration) *Report {
 	o := b.o
 	r := &Report{Addrs: o.Addrs, Bucket: o.Bucket, Loop: "closed", Concurrency: o.Concurrency, Rate: o.Rate, Keys: o.Keys,
-		Dist: o.Dist, ReadPercent: o.ReadPercent, ValueSize: o.ValueSize, R: o.R, W: o.W, MeasuredS: took.Seconds(),
+		Dist: o.Dist, Hot: o.Hot, ReadPercent: o.ReadPercent, ValueSize: o.ValueSize, R: o.R, W: o.W, MeasuredS: took.Seconds(),
 		Errors: b.errors.n.Load(), ErrorsBy: b.errors.snapshot(), Retries: b.tries.n.Load(), RetriesBy: b.tries.snapshot(),
 		Unserved: b.schedule.Unserved()}
 	if o.Rate > 0 {

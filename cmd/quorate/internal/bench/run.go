@@ -27,6 +27,7 @@ type Run struct {
 	writeQuery string
 	strict     bool
 	workers    []*worker
+	hot        *hotKey // nil unless the run verifies and has a hot key
 
 	done     atomic.Uint64
 	faults   atomic.Uint64
@@ -92,18 +93,21 @@ func (b *Run) makeWorkers() {
 		b.workers = append(b.workers, &worker{b: b, rng: rand.New(rand.NewPCG(b.o.Seed, uint64(i))), read: newHist(), write: newHist()})
 	}
 	if !b.o.Verify {
-		shared := newChooser(b.o.Dist, b.o.Keys)
+		shared := newChooser(&b.o, b.o.Keys-b.o.hotKeys())
 		for _, w := range b.workers {
 			w.choose = shared
 		}
 		return
 	}
-	for k := range b.o.Keys {
+	if b.o.Hot > 0 {
+		b.hot = newHotKey(keyName("verify-"+b.id+"-", 0))
+	}
+	for k := b.o.hotKeys(); k < b.o.Keys; k++ {
 		w := b.workers[k%len(b.workers)]
 		w.keys = append(w.keys, keyState{name: keyName("verify-"+b.id+"-", k)})
 	}
 	for _, w := range b.workers {
-		w.choose = newChooser(b.o.Dist, len(w.keys))
+		w.choose = newChooser(&b.o, len(w.keys))
 	}
 }
 

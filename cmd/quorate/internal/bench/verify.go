@@ -111,6 +111,9 @@ func (b *Run) verify(ctx context.Context) *Verify {
 		}
 		fmt.Fprintf(b.o.Progress, "reading %d keys from %s\n", b.o.Keys, from)
 	}
+	if b.hot != nil {
+		b.workers[0].keys = append(b.workers[0].keys, b.hot.state)
+	}
 	parts := make([]Verify, len(b.workers))
 	var wg sync.WaitGroup
 	for i, w := range b.workers {

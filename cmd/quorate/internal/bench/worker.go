@@ -44,7 +44,12 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 	read := w.rng.IntN(100) < b.o.ReadPercent
 	opCtx, cancel := context.WithTimeout(ctx, b.o.OpTimeout)
 	defer cancel()
-	f := w.operate(opCtx, i, read)
+	var f *failure
+	if b.hot != nil && i == 0 {
+		read, f = w.operateHot(opCtx, read)
+	} else {
+		f = w.operate(opCtx, i, read)
+	}
 	if f != nil {
 		if ctx.Err() == nil {
 			b.fail(f)
@@ -65,9 +70,9 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 func (w *worker) operate(ctx context.Context, i int, read bool) *failure {
 	switch {
 	case w.keys != nil && read:
-		return w.verifiedRead(ctx, &w.keys[i])
+		return w.verifiedRead(ctx, &w.keys[i-w.b.o.hotKeys()])
 	case w.keys != nil:
-		return w.verifiedWrite(ctx, &w.keys[i])
+		return w.verifiedWrite(ctx, &w.keys[i-w.b.o.hotKeys()])
 	case read:
 		return w.plainRead(ctx, keyName(w.b.o.Prefix, i))
 	}
