@@ -32,6 +32,8 @@ type load struct {
 	okOps    int
 	counts   outcomes
 
+	burstRand *rand.Rand
+
 	requestLost, replyLost float64 // loss probabilities between client and node
 
 	frames   framesClient
@@ -89,6 +91,7 @@ func (l *load) ids() int { l.idSeq++; return l.idSeq }
 
 func (l *load) start(w *World) {
 	l.rand, l.open, l.boost = stream(w.opt.Seed, forClients), map[*call]bool{}, 1
+	l.burstRand = stream(w.opt.Seed, forBursts)
 	l.adds, l.locks, l.keyTexts = map[string]int{}, map[string]*lockOrder{}, map[strong.RequestID]string{}
 	for i := range w.draw.Clients {
 		l.clients = append(l.clients, &client{id: i, tokens: map[*keyTruth]*token{}})
@@ -105,7 +108,7 @@ func (l *load) start(w *World) {
 
 // next issues one operation and schedules the next.
 func (l *load) next(w *World) {
-	if l.stopped || w.opt.MaxOps > 0 && l.made >= w.opt.MaxOps {
+	if l.exhausted(w) {
 		return
 	}
 	w.after(between(l.rand, 0, time.Duration(2*float64(time.Second)/(w.draw.Rate*l.boost))), event{kind: evClient})
@@ -113,8 +116,15 @@ func (l *load) next(w *World) {
 		return
 	}
 	o := order{w: w, r: l.rand, client: l.clients[l.rand.IntN(len(l.clients))]}
-	workloads[l.picks[l.rand.IntN(len(l.picks))]].make(&o)
+	wl := &workloads[l.picks[l.rand.IntN(len(l.picks))]]
+	wl.make(&o)
 	l.make(&o)
+	l.maybeBurst(&o, wl, o.node)
+}
+
+// exhausted reports whether the clients issue no more operations.
+func (l *load) exhausted(w *World) bool {
+	return l.stopped || w.opt.MaxOps > 0 && l.made >= w.opt.MaxOps
 }
 
 // maxOpen limits the number of outstanding calls.
@@ -140,6 +150,7 @@ func (l *load) make(o *order) {
 		o.req.Timeout = between(l.rand, time.Millisecond, 50*time.Millisecond)
 	}
 	l.made++
+	o.node = node
 	c := l.ask(w, node, o.client, &o.req, o.token)
 	if c.strong != nil {
 		c.strong.lock = o.lock

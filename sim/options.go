@@ -131,6 +131,7 @@ type Draw struct {
 	ScrubEvery time.Duration  `json:"scrub_every_ns"` // period of a full scrub
 	Idle       int            `json:"idle"`           // stores that start without a place
 	HotRate    float64        `json:"hot_rate"`       // requests per second that make a key hot
+	Bursts     float64        `json:"bursts"`         // share of operations that a burst follows (bursts.go)
 	Strong     StrongDraw     `json:"strong"`
 }
 
@@ -156,6 +157,7 @@ func draw(o *Options) Draw {
 		ValueSize:  []int{0, 0, 40, 400}[r.IntN(4)],
 		Retry:      []float64{0, 0.3, 0.8}[r.IntN(3)],
 		HotRate:    []float64{0.05, 0.05, 0.5, 200}[o.Seed%4], // not from r, which would change the runs of recorded seeds
+		Bursts:     []float64{0.015, 0.015, 0.015, 0}[o.Seed%4],
 	}
 	if r.IntN(10) == 0 {
 		d.Replicas = min(1+r.IntN(5), o.Nodes)

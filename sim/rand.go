@@ -15,6 +15,7 @@ const (
 	forClients
 	forCores
 	forControl
+	forBursts
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

@@ -30,6 +30,9 @@ const counterKeys = "C"
 func (o *order) onStrong(set string, keys int) strongSeen {
 	o.req.Bucket = strongBucket
 	o.req.Key = fmt.Appendf(nil, "%s%d.%d", set, o.w.now/era, o.r.IntN(max(1, keys)))
+	if o.burst != nil {
+		o.req.Key = o.burst.key
+	}
 	ring := o.w.auth.ringAt(o.w.auth.state.Version)
 	p := ring.PartitionOf(hashring.Hash(strongBucket, o.req.Key))
 	if o.r.IntN(8) == 0 {

@@ -30,6 +30,7 @@ type order struct {
 	token  *token
 	again  bool
 	lock   *lockOrder
+	burst  *burst // if not nil, it decides the bucket and the key
 }
 
 var workloads = slices.Concat(eventualWorkloads, strongWorkloads)
@@ -87,6 +88,9 @@ func (o *order) on(bucket string, set byte) *keyTruth {
 
 // at sets the key and usually picks one of its owners.
 func (o *order) at(bucket string, key []byte) *keyTruth {
+	if o.burst != nil {
+		bucket, key = o.burst.bucket, o.burst.key
+	}
 	o.req.Bucket, o.req.Key = bucket, key
 	ring := o.w.auth.ringAt(o.w.auth.state.Version)
 	b, ok := ring.Bucket(bucket)
