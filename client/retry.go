@@ -25,6 +25,7 @@ type decision struct {
 	refresh    bool // fetch the ring first
 	costs      bool // charge the retry budget
 	retryAfter bool // honor Retry-After: it applies to the whole cluster
+	spread     bool // add up to half of Retry-After at random: many callers were told the same
 }
 
 // decide is the retry policy. Reads are always safe to retry. A write is safe to retry only if it was not
@@ -43,6 +44,9 @@ func decide(o op, once bool, f *Error) decision {
 		return decision{again: f.Retryable, refresh: true, costs: true}
 	case api.Overloaded.String(), api.StaleReplica.String():
 		return decision{again: f.Retryable, costs: true}
+	case api.HotKeyThrottled.String():
+		// The node sets the pace. One hot key must not use up the retries of all the others.
+		return decision{again: f.Retryable, retryAfter: true, spread: true}
 	case codeUnreachable:
 		// Refused and stale connections put no load on the cluster.
 		var ne *netError
@@ -70,6 +74,9 @@ func (c *Client) awaitRetry(ctx context.Context, k *call, n *node, d decision, f
 	}
 	if d.retryAfter || k.nTried >= c.reachable(k) {
 		wait = max(wait, f.RetryAfter)
+	}
+	if d.spread {
+		wait += jitter(f.RetryAfter) - f.RetryAfter/2
 	}
 	if wait >= time.Until(k.deadline) {
 		return false

@@ -264,6 +264,21 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
+// A throttled write waits as long as it is told, and leaves the retry budget to the other keys.
+func TestThrottledWritesBackOff(t *testing.T) {
+	f := newFake(t, 3)
+	c := f.client()
+	c.retries.tokens.Store(0)
+	f.script(func(w http.ResponseWriter) { problem(w, 429, "hot_key_throttled", "not_applied", true, 40) })
+	began := time.Now()
+	if r, err := c.Bucket("b").Put(context.Background(), "k", nil); err != nil || r.Attempts != 2 {
+		t.Fatalf("%+v %v", r, err)
+	}
+	if took := time.Since(began); took < 40*time.Millisecond {
+		t.Errorf("retried after %v", took)
+	}
+}
+
 // Attempts are bounded, and so are retries of all calls together.
 func TestRetriesAreBounded(t *testing.T) {
 	f := newFake(t, 3)

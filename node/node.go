@@ -180,6 +180,7 @@ func (n *Node) buildShards() {
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
 			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.
+			KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), core.MaxKeyWrites),
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.sendReports))
 	}
@@ -332,3 +333,6 @@ func (n *Node) undo() error {
 }
 
 const leaveTimeout = time.Second
+
+// minKeyWrites is how many writers of one key are never throttled, however low --max-in-flight is.
+const minKeyWrites = 256

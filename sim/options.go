@@ -130,6 +130,7 @@ type Draw struct {
 	PurgeEvery time.Duration  `json:"purge_every_ns"` // minimum interval between a partition's purge rounds
 	ScrubEvery time.Duration  `json:"scrub_every_ns"` // period of a full scrub
 	Idle       int            `json:"idle"`           // stores that start without a place
+	KeyWrites  int            `json:"key_writes"`     // unanswered writes of one key above which it is throttled; 0: the default
 	HotRate    float64        `json:"hot_rate"`       // requests per second that make a key hot
 	Bursts     float64        `json:"bursts"`         // share of operations that a burst follows (bursts.go)
 	Strong     StrongDraw     `json:"strong"`
@@ -156,6 +157,7 @@ func draw(o *Options) Draw {
 		DeadAfter:  pick(2*time.Second, 5*time.Second, 8*time.Second),
 		ValueSize:  []int{0, 0, 40, 400}[r.IntN(4)],
 		Retry:      []float64{0, 0.3, 0.8}[r.IntN(3)],
+		KeyWrites:  []int{0, 0, 0, 3, 8}[o.Seed%5],
 		HotRate:    []float64{0.05, 0.05, 0.5, 200}[o.Seed%4], // not from r, which would change the runs of recorded seeds
 		Bursts:     []float64{0.015, 0.015, 0.015, 0}[o.Seed%4],
 	}

@@ -164,6 +164,8 @@ const (
 	pMovesOverlap
 	pLeftWithHints
 	pBurst
+	pSharedWrite
+	pThrottled
 	probeCount
 )
 
@@ -181,7 +183,8 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"snapshot", "log_cut", "failover", "done_before", "mismatch", "id_expired", "strong_resent", "read_leader", "read_quorum", "read_replica", "read_stale", "read_lease", "strong_in_outage", "locked", "leader_change", "two_controllers", "change_lost", "change_stale", "change_refused", "primary_moved", "joint", "settled", "aborted", "learners", "hand_over",
 	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found",
 	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "resized", "removed", "moves_overlap", "left_with_hints",
-	"burst"}
+	"burst",
+	"shared_write", "throttled"}
 
 // probes counts how often a run hit each probe.
 type probes struct {
@@ -267,7 +270,10 @@ func (p *probes) reply(w *World, c *call, r *core.Reply) {
 		p.hit(pRefusedSpace)
 	case core.Overloaded:
 		p.hit(pRefusedOverload)
+	case core.Contention:
+		p.hit(pThrottled)
 	}
+	p.hitIf(r.Shared && r.Strong == nil, pSharedWrite)
 	p.hitIf(r.Outcome == core.Unknown, pUnknown)
 	p.hitIf(c.strict && isRead && r.Code == core.OK, pStrictRead)
 	if r.Outcome == core.Applied {

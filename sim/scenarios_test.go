@@ -55,6 +55,21 @@ var basicScenarios = []scenario{
 		}
 		s.expect(s.wait(c), "applied")
 	}},
+	{name: "power cut after shared writes", about: "every write that shared a message is on W disks when it is acked", bugs: []plant.Bug{plant.SharedOmitsWrite}, steps: func(s *script) {
+		s.acked(s.a, "sloppy", "v0")
+		var calls []*call
+		for i := range 12 {
+			calls = append(calls, s.ask(s.a, core.OpPut, "sloppy", "w"+string(rune('a'+i))))
+		}
+		for _, c := range calls {
+			s.expect(s.wait(c), "applied")
+		}
+		if s.w.probe.n[pSharedWrite] == 0 {
+			s.fail("no write shared a message")
+		}
+		s.down(s.a)
+		s.expect(s.get(s.b, "sloppy"), "wl")
+	}},
 	{name: "two batches", about: "one durable batch does not make the next one durable", bugs: []plant.Bug{plant.SyncCountsAhead}, steps: func(s *script) {
 		for i := range 5 {
 			s.acked(s.a, "sloppy", "u"+string(rune('a'+i)), onKey("bound"))

@@ -15,6 +15,7 @@ const (
 	None Bug = ""
 
 	AckBeforeSync       Bug = "ack-before-sync"       // D1: a replica acks before it syncs
+	SharedOmitsWrite    Bug = "shared-omits-write"    // K1: a write counts the acks of a shared message that did not carry it
 	OwnAckBeforeSync    Bug = "own-ack-before-sync"   // D1: the coordinator counts its own copy before it syncs
 	OwnReadBeforeSync   Bug = "own-read-before-sync"  // D1: the coordinator returns unsynced data
 	ReadBeforeSync      Bug = "read-before-sync"      // D1: a replica returns unsynced data
@@ -101,7 +102,7 @@ func All() []Bug { return slices.Concat(eventual(), StrongCluster(), StrongCore(
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.
 func eventual() []Bug {
-	return []Bug{AckBeforeSync, OwnAckBeforeSync, OwnReadBeforeSync, ReadBeforeSync, SyncCountsAhead, HintDoneBeforeSync, HintDroppedOnSend,
+	return []Bug{AckBeforeSync, SharedOmitsWrite, OwnAckBeforeSync, OwnReadBeforeSync, ReadBeforeSync, SyncCountsAhead, HintDoneBeforeSync, HintDroppedOnSend,
 		HintGeneration, HintReplaced, HintsNeverOffered, AckTwice, StandInTwice, StrictCountsHints, PrimaryWritesWaived, UnconfirmedOwner,
 		UnconfirmedSelf, OldEpoch, RingRegresses, ActorSurvivesCrash, ActorAfterLostHint, FallbackKeepsActor, OneActor, ContextTooWide,
 		EmptyContext, StaleContextWins, JoinDropsConcurrent, JoinKeepsCovered, MergeReplaces, TombstoneDropped, SiblingDropped, LWWByDot,

@@ -102,8 +102,8 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 		now = nil
 	}
 	batch := k.openBatch()
-	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq)})
-	k.overlay.putRecord(p.id, b, key, now, batch.Seq)
+	busy := k.overlay.putRecord(p.id, b, key, now, batch.Seq) && k.cfg.Hot == HotRelieve
+	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
 	p.staged++
 	k.noteRow(p, b)
 	p.countRecord(old, -1)

@@ -14,8 +14,8 @@ import (
 func TestMaxOps(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.fate = cut(drop, everybody, everybody)
-	for range MaxOps {
-		w.startPut("a", "strict", "k", "v", in(100*time.Millisecond))
+	for i := range MaxOps {
+		w.startPut("a", "strict", fmt.Sprint(i), "v", in(100*time.Millisecond))
 	}
 	r := w.put("a", "strict", "k", "v")
 	w.expect("one more", w.show(r), "overloaded not_applied")

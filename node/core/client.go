@@ -15,6 +15,7 @@ type requests struct {
 	fallbackOrder  *hashring.FallbackCache // derived from the ring
 	echoes         map[hashring.SID]Echo   // the last clock reading from each store
 	hedger         hedger
+	held           []*sharedPut   // their messages are not sent yet
 	stalled        []stalled      // at most one per op
 	order, waiting []hashring.SID // scratch for readOrder and getOp.waiting
 }
@@ -45,8 +46,9 @@ func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 			c.decline(to, m.Partition, c.notLeading(&pl))
 			return
 		}
-		r.Timeout = m.Timeout
-		c.coordinateWrite(to, r, pl, true)
+		if r.Timeout = m.Timeout; c.enqueue(&to, r) {
+			c.coordinateWrite(to, r, pl, true)
+		}
 	}
 }
 

@@ -66,6 +66,8 @@ type Config struct {
 	Hot HotMode
 	// HotRate is the reads or writes per second, from this node's clients, at which a key becomes hot. 0: 200.
 	HotRate float64
+	// KeyWrites limits the unanswered writes of one key (K2). 0: MaxKeyWrites.
+	KeyWrites int
 
 	// Strong configures the replicas of strong partitions.
 	Strong strong.Options
@@ -95,6 +97,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.HotRate == 0 {
 		cfg.HotRate = defaultHotRate
+	}
+	if cfg.KeyWrites == 0 {
+		cfg.KeyWrites = MaxKeyWrites
 	}
 	if cfg.WaitCount == 0 {
 		cfg.WaitCount = defaultWaitCount

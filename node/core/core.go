@@ -53,6 +53,7 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	}
 	c.fireTimers()
 	c.requests.nextTurns()
+	held := c.requests.sendHeld()
 	c.strong.wakeDue()
 	c.strong.finishSteps()
 	c.strong.sendBeats()
@@ -61,6 +62,7 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	c.closeBatch()
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strong.nextFlush())
 	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
+	c.ready.Deadline = soonest(c.ready.Deadline, held)
 	return &c.ready
 }
 
@@ -136,6 +138,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	if c.ring != nil && r.Version <= c.ring.Version && !plant.Is(plant.RingRegresses) {
 		return
 	}
+	c.requests.sendAllHeld()
 	old := c.ring
 	c.ring = r
 	c.requests.resetPeers()

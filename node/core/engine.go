@@ -74,6 +74,9 @@ type RecordWrite struct {
 	Leaf      uint16
 	Object    *version.Object // nil drops record and leaf row
 	Version   uint64          // Object.Hash() if it is known already; see LeafVersion
+	// Busy is set if the key's previous record is not durable yet. More may follow, and the engine need only
+	// write the last of those that it syncs together.
+	Busy bool
 }
 
 // Count adds a record to the counters.

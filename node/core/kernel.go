@@ -42,6 +42,7 @@ type kernel struct {
 	turns     turns
 	pace      pacing
 	hot       hotKeys
+	keyQueues map[uint64]keyQueue // by the key's hash; none is empty
 
 	batch                   *Batch
 	touched                 []*part // their counters go into batch
@@ -68,6 +69,7 @@ func newKernel(cfg Config, eng Engine) kernel {
 		turns:     newTurns(cfg.Shards),
 		pace:      newPacing(&cfg),
 		hot:       newHotKeys(),
+		keyQueues: map[uint64]keyQueue{},
 	}
 }
 

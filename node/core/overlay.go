@@ -83,9 +83,10 @@ func (o *overlay) nameCompletion(p uint32, generation uint64, id strong.RequestI
 	o.name = append(binary.BigEndian.AppendUint64(o.name, uint64(id.StampMS)), id.Nonce[:]...)
 }
 
-func (o *overlay) putRecord(p uint32, b hashring.BucketID, key []byte, object *version.Object, seq uint64) {
+// putRecord stages a record, and reports whether it replaces one that is staged too.
+func (o *overlay) putRecord(p uint32, b hashring.BucketID, key []byte, object *version.Object, seq uint64) bool {
 	o.nameRecord(p, b, key)
-	o.put(object, 0, seq, len(key))
+	return o.put(object, 0, seq, len(key)).refs > 1
 }
 
 func (o *overlay) putHint(w *HintWrite, seq uint64) {
@@ -93,10 +94,11 @@ func (o *overlay) putHint(w *HintWrite, seq uint64) {
 	o.put(w.Object, w.Gen, seq, len(w.Key))
 }
 
-func (o *overlay) put(object *version.Object, gen, seq uint64, key int) {
+func (o *overlay) put(object *version.Object, gen, seq uint64, key int) *staged {
 	r := o.row()
 	r.object, r.gen = object, gen
 	o.push(r, seq, object.Size()+key)
+	return r
 }
 
 // putStrong replaces the named row of a strong partition.

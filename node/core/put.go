@@ -24,6 +24,7 @@ type putOp struct {
 	object   *version.Object // the object to replicate
 	context  version.Context // for the client
 	tally    *quorum.Put
+	shared   *sharedPut // carries its first messages; nil: it sends its own
 	local    []localCopy
 	localBuf [1]localCopy // backs local; most writes have one copy
 	started  time.Duration
@@ -80,8 +81,10 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	}
 	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
 	o.id, o.local = c.addOp(o), o.localBuf[:0]
+	waiting := c.enterOp(&o.origin.queued, object.Size())
 	if owner {
 		o.stageOwn(local)
+		c.share(o, waiting)
 	} else {
 		c.part(pl.partition).wasFallback = true
 	}
@@ -254,6 +257,7 @@ func (o *putOp) ask(a quorum.Ask) {
 		o.c.awaitSync(o.local[0].seq, o.id)
 	case !o.c.mayAsk(a.To, o.patient):
 		o.tally.Fail(a.To, a.Target, quorum.ReasonUnreachable)
+	case o.shared.hold(a, o.id):
 	default:
 		o.c.sendAfter(o.c.stampBound(), o.message(a, o.c.now.Mono)) // need not wait for the local sync (E1), only for the clock bound (E9)
 	}
@@ -332,7 +336,7 @@ func (o *putOp) onTimer(k timerKind) {
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case o.c.now.Mono >= o.started+finishFor:
 		o.markSkipped(true)
-		delete(o.c.ops, o.id)
+		o.end()
 	default:
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	}
@@ -350,14 +354,22 @@ func (o *putOp) settle() {
 			}
 			o.answered = true
 			o.c.stats.Writes++
-			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.object.Brief(), Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition})
+			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.object.Brief(), Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition,
+				Shared: o.shared != nil && o.shared.writes > 1})
 		case quorum.Lost:
 			o.lost()
 		}
 	}
 	if o.answered && o.tally.Done() {
-		delete(o.c.ops, o.id)
+		o.end()
 	}
+}
+
+// end forgets the op. Calling it again does nothing.
+func (o *putOp) end() {
+	delete(o.c.ops, o.id)
+	o.c.leaveOp(o.origin.queued)
+	o.origin.queued = queuedWrite{}
 }
 
 const tooFewTook = "too few replicas accepted the write; it may still spread"

@@ -209,7 +209,7 @@ func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	p := c.part(name.part)
 	batch := c.openBatch()
 	v := now.Hash()
-	batch.Records = append(batch.Records, RecordWrite{p.id, name.bucket, o.key, LeafOf(o.hash), now, v})
+	batch.Records = append(batch.Records, RecordWrite{p.id, name.bucket, o.key, LeafOf(o.hash), now, v, false})
 	c.overlay.putRecord(p.id, name.bucket, o.key, now, batch.Seq)
 	if t := c.treeFor(p, name.bucket); t != nil {
 		t.Put(name.bucket, o.hash, o.leaf, v, batch.Seq)

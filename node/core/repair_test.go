@@ -37,7 +37,7 @@ func (w *world) keep(n *wnode, bucket, key string, o *version.Object) {
 	b, _ := w.ring.Bucket(bucket)
 	hash := hashring.Hash(bucket, []byte(key))
 	p := w.ring.PartitionOf(hash)
-	n.disk.apply([]*Batch{{Records: []RecordWrite{{p, b.ID, []byte(key), LeafOf(hash), o, o.Hash()}}}})
+	n.disk.apply([]*Batch{{Records: []RecordWrite{{p, b.ID, []byte(key), LeafOf(hash), o, o.Hash(), false}}}})
 
 }
 

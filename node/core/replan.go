@@ -105,7 +105,7 @@ func (o *putOp) replan() {
 	}
 	delete(o.c.ops, o.id)
 	o.id = o.c.addOp(o)
-	o.plan, o.stalled = pl, false
+	o.plan, o.stalled, o.shared = pl, false, nil
 	o.tally = o.c.newTally(policy, &pl, true, o.patient)
 	if o.local = o.local[:0]; leads {
 		o.local = append(o.local, localCopy{seq: seq})

@@ -18,13 +18,14 @@ type origin struct {
 	maybeApplied bool
 	began        time.Duration // 0: the pacer ignores this request's latency
 	reserved     reservation   // a local read's share of the memory budget (turns.go)
+	queued       queuedWrite   // a write's place among those of its key (key_queue.go)
 }
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
 func (k *kernel) answer(to origin, r *Reply) {
 	if to.maybeApplied && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = Unknown
-		if r.Code == QuorumUnavailable {
+		if r.Code == QuorumUnavailable || r.Code == Contention {
 			r.Code = ReplicaFailure
 		}
 	}
@@ -40,20 +41,24 @@ func (k *kernel) answer(to origin, r *Reply) {
 	if to.began != 0 {
 		k.pace.took.add(k.now.Mono - to.began)
 	}
+	k.dequeue(to.queued)
 	if to.from.IsZero() {
 		r.AtMS = k.now.ClusterMS
 		k.endTurn(&to, r)
 		if k.cfg.Hot != HotOff {
 			k.hot.count(to.req, r)
+			k.countWriteRelief(to.req, r)
 		}
 		k.ready.Now = append(k.ready.Now, Out{Reply: r, Waiter: to.waiter})
 		return
 	}
+	r.Shared = r.Shared && k.ring.Feature >= hashring.FeatureHot
 	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: k.echo()})
 }
 
 // decline tells a forwarding node why its request had no effect here, so that it can try the next owner.
 func (k *kernel) decline(to origin, p uint32, why quorum.Reason) {
+	k.dequeue(to.queued)
 	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: k.echo()})
 }
 

@@ -187,6 +187,8 @@ type Reply struct {
 	Context version.Context
 	// NothingWritten marks a DELETE without a context that found the key on no replica.
 	NothingWritten bool
+	// Shared marks a write that shared its messages with another write of its key (K1).
+	Shared bool
 
 	Receipt quorum.Receipt
 	Failed  []quorum.Failure

@@ -20,7 +20,7 @@ func (c *Core) onClient(r *Request) {
 		c.refuse(to, r, 0, Starting, "this node has just started and is not serving yet")
 	case len(c.ops)+c.strong.running >= MaxOps:
 		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
-	case c.takeTurn(&to, r):
+	case c.enqueue(&to, r) && c.takeTurn(&to, r):
 		c.route(to, r)
 	}
 }

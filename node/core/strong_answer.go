@@ -128,7 +128,7 @@ var verdicts = [strong.CodeCount]struct {
 	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
 	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},
-	strong.Contention:         {Contention, "too many writes of this key are in flight"},
+	strong.Contention:         {Contention, tooManyWrites},
 	strong.Overloaded:         {Overloaded, "too many requests are waiting for this partition"},
 	strong.Timeout:            {WriteTimeout, "no majority had synced the write by the deadline"},
 	strong.PrimaryChanged:     {PrimaryChanged, "another store became the primary before the write was committed"},
@@ -146,7 +146,7 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 	case !o.req.isWrite():
 		return o.readOutcome(out, r)
 	case r.Outcome == strong.OK:
-		out.Outcome = Applied
+		out.Outcome, out.Shared = Applied, o.shared && !r.Again
 		c.countCommit(o)
 	case r.Outcome == strong.Unknown:
 		out.Outcome = Unknown

@@ -40,6 +40,7 @@ type strongOp struct {
 	q    *strong.QuorumRead
 	peek uint64 // id of the outstanding peek
 
+	shared bool         // a write whose entry shares a batch with another of its key
 	here   bool         // submitted to the local replica
 	copies []strongCopy // unanswered forwards
 	tries  int          // attempts since the last configuration or role change
@@ -101,8 +102,9 @@ func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
 	case r.Op != OpGet && !r.isWrite():
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	default:
-		r.Timeout = m.Timeout
-		c.start(to, r, sp, bucket)
+		if r.Timeout = m.Timeout; c.enqueue(&to, r) {
+			c.start(to, r, sp, bucket)
+		}
 	}
 }
 
@@ -220,6 +222,7 @@ func (o *strongOp) submit() {
 	o.here = true
 	o.c.running++
 	if r := o.req; r.isWrite() {
+		o.shared = o.c.sharesStep(o.origin.queued)
 		o.sp.r.Submit(&strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta,
 			If: r.If, ID: r.StrongID, Deadline: o.deadline, Waiter: o})
 		return

@@ -1343,7 +1343,7 @@ components:
     UnsupportedMedia: {<<: *problemResponse, description: unsupported_media}
     NotOwner: {<<: *problemResponse, description: 'not_owner, only with Quorate-Route: owner'}
     Unprocessable: {<<: *problemResponse, description: 'conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported'}
-    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting (strong buckets); rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
+    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting; rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
     Internal: {<<: *problemResponse, description: internal}
     Unavailable: {<<: *problemResponse, description: 'overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, replica_failure, primary_changed, clock_skew', headers: *retryHeaders}
     TimedOut: {<<: *problemResponse, description: 'read_quorum_timeout, write_quorum_timeout'}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -20,6 +21,7 @@ const (
 
 // commit holds the buffers of one CommitAll.
 type commit struct {
+	busy       []*core.RecordWrite // held back, one per key
 	batch      leveldb.Batch
 	key, value []byte
 	garbage    []garbage // to sweep once the batch is durable
@@ -72,6 +74,9 @@ func (s *Store) CommitAll(turn []Staged) (err error) {
 // gathered returns the size of the next write in bytes.
 func (s *Store) gathered(c *commit) int {
 	n := len(c.batch.Dump())
+	for _, w := range c.busy {
+		n += w.Object.Size()
+	}
 	if c.logs {
 		n += s.logs.freshBytes()
 	}
@@ -79,6 +84,10 @@ func (s *Store) gathered(c *commit) int {
 }
 
 func (s *Store) write(c *commit) error {
+	for _, w := range c.busy {
+		c.record(w)
+	}
+	c.forgetBusy()
 	if c.logs {
 		if err := s.closePacks(c); err != nil {
 			s.fail(err)
@@ -126,13 +135,16 @@ func (s *Store) release(c *commit) {
 		return
 	}
 	c.batch.Reset()
+	c.forgetBusy()
 	c.garbage = c.garbage[:0]
 	s.writers.Put(c)
 }
 
 func (c *commit) add(shard int, b *core.Batch) {
 	for i := range b.Records {
-		c.record(&b.Records[i])
+		if w := &b.Records[i]; !c.holdBack(w) {
+			c.record(w)
+		}
 	}
 	for i := range b.Hints {
 		c.hint(&b.Hints[i])
@@ -148,6 +160,30 @@ func (c *commit) add(shard int, b *core.Batch) {
 		c.key = appendHLCKey(c.key[:0], shard)
 		c.batch.Put(c.key, c.value)
 	}
+}
+
+// maxBusy limits the keys whose records one write holds back.
+const maxBusy = 8
+
+// holdBack keeps a busy key's record until the write, in place of the key's previous one. All records of one
+// write become durable together, so only the last one matters (K1).
+func (c *commit) holdBack(w *core.RecordWrite) bool {
+	for i, old := range c.busy {
+		if old.Leaf == w.Leaf && old.Partition == w.Partition && old.Bucket == w.Bucket && bytes.Equal(old.Key, w.Key) {
+			c.busy[i] = w
+			return true
+		}
+	}
+	if !w.Busy || len(c.busy) == maxBusy {
+		return false
+	}
+	c.busy = append(c.busy, w)
+	return true
+}
+
+func (c *commit) forgetBusy() {
+	clear(c.busy)
+	c.busy = c.busy[:0]
 }
 
 // record adds a record and its leaf row to the same batch (D5).

@@ -123,7 +123,7 @@ func genReply(t *rapid.T) *core.Reply {
 		Receipt: quorum.Receipt{N: int(n.Draw(t, "n")), Need: int(n.Draw(t, "need")), Acks: int(n.Draw(t, "acks")),
 			Owners: int(n.Draw(t, "owners")), Fallbacks: int(n.Draw(t, "fallbacks")), Synced: int(n.Draw(t, "synced"))},
 		RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"), Partition: rapid.Uint32().Draw(t, "partition"),
-		ServedBy: genSID(t, "served by"), RetryAfter: duration(t, "retry"),
+		ServedBy: genSID(t, "served by"), RetryAfter: duration(t, "retry"), Shared: rapid.Bool().Draw(t, "shared"),
 	}
 	if rapid.Bool().Draw(t, "context there") {
 		r.Context = genContext(t)

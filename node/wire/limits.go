@@ -34,6 +34,8 @@ const (
 	protocolBeats uint16 = 8
 	// protocolUnless added reads that carry the version the requester already has (E17).
 	protocolUnless uint16 = 9
+	// protocolHot added what relieves hot keys (hashring.FeatureHot).
+	protocolHot uint16 = 10
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )

@@ -58,6 +58,9 @@ func protocolFor(m *core.Message) uint16 {
 	case core.MsgForward:
 		strong = strongRequest(m.Request)
 	case core.MsgForwarded:
+		if m.Reply != nil && m.Reply.Shared {
+			return protocolHot
+		}
 		strong = m.Reply != nil && strongReply(m.Reply)
 	case core.MsgScanReply:
 		strong = slices.ContainsFunc(m.Rows, func(r core.Row) bool { return r.Strong != nil })
@@ -165,11 +168,11 @@ func DecodeMessage(b []byte) (core.Message, error) {
 		return core.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
 	v := uint16(b[0])
-	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless {
+	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless && v != protocolHot {
 		return core.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
 	}
 	d.head(&m)
-	d.body(&m, v == protocolStrong)
+	d.body(&m, v == protocolStrong || v == protocolHot)
 	if !d.done() || v != protocolFor(&m) {
 		return core.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
 	}

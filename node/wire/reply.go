@@ -20,6 +20,7 @@ const (
 	repList
 	repComplete // the list is complete
 	repStrong   // since protocolStrong, like lisStrong and insVersion
+	repShared   // since protocolHot
 	repKnown    = repObject | repContext | repNothingWritten | repServedBy | repList | repComplete
 )
 
@@ -102,7 +103,7 @@ const (
 func (sp *splitter) appendReply(dst []byte, r *core.Reply) []byte {
 	f := bitIf(r.Object != nil, repObject) | bitIf(!r.Context.IsZero(), repContext) | bitIf(r.NothingWritten, repNothingWritten) |
 		bitIf(!r.ServedBy.IsZero(), repServedBy) | bitIf(r.List != nil, repList) | bitIf(r.List != nil && r.List.Complete, repComplete) |
-		bitIf(r.Strong != nil, repStrong)
+		bitIf(r.Strong != nil, repStrong) | bitIf(r.Shared, repShared)
 	dst = append(dst, byte(r.Code), byte(r.Outcome), f)
 	dst = appendString(dst, clip(r.Detail))
 	dst = binary.AppendUvarint(dst, r.RingVersion)
@@ -185,14 +186,14 @@ func (sp *splitter) appendList(dst []byte, l *core.ListPage) []byte {
 func (d *decoder) reply(strong bool) *core.Reply {
 	codes, known := core.ClockSkew, repKnown
 	if strong {
-		codes, known = core.CodeCount-1, repKnown|repStrong
+		codes, known = core.CodeCount-1, repKnown|repStrong|repShared
 	}
 	r := &core.Reply{Code: core.Code(d.upTo(byte(codes))), Outcome: core.Outcome(d.upTo(byte(core.Unknown)))}
 	f := d.flags(known)
 	if f&repComplete != 0 && f&repList == 0 {
 		d.fail()
 	}
-	r.NothingWritten = f&repNothingWritten != 0
+	r.NothingWritten, r.Shared = f&repNothingWritten != 0, f&repShared != 0
 	r.Detail = d.text(MaxDetail)
 	r.RingVersion = d.uvarint()
 	r.Epoch = d.uvarint()

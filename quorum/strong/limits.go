@@ -28,7 +28,7 @@ type Options struct {
 	// AloneBytes replaces PendingBytes when no majority has been heard for Silence. 0: 1 MiB. Entries then
 	// pile up regardless of deadlines, in all partitions at once.
 	AloneBytes  int
-	KeyInFlight int // 0: 256 waiting writes per key; more are refused (429)
+	KeyInFlight int // 0: 1,024 waiting writes per key; more are refused (429)
 	Apply       int // 0: 1,024 entries applied in one step
 	SliceRows   int // 0: 256 rows per snapshot slice
 	SliceBytes  int // 0: 256 KiB per snapshot slice
@@ -68,7 +68,7 @@ func (o Options) withDefaults() Options {
 	or(&o.Pending, 4096)
 	or(&o.PendingBytes, 32<<20)
 	or(&o.AloneBytes, 1<<20)
-	or(&o.KeyInFlight, 256)
+	or(&o.KeyInFlight, 1024)
 	or(&o.Apply, 1024)
 	or(&o.SliceRows, 256)
 	or(&o.SliceBytes, 256<<10)
