@@ -206,6 +206,9 @@ func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request,
 		return c.noResponse(ctx, reqCtx, k, n, took, err)
 	}
 	c.noteRingVersion(n, p.ring)
+	if p.hot {
+		c.hot.note(q, now)
+	}
 	if p.fault == nil {
 		k.known.learn(p)
 		return nil

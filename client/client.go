@@ -121,6 +121,7 @@ type Client struct {
 	hedgeFactor atomic.Int64
 	slow        [len(opNames)]quantile
 	stats       counters
+	hot         hotKeys
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

@@ -170,7 +170,8 @@ type BucketConfig struct {
 	Sloppy   bool   // fallbacks count toward quorums; Create reads Strict instead
 	Strict   bool   // the opposite of Sloppy; set it to create a strict bucket
 	TTL      time.Duration
-	Resizing int // partitions still converting to N; Create ignores it
+	Cache    time.Duration // reads of a hot key with R=1 may be answered from memory up to this age; at most a minute
+	Resizing int           // partitions still converting to N; Create ignores it
 }
 
 // BucketChange lists the properties for Buckets.Update to change. Nil fields stay unchanged.
@@ -179,6 +180,7 @@ type BucketChange struct {
 	R, W   *int
 	Sloppy *bool
 	TTL    *time.Duration
+	Cache  *time.Duration
 }
 
 type bucketJSON struct {
@@ -190,12 +192,13 @@ type bucketJSON struct {
 	W        *int   `json:"w,omitempty"`
 	Sloppy   *bool  `json:"sloppy,omitempty"`
 	TTLMS    *int64 `json:"ttl_ms,omitempty"`
+	CacheMS  *int64 `json:"cache_ms,omitempty"`
 	Resizing int    `json:"resizing,omitempty"`
 }
 
 func (j *bucketJSON) config() *BucketConfig {
 	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy), Resizing: j.Resizing}
-	b.Strict, b.TTL = !b.Sloppy, msDuration(value(j.TTLMS))
+	b.Strict, b.TTL, b.Cache = !b.Sloppy, msDuration(value(j.TTLMS)), msDuration(value(j.CacheMS))
 	return b
 }
 
@@ -228,7 +231,7 @@ func bucketPath(name string) string { return string(appendEscaped([]byte(buckets
 // properties match and fails with ErrConflict otherwise.
 func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, error) {
 	ask := bucketJSON{Name: cfg.Name, Mode: cfg.Mode, Conflict: cfg.Conflict, N: unlessZero(cfg.N), R: unlessZero(cfg.R), W: unlessZero(cfg.W),
-		TTLMS: unlessZero(ttlMS(cfg.TTL))}
+		TTLMS: unlessZero(ttlMS(cfg.TTL)), CacheMS: unlessZero(cfg.Cache.Milliseconds())}
 	if cfg.Strict {
 		ask.Sloppy = new(bool)
 	}
@@ -241,6 +244,9 @@ func (b *Buckets) Update(ctx context.Context, name string, ch BucketChange) (*Bu
 	if ch.TTL != nil {
 		ms := ttlMS(*ch.TTL)
 		ask.TTLMS = &ms
+	}
+	if ch.Cache != nil {
+		ask.CacheMS = new(ch.Cache.Milliseconds())
 	}
 	return b.change(ctx, name, "PATCH", bucketPath(name), &ask)
 }

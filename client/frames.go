@@ -269,6 +269,7 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 	p.status, p.context, p.contentType, p.servedBy = int(r.Status), Context(r.Context), r.ContentType, r.ServedBy
 	p.ring, p.epoch, p.partition, p.hasPartition = r.RingVersion, r.Epoch, r.Partition, r.HasPlace
 	p.receipt = framesReceipt(&r.Receipt)
+	p.receipt.Age, p.hot = msDuration(int64(r.AgeMS)), r.Strong.Hot
 	p.count, p.size = int(r.Siblings), int64(r.Size)
 	if r.HasETag {
 		p.etag = ETag(api.ETag(r.ETag))

@@ -164,6 +164,8 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 		p.stale = true
 		_, n, _ := bytes.Cut(v, []byte("applied="))
 		p.applied, _ = parseUint(n)
+	case is(name, "quorate-hot"):
+		p.hot = true
 	case is(name, "quorate-siblings"):
 		n, _ := parseUint(v)
 		p.count = int(min(n, 1<<16))
@@ -316,6 +318,8 @@ func parseReceipt(b []byte) (r Receipt) {
 			r.Fallbacks = v
 		case "synced":
 			r.Synced = v
+		case "age_ms":
+			r.Age = msDuration(int64(v))
 		}
 	}
 	return r

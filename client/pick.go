@@ -33,7 +33,7 @@ func partitionOf(v *view, bucket, key string) uint32 {
 }
 
 // pick returns the node for the next attempt, never nil. Among usable, untried nodes it prefers the
-// primary if the call needs it, then an owner, then any node in the ring, then an endpoint.
+// primary if the call needs it and its key is not hot, then an owner, then any node in the ring, then an endpoint.
 func (c *Client) pick(k *call) *node {
 	now := c.clock()
 	if k.prefer != nil && k.attempts == 0 && k.prefer.usable(now) {
@@ -42,7 +42,7 @@ func (c *Client) pick(k *call) *node {
 	v := c.ring.Load()
 	var h choice
 	if v != nil && !c.cfg.NoOwnerRouting {
-		if p := v.primaryOf(k); p != nil && p.usable(now) && !k.hasTried(p) {
+		if p := v.primaryOf(k); p != nil && p.usable(now) && !k.hasTried(p) && !c.hot.spreads(k, now) {
 			return p
 		}
 		if k.keyed {

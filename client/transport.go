@@ -130,6 +130,7 @@ type response struct {
 	counted int64  // status 200: a counter's value
 	stale   bool   // Quorate-Stale was present
 	applied uint64 // with stale: the log index
+	hot     bool   // Quorate-Hot was present
 
 	context Context
 	etag    ETag

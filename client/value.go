@@ -18,6 +18,9 @@ type Receipt struct {
 	Owners    int // owners among Acks
 	Fallbacks int // fallbacks among Acks
 	Synced    int // writes: stores that had fsynced before they acknowledged
+	// Age is 0 unless a read was answered from the node's cache (see BucketConfig.Cache). The counts are then
+	// those of a read that began at most this long ago.
+	Age time.Duration
 }
 
 func (r Receipt) String() string {
@@ -30,6 +33,9 @@ func (r Receipt) String() string {
 			b = append(b, ", "...)
 		}
 		b = strconv.AppendInt(append(b, f.name...), int64(f.v), 10)
+	}
+	if r.Age != 0 {
+		b = strconv.AppendInt(append(b, ", age_ms="...), r.Age.Milliseconds(), 10)
 	}
 	return string(b)
 }

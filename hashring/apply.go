@@ -137,6 +137,7 @@ func (s *State) updateBucket(c *UpdateBucket) error {
 	set(&b.W, c.W)
 	set(&b.Sloppy, c.Sloppy)
 	set(&b.TTL, c.TTL)
+	set(&b.Cache, c.Cache)
 	if b == old {
 		return refuse(ErrSame, "bucket %s", c.Name)
 	}
@@ -161,6 +162,9 @@ func set[T any](to, from *T) {
 }
 
 func (s *State) setBucket(b Bucket) error {
+	if b.Cache != 0 && s.Feature < FeatureHot {
+		return refuse(ErrNotSupported, "a cache needs feature level %d, the cluster is at %d", FeatureHot, s.Feature)
+	}
 	if err := s.mayHave(&b, s.targetReplicas()); err != nil {
 		return err
 	}

@@ -410,3 +410,27 @@ func TestCheckFindsWhatApplyNeverMakes(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestACacheNeedsItsFeatureLevel(t *testing.T) {
+	for _, c := range []struct {
+		feature uint16
+		cache   time.Duration
+		want    error
+	}{
+		{FeatureHot, time.Second, nil}, {FeatureHot, MaxCache, nil}, {FeatureLog, time.Second, ErrNotSupported},
+		{FeatureHot, MaxCache + time.Millisecond, ErrInvalid}, {FeatureHot, -time.Second, ErrInvalid}, {FeatureHot, time.Microsecond, ErrInvalid},
+	} {
+		first := initCommand(3)
+		first.Init.Feature = c.feature
+		s := must(t, nil, first)
+		for _, cmd := range []Command{
+			{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "b", Cache: c.cache}},
+			{Kind: KindUpdateBucket, UpdateBucket: &UpdateBucket{Name: DefaultBucket, Cache: &c.cache}},
+		} {
+			next, err := s.Apply(s.Version+1, cmd)
+			if !errors.Is(err, c.want) || err == nil && next.Buckets["b"].Cache+next.Buckets[DefaultBucket].Cache != c.cache {
+				t.Errorf("%s with %+v: %v", cmd.Kind, c, err)
+			}
+		}
+	}
+}

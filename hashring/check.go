@@ -3,6 +3,7 @@ package hashring
 import (
 	"bytes"
 	"slices"
+	"time"
 )
 
 // Compare orders store ids by their bytes.
@@ -198,6 +199,8 @@ func (b *Bucket) check(replicas int) error {
 		return refuse(ErrInvalid, "w is %d, must be 0 to n=%d", b.W, b.N)
 	case b.TTL < 0:
 		return refuse(ErrInvalid, "ttl %v is negative", b.TTL)
+	case b.Cache < 0 || b.Cache > MaxCache || b.Cache%time.Millisecond != 0:
+		return refuse(ErrInvalid, "cache is %v, must be whole milliseconds from 0 to %v", b.Cache, MaxCache)
 	}
 	return nil
 }
@@ -209,6 +212,8 @@ func (b *Bucket) checkStrong(replicas int) error {
 		return refuse(ErrNotSupported, "n is %d, strong buckets have the ring's %d replicas", b.N, replicas)
 	case b.TTL != 0:
 		return refuse(ErrNotSupported, "ttl is %v, but strong buckets do not support a ttl", b.TTL)
+	case b.Cache != 0:
+		return refuse(ErrNotSupported, "cache is %v, but strong buckets have no cache", b.Cache)
 	case b.R != 0 || b.W != 0:
 		return refuse(ErrInvalid, "r is %d, w is %d, but strong buckets always use majorities", b.R, b.W)
 	case b.Sloppy || b.Conflict != "":
@@ -340,6 +345,9 @@ func (s *State) checkBuckets() error {
 		}
 		if b.Mode == Strong && s.Feature < FeatureStrong {
 			return refuse(ErrInvalid, "strong bucket %s at feature level %d", clip(name), s.Feature)
+		}
+		if b.Cache != 0 && s.Feature < FeatureHot {
+			return refuse(ErrInvalid, "bucket %s has a cache at feature level %d", clip(name), s.Feature)
 		}
 		if name != b.Name || b.ID == 0 || uint64(b.ID) > s.Version || ids[b.ID] {
 			return refuse(ErrInvalid, "bucket %s with id %d", clip(name), b.ID)

@@ -158,6 +158,7 @@ type UpdateBucket struct {
 	W      *int           `json:"w,omitempty"`
 	Sloppy *bool          `json:"sloppy,omitempty"`
 	TTL    *time.Duration `json:"ttl,omitempty"`
+	Cache  *time.Duration `json:"cache,omitempty"` // from FeatureHot on
 }
 
 // DeleteBucket deletes a bucket. Its id is never reused.

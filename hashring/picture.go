@@ -78,7 +78,11 @@ func (s *State) Picture() string {
 	_ = w.Flush()
 	for _, name := range sortedKeys(s.Buckets) {
 		b := s.Buckets[name]
-		fmt.Fprintf(w, "bucket %s\tid %d\t%s %s n=%d r=%d w=%d sloppy=%t ttl=%v\n", b.Name, b.ID, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL)
+		fmt.Fprintf(w, "bucket %s\tid %d\t%s %s n=%d r=%d w=%d sloppy=%t ttl=%v", b.Name, b.ID, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL)
+		if b.Cache != 0 {
+			fmt.Fprintf(w, " cache=%v", b.Cache)
+		}
+		fmt.Fprintln(w)
 	}
 	_ = w.Flush()
 	return trimLines(out.String())

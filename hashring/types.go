@@ -197,7 +197,13 @@ type Bucket struct {
 	W        int           `json:"w"`        // 0 means a majority of the current owners
 	Sloppy   bool          `json:"sloppy"`   // fallbacks may count
 	TTL      time.Duration `json:"ttl"`      // 0 means no expiry
+	// Cache is the age up to which R=1 reads of a hot key may be answered from memory (H3): whole milliseconds,
+	// at most MaxCache. 0 means never. From FeatureHot on.
+	Cache time.Duration `json:"cache,omitempty"`
 }
+
+// MaxCache is the greatest Bucket.Cache.
+const MaxCache = time.Minute
 
 // State is the Raft group's only data. Treat it as immutable.
 type State struct {

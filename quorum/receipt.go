@@ -14,6 +14,9 @@ type Receipt struct {
 	Owners    int // of which owners
 	Fallbacks int // of which fallbacks holding a hint
 	Synced    int // writes: stores that had fsynced before they acked
+	// AgeMS is 0 unless a read was answered from the cache. It is then the milliseconds, rounded up, since the
+	// read that filled the cache began; the counts are that read's. It is never sent to a peer.
+	AgeMS int
 }
 
 // Append appends the receipt in the format of its HTTP header.
@@ -28,6 +31,9 @@ func (r Receipt) Append(b []byte) []byte {
 		b = append(b, f.name...)
 		b = append(b, '=')
 		b = strconv.AppendInt(b, int64(f.v), 10)
+	}
+	if r.AgeMS != 0 {
+		b = strconv.AppendInt(append(b, ", age_ms="...), int64(r.AgeMS), 10)
 	}
 	return b
 }

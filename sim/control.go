@@ -52,6 +52,9 @@ func (a *authority) init(w *World) {
 	}
 	a.must(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: w.draw.Partitions, Stores: sids}})
 	for _, b := range buckets {
+		if b.Sloppy {
+			b.Cache = w.draw.Cache
+		}
 		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &b})
 	}
 	if w.draw.Strong.On {

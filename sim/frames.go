@@ -151,8 +151,8 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	if r.Outcome != core.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
 		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
-	if receiptOf(&got.Receipt) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
-		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, receiptOf(&got.Receipt), got.RingVersion)
+	if receiptOf(got) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
+		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, receiptOf(got), got.RingVersion)
 	}
 	if r.Strong != nil {
 		return sameStrong(got, r)
@@ -206,7 +206,7 @@ func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
 		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
-	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
+	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
 		return fmt.Errorf("a read of level %d at index %d decodes as level %d at index %d", want.Level, want.Applied, s.Level, s.Applied)
 	case r.Outcome == core.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
 		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)
@@ -214,6 +214,7 @@ func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 	return nil
 }
 
-func receiptOf(c *wire.ClientReceipt) quorum.Receipt {
-	return quorum.Receipt{N: int(c.N), Need: int(c.Need), Acks: int(c.Acks), Owners: int(c.Owners), Fallbacks: int(c.Fallbacks), Synced: int(c.Synced)}
+func receiptOf(r *wire.ClientReply) quorum.Receipt {
+	c := &r.Receipt
+	return quorum.Receipt{N: int(c.N), Need: int(c.Need), Acks: int(c.Acks), Owners: int(c.Owners), Fallbacks: int(c.Fallbacks), Synced: int(c.Synced), AgeMS: int(r.AgeMS)}
 }

@@ -366,6 +366,7 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 	l.carryBack(w, n, c, r)
 	c.reply = r
 	l.fits(w, c, r)
+	w.truth.checkCache(n, c, r)
 	if chance(l.rand, l.replyLost) {
 		w.probe.hit(pReplyLost)
 		c.reply = nil

@@ -33,11 +33,12 @@ type node struct {
 	up         bool
 	suspect    bool // the store is damaged or rolled back, and waits to be set aside (D6)
 	paused     int
-	stopped    time.Duration // when it was last paused
-	busy       time.Duration // the CPU is busy until this time
-	slow       float64       // CPU cost multiplier
-	tiny       bool          // one event per step, one batch per commit
-	calls      []*call       // client calls that this process has not answered
+	stopped    time.Duration            // when it was last paused
+	busy       time.Duration            // the CPU is busy until this time
+	slow       float64                  // CPU cost multiplier
+	tiny       bool                     // one event per step, one batch per commit
+	cacheable  map[*keyTruth]*cacheable // what this process may answer from its cache
+	calls      []*call                  // client calls that this process has not answered
 
 	ring        *hashring.Ring
 	ringBlocked int // >0: cut off from the ring authority
@@ -92,7 +93,7 @@ func (n *node) start() {
 	n.seen, n.far = map[hashring.SID]introduced{}, make([]farClock, len(w.nodes))
 	n.up, n.confirmed, n.registered, n.busy, n.woke, n.born = true, false, false, w.now, w.now, w.now
 	n.shards = n.shards[:0]
-	n.view = viewOf{}
+	n.view, n.cacheable = viewOf{}, map[*keyTruth]*cacheable{}
 	n.ring = nil
 	w.note("%s starts, boot %d", n.name, n.eng.boots)
 	w.mix(uint64(n.idx)<<32 | n.eng.boots)

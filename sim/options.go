@@ -133,6 +133,7 @@ type Draw struct {
 	KeyWrites  int            `json:"key_writes"`     // unanswered writes of one key above which it is throttled; 0: the default
 	HotRate    float64        `json:"hot_rate"`       // requests per second that make a key hot
 	Bursts     float64        `json:"bursts"`         // share of operations that a burst follows (bursts.go)
+	Cache      time.Duration  `json:"cache_ns"`       // of the sloppy buckets
 	Strong     StrongDraw     `json:"strong"`
 }
 
@@ -160,6 +161,7 @@ func draw(o *Options) Draw {
 		KeyWrites:  []int{0, 0, 0, 3, 8}[o.Seed%5],
 		HotRate:    []float64{0.05, 0.05, 0.5, 200}[o.Seed%4], // not from r, which would change the runs of recorded seeds
 		Bursts:     []float64{0.015, 0.015, 0.015, 0}[o.Seed%4],
+		Cache:      []time.Duration{20 * time.Millisecond, 0, 3 * time.Second}[o.Seed%3],
 	}
 	if r.IntN(10) == 0 {
 		d.Replicas = min(1+r.IntN(5), o.Nodes)

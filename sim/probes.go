@@ -166,6 +166,10 @@ const (
 	pBurst
 	pSharedWrite
 	pThrottled
+	pSharedRead
+	pHotReplica
+	pCached
+	pHotFailover
 	probeCount
 )
 
@@ -184,7 +188,7 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found",
 	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "resized", "removed", "moves_overlap", "left_with_hints",
 	"burst",
-	"shared_write", "throttled"}
+	"shared_write", "throttled", "shared_read", "hot_replica", "cached", "hot_failover"}
 
 // probes counts how often a run hit each probe.
 type probes struct {
@@ -275,6 +279,8 @@ func (p *probes) reply(w *World, c *call, r *core.Reply) {
 	}
 	p.hitIf(r.Shared && r.Strong == nil, pSharedWrite)
 	p.hitIf(r.Outcome == core.Unknown, pUnknown)
+	p.hitIf(r.Receipt.AgeMS != 0, pCached)
+	p.hitIf(r.Strong != nil && r.Strong.Hot && c.strong != nil && r.Epoch != c.strong.epoch, pHotFailover)
 	p.hitIf(c.strict && isRead && r.Code == core.OK, pStrictRead)
 	if r.Outcome == core.Applied {
 		p.lastAck = w.now

@@ -144,7 +144,10 @@ func (w *World) verify() {
 	}
 	for _, n := range w.nodes {
 		for _, s := range n.shards {
-			w.probe.n[pReadRepair] += s.core.Stats().ReadRepairs
+			st := s.core.Stats()
+			w.probe.n[pReadRepair] += st.ReadRepairs
+			w.probe.n[pSharedRead] += st.Hot.Relieved[core.ReliefSharedReads]
+			w.probe.n[pHotReplica] += st.Hot.Relieved[core.ReliefReplicaReads]
 			w.watch(s)
 		}
 		if err := n.eng.recount(); err != nil {

@@ -60,7 +60,7 @@ func anyLive(o *version.Object, wall int64) bool {
 
 // checkFallbacks checks that a fallback counts as a reply only if it holds the key.
 func (t *truth) checkFallbacks(kt *keyTruth, c *call, r *core.Reply) {
-	if r.Receipt.Fallbacks == 0 {
+	if r.Receipt.Fallbacks == 0 || r.Receipt.AgeMS != 0 { // a cached reply has the counts of an earlier read
 		return
 	}
 	held := 0

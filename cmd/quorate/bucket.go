@@ -27,6 +27,7 @@ type bucketRow struct {
 	W        int    `json:"w"`
 	Sloppy   bool   `json:"sloppy"`
 	TTLMS    int64  `json:"ttl_ms"`
+	CacheMS  int64  `json:"cache_ms"`
 	Resizing int    `json:"resizing"`
 }
 
@@ -51,15 +52,11 @@ func newBucketList(a *app) *cobra.Command {
 }
 
 func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
-	g := grid{head: []string{"name", "mode", "conflict", "n", "r", "w", "sloppy", "ttl"}, nums: []int{4}}
+	g := grid{head: []string{"name", "mode", "conflict", "n", "r", "w", "sloppy", "ttl", "cache"}, nums: []int{4}}
 	for _, raw := range list {
 		var b bucketRow
 		if _, err := decode(raw, &b); err != nil {
 			return err
-		}
-		ttl := "-"
-		if b.TTLMS > 0 {
-			ttl = (time.Duration(b.TTLMS) * time.Millisecond).String()
 		}
 		if b.Mode == "strong" { // strong buckets have no conflicts
 			b.Conflict = "-"
@@ -67,9 +64,16 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		if b.Resizing > 0 {
 			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n", printable(b.Name), b.N, b.Resizing)
 		}
-		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), ttl)
+		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), msOrNone(b.TTLMS), msOrNone(b.CacheMS))
 	}
 	return a.show(view{doc: doc, rows: items(list), table: g.String, raw: g.raw})
+}
+
+func msOrNone(ms int64) string {
+	if ms == 0 {
+		return "-"
+	}
+	return (time.Duration(ms) * time.Millisecond).String()
 }
 
 func orMajority(n int) string {
@@ -110,6 +114,7 @@ func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	fs.Int("w", 0, "replicas that must acknowledge a write; 0 means a majority")
 	fs.Bool("sloppy", true, "count fallback nodes toward the quorum while owners are unreachable")
 	fs.Duration("ttl", 0, "time until values expire; 0 means never")
+	fs.Duration("cache", 0, "age up to which reads of a hot key with r=1 may be answered from memory; 0 means never")
 }
 
 func bucketBody(fs *pflag.FlagSet) map[string]any {
@@ -130,6 +135,10 @@ func bucketBody(fs *pflag.FlagSet) map[string]any {
 	if fs.Changed("ttl") {
 		ttl, _ := fs.GetDuration("ttl")
 		body["ttl_ms"] = cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(ttl, 0))) // do not round to 0, which means never
+	}
+	if fs.Changed("cache") {
+		cache, _ := fs.GetDuration("cache")
+		body["cache_ms"] = cache.Milliseconds()
 	}
 	return body
 }
@@ -159,7 +168,7 @@ func newBucketSet(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults or its number of replicas", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
 		body := bucketBody(c.Flags())
 		if len(body) == 0 {
-			return usagef("nothing to set; use --n, --r, --w, --sloppy or --ttl")
+			return usagef("nothing to set; use --n, --r, --w, --sloppy, --ttl or --cache")
 		}
 		r, err := jsonRequest(http.MethodPatch, bucketPath(args[0]), body)
 		if err != nil {

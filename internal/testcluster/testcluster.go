@@ -27,14 +27,15 @@ type Cluster struct {
 	dir       string
 }
 
-// Start starts a cluster and waits until every node holds all its partitions.
-func Start(size int) (*Cluster, error) {
+// Start starts a cluster and waits until every node holds all its partitions. The functions in change may modify
+// each node's configuration.
+func Start(size int, change ...func(*node.Config)) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "quorate-test")
 	if err != nil {
 		return nil, err
 	}
 	c := &Cluster{dir: dir}
-	if err := c.start(size); err != nil {
+	if err := c.start(size, change); err != nil {
 		return nil, errors.Join(err, c.Stop())
 	}
 	return c, nil
@@ -55,7 +56,7 @@ func Single(t testing.TB) string {
 	return c.Endpoints[0]
 }
 
-func (c *Cluster) start(size int) error {
+func (c *Cluster) start(size int, change []func(*node.Config)) error {
 	var join []string
 	for i := range size {
 		gossip, err1 := freeport.Addr()
@@ -67,11 +68,15 @@ func (c *Cluster) start(size int) error {
 			join = append(join, gossip)
 		}
 		name := fmt.Sprintf("n%d", i+1)
-		n, err := node.Start(context.Background(), node.Config{
+		cfg := node.Config{
 			Name: name, Data: filepath.Join(c.dir, name), API: "127.0.0.1:0", Frames: "127.0.0.1:0", Gossip: gossip, Peer: peer,
 			Join: join, BootstrapExpect: size, Partitions: 16, Replicas: 3, Shards: 1,
 			MaxValueBytes: 1 << 20, MaxInFlight: 4096, HintBytesMax: 16 << 20, NameWait: time.Second,
-		}, slog.New(slog.DiscardHandler))
+		}
+		for _, f := range change {
+			f(&cfg)
+		}
+		n, err := node.Start(context.Background(), cfg, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return err
 		}

@@ -104,6 +104,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 	batch := k.openBatch()
 	busy := k.overlay.putRecord(p.id, b, key, now, batch.Seq) && k.cfg.Hot == HotRelieve
 	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
+	k.hot.written(key)
 	p.staged++
 	k.noteRow(p, b)
 	p.countRecord(old, -1)
@@ -127,6 +128,7 @@ func (k *kernel) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
 	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
+	k.hot.written(w.Key)
 	k.noteRow(p, w.Bucket)
 	k.hintIndex.Kept(p.id, w.Target, uint64(w.Object.Size()), uint64(old.Size()), version.HLC(w.Gen).MS())
 	k.touchHints(p)

@@ -12,6 +12,7 @@ type Core struct {
 	kernel
 	requests requests
 	strong   strongDriver
+	sharer   readSharer
 
 	// Convergence.
 	repair  repairer
@@ -30,6 +31,7 @@ func New(cfg Config, eng Engine) *Core {
 	k := &c.kernel
 	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger()}
 	c.strong = newStrongDriver(k)
+	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
 	c.repair = repairer{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
 	c.handoff = handoff{kernel: k, repair: &c.repair, catchUps: map[pullKey]*catchUp{}}
 	c.purge = purger{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
@@ -54,8 +56,12 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	c.fireTimers()
 	c.requests.nextTurns()
 	held := c.requests.sendHeld()
+	c.sharer.beginDue()
 	c.strong.wakeDue()
 	c.strong.finishSteps()
+	for c.sharer.beginDue() { // the replicas have ended rounds that others waited for
+		c.strong.finishSteps()
+	}
 	c.strong.sendBeats()
 	c.strong.flushDue()
 	c.runBackground()
@@ -63,8 +69,12 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strong.nextFlush())
 	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
 	c.ready.Deadline = soonest(c.ready.Deadline, held)
+	c.ready.Deadline = soonest(c.ready.Deadline, c.sharer.deadline())
 	return &c.ready
 }
+
+// inFlight counts the operations that MaxOps limits.
+func (c *Core) inFlight() int { return len(c.ops) + c.strong.running + c.sharer.readers }
 
 func (c *Core) event(e *Event) {
 	switch {

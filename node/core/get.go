@@ -76,6 +76,7 @@ func (c *requests) read(to origin, r *Request, pl plan, policy quorum.Policy, do
 	}
 	g.strict = !policy.Sloppy && policy.Need+w > policy.N
 	c.hedger.began()
+	to.startedAs(g)
 	g.gather()
 }
 
@@ -248,16 +249,21 @@ func (g *getOp) onTimer(k timerKind) {
 		if plant.Is(plant.DeadlineForgotten) {
 			return
 		}
-		code := ReadTimeout
-		if g.stalled {
-			code = QuorumUnavailable
-		}
-		if g.tally.Stale() {
-			code = StaleReplica
-		}
-		g.finish(code)
+		g.finish(g.timeoutCode())
 	}
 }
+
+func (g *getOp) timeoutCode() Code {
+	switch {
+	case g.tally.Stale():
+		return StaleReplica
+	case g.stalled:
+		return QuorumUnavailable
+	}
+	return ReadTimeout
+}
+
+func (g *getOp) timeoutReply() *Reply { return g.reply(g.timeoutCode()) }
 
 // hedge asks one more store because a reply is slow.
 func (g *getOp) hedge() {

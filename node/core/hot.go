@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/topk"
@@ -50,6 +51,11 @@ type HotKey struct {
 	Hash   uint64
 	// Relieved is the requests per second that each mechanism has handled, averaged like the key's rate.
 	Relieved [ReliefCount]float64
+
+	primaryUntil time.Duration // until then, no replica answers leader reads (hot_replicas.go)
+	rounds       uint64        // counts rounds, to ask the replicas in turn
+	cached       *cachedRead   // may be nil (hot_cache.go)
+	writes       uint64        // grows with every write that passes this shard
 }
 
 // HotStats is what a shard knows about hot keys, as of its last tick. The summaries hold rates per second.

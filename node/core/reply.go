@@ -19,6 +19,22 @@ type origin struct {
 	began        time.Duration // 0: the pacer ignores this request's latency
 	reserved     reservation   // a local read's share of the memory budget (turns.go)
 	queued       queuedWrite   // a write's place among those of its key (key_queue.go)
+	round        *readRound    // not nil: the read is on behalf of this round's local clients (hot_reads.go)
+}
+
+// clients returns how many clients wait for the request.
+func (to *origin) clients() int {
+	if to.round != nil {
+		return to.round.weight
+	}
+	return 1
+}
+
+// startedAs records the op that carries out a read.
+func (to *origin) startedAs(read timeoutReplier) {
+	if to.round != nil {
+		to.round.read = read
+	}
 }
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
@@ -45,6 +61,13 @@ func (k *kernel) answer(to origin, r *Reply) {
 	if to.from.IsZero() {
 		r.AtMS = k.now.ClusterMS
 		k.endTurn(&to, r)
+		if to.round != nil {
+			to.round.answered(r)
+			return
+		}
+		if to.req.isWrite() { // it may have been forwarded, and staged nothing here
+			k.hot.written(to.req.Key)
+		}
 		if k.cfg.Hot != HotOff {
 			k.hot.count(to.req, r)
 			k.countWriteRelief(to.req, r)

@@ -217,6 +217,7 @@ type StrongReply struct {
 	Count   int64         // OpIncrement: the new value
 	Level   Level         // reads: the level actually used
 	Applied uint64        // reads: the log index of the state that was read
+	Hot     bool          // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
 	Again   bool          // writes: an earlier copy of the request had already been applied
 }
 

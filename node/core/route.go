@@ -18,8 +18,9 @@ func (c *Core) onClient(r *Request) {
 		c.refuse(to, r, 0, Draining, "this node is stopping")
 	case c.ring == nil || !c.ring.HasRing():
 		c.refuse(to, r, 0, Starting, "this node has just started and is not serving yet")
-	case len(c.ops)+c.strong.running >= MaxOps:
-		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", len(c.ops)+c.strong.running))
+	case c.inFlight() >= MaxOps:
+		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", c.inFlight()))
+	case c.sharer.take(to, r):
 	case c.enqueue(&to, r) && c.takeTurn(&to, r):
 		c.route(to, r)
 	}

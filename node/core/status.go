@@ -12,7 +12,7 @@ import (
 func (c *Core) Stats() Stats {
 	s := c.stats
 	s.Purge, s.Strong = c.purge.currentStats(), c.strong.currentStats()
-	s.Ops, s.OverlayBytes, s.Parked, s.Loads = len(c.ops)+c.strong.running, c.overlay.bytes, len(c.parked), len(c.loads)
+	s.Ops, s.OverlayBytes, s.Parked, s.Loads = c.inFlight(), c.overlay.bytes, len(c.parked), len(c.loads)
 	s.Repair, s.Hot = c.repair.currentStats(), c.hot.stats
 	s.HintsByTarget = map[hashring.SID]uint64{}
 	for _, id := range sortedKeys(c.parts) {
@@ -131,6 +131,8 @@ func opKind(o op) string {
 		return "requests to strong buckets"
 	case *putOp:
 		return "writes"
+	case *readRound:
+		return "shared reads"
 	case *getOp:
 		return "reads"
 	case *forwardOp:

@@ -119,6 +119,9 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 	if r.isWrite() {
 		o.level = LevelLeader
 	}
+	if to.startedAs(o); to.round != nil {
+		o.last = to.round.kind.key.rounds
+	}
 	if to.from.IsZero() {
 		c.queue.push(o)
 	}

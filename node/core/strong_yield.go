@@ -23,7 +23,7 @@ func (q *strongQueue) push(o *strongOp) {
 		o.prev.next = o
 	}
 	q.newest = o
-	q.count++
+	q.count += o.origin.clients()
 	q.bytes += len(o.req.Value)
 }
 
@@ -42,7 +42,7 @@ func (q *strongQueue) remove(o *strongOp) {
 		o.next.prev = o.prev
 	}
 	o.prev, o.next = nil, nil
-	q.count--
+	q.count -= o.origin.clients()
 	q.bytes -= len(o.req.Value)
 }
 

@@ -134,7 +134,7 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	}
 	k.turns.release(to.reserved)
 	switch {
-	case r.Code != OK && r.Code != KeyNotFound: // errors reveal no size
+	case !r.isResult(): // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil:
 		k.turns.observe(bytesOf(nil, r.Strong.Value))
@@ -143,9 +143,11 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	}
 }
 
+const noTurn = "this node has reached its limit on concurrent reads of large values"
+
 func (t *turn) onTimer(_ timerKind) {
 	delete(t.k.ops, t.id)
-	t.k.refuse(t.origin, t.req, 0, Overloaded, "this node has reached its limit on concurrent reads of large values")
+	t.k.refuse(t.origin, t.req, 0, Overloaded, noTurn)
 }
 
 func (t *turn) onMessage(*Message)  {}

@@ -192,6 +192,9 @@ func (r *reader) behind(seen uint64) bool {
 // strongSince is the first message version that supports strong buckets.
 const strongSince = 2
 
+// hotSince is the first message version whose replies tell of hot keys and cached reads.
+const hotSince = 3
+
 // served is a sentinel: the request has already been answered.
 var served = &api.Fault{}
 

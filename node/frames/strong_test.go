@@ -139,3 +139,13 @@ func TestStrongBucketsNeedVersion2(t *testing.T) {
 		t.Error(f)
 	}
 }
+
+// A client of version 2 rejects a reply with either flag.
+func TestHotKeysNeedVersion3(t *testing.T) {
+	for version, told := range map[uint16]bool{2: false, 3: true} {
+		rep := wire.ClientReply{AgeMS: 5, Strong: wire.ClientStrong{Level: core.LevelLeader, Hot: true}}
+		if downgrade(&rep, version); (rep.AgeMS != 0) != told || rep.Strong.Hot != told || rep.Strong.Level != core.LevelLeader {
+			t.Errorf("version %d: %+v", version, rep)
+		}
+	}
+}

@@ -112,13 +112,21 @@ func (w *writer) flush() bool {
 	return true
 }
 
+// downgrade removes the fields that a client of an earlier message version would reject.
+func downgrade(rep *wire.ClientReply, to uint16) {
+	if to < strongSince {
+		rep.Strong = wire.ClientStrong{}
+	}
+	if to < hotSince {
+		rep.AgeMS, rep.Strong.Hot = 0, false
+	}
+}
+
 // add encodes one answer.
 func (w *writer) add(a *answer) {
 	p := a.p
 	rep, code := w.p.print(a, w.ring)
-	if w.c.version < strongSince {
-		rep.Strong = wire.ClientStrong{}
-	}
+	downgrade(rep, w.c.version)
 	if code == api.Internal && a.fault == nil && a.reply.Code == core.OK {
 		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
@@ -256,7 +264,7 @@ func (x *printer) common(rep *core.Reply, ring *hashring.Ring) {
 		x.token = rep.Context.AppendToken(x.token[:0])
 		r.Token = x.token
 	}
-	r.Receipt = receipt(&rep.Receipt)
+	r.Receipt, r.AgeMS = receipt(&rep.Receipt), uint32(rep.Receipt.AgeMS)
 	if rep.RingVersion == 0 {
 		x.local(ring)
 		return

@@ -29,6 +29,7 @@ type bucketJSON struct {
 	W        int               `json:"w"` // 0: likewise
 	Sloppy   bool              `json:"sloppy"`
 	TTLMS    int64             `json:"ttl_ms"` // 0: no expiry
+	CacheMS  int64             `json:"cache_ms,omitempty"`
 	// Resizing counts the partitions in which the bucket does not have N yet.
 	Resizing int `json:"resizing,omitempty"`
 }
@@ -47,7 +48,7 @@ func showBucket(b *hashring.Bucket) bucketJSON {
 	if b.Mode == hashring.Strong { // strong buckets have no concurrent writes to merge
 		conflict = hashring.Siblings
 	}
-	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), 0}
+	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), 0}
 }
 
 // bucketBody is the body of POST and PATCH. Absent members keep their default or current value.
@@ -60,6 +61,7 @@ type bucketBody struct {
 	W        *int               `json:"w"`
 	Sloppy   *bool              `json:"sloppy"`
 	TTLMS    *int64             `json:"ttl_ms"`
+	CacheMS  *int64             `json:"cache_ms"`
 	// Limits is reserved.
 	Limits json.RawMessage `json:"limits"`
 }
@@ -152,8 +154,21 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
 		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
 	}
-	b.TTL, f = checkMutable(body, b, ring.Replicas)
+	if b.TTL, f = checkMutable(body, b, ring.Replicas); f == nil && body.CacheMS != nil {
+		b.Cache, f = c.checkCache(*body.CacheMS)
+	}
 	return b, f
+}
+
+// checkCache validates cache_ms.
+func (c *call) checkCache(ms int64) (time.Duration, *api.Fault) {
+	switch most := hashring.MaxCache.Milliseconds(); {
+	case ms == 0:
+		return 0, nil
+	case ms < 0 || ms > most:
+		return 0, api.Refuse(api.InvalidArgument, "cache_ms must be between 1 and "+strconv.FormatInt(most, 10)+", or 0 for no cache")
+	}
+	return time.Duration(ms) * time.Millisecond, c.awaitFeature(hashring.FeatureHot, "cache_ms")
 }
 
 // checkMutable validates the mutable members of body, combined with b's current values.
@@ -216,6 +231,13 @@ func (c *call) patchBucket() {
 			u.TTL = &ttl
 		}
 	}
+	if f == nil && body.CacheMS != nil {
+		var cache time.Duration
+		// An older build does not know the field, so it is left out unless it matters.
+		if cache, f = c.checkCache(*body.CacheMS); c.a.b.Ring().Feature >= hashring.FeatureHot {
+			u.Cache = &cache
+		}
+	}
 	if f != nil {
 		c.fail(f)
 		return
@@ -251,8 +273,8 @@ func onlyMutable(body *bucketBody) *api.Fault {
 		return api.Refuse(api.NotSupported, "conflict is fixed at creation")
 	case body.Name != nil:
 		return api.Refuse(api.NotSupported, "a bucket cannot be renamed")
-	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.Limits == nil:
-		return api.Refuse(api.InvalidArgument, "nothing to change: specify n, r, w, sloppy or ttl_ms")
+	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.CacheMS == nil && body.Limits == nil:
+		return api.Refuse(api.InvalidArgument, "nothing to change: specify n, r, w, sloppy, ttl_ms or cache_ms")
 	}
 	return nil
 }

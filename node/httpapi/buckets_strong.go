@@ -29,7 +29,7 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 		return b, api.Refuse(api.InvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
 	}
 	if f = checkStrong(body); f == nil {
-		f = c.awaitFeature()
+		f = c.awaitFeature(hashring.FeatureStrong, "mode strong")
 	}
 	return b, f
 }
@@ -43,6 +43,8 @@ func checkStrong(body *bucketBody) *api.Fault {
 		return api.Refuse(api.InvalidArgument, "a strong bucket cannot be sloppy")
 	case body.TTLMS != nil && *body.TTLMS != 0:
 		return api.Refuse(api.NotSupported, "values in strong buckets do not expire: ttl_ms is not supported")
+	case body.CacheMS != nil && *body.CacheMS != 0:
+		return api.Refuse(api.NotSupported, "reads of a strong bucket are never cached: cache_ms is not supported")
 	case body.Limits != nil:
 		return api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
 	}
@@ -52,9 +54,9 @@ func checkStrong(body *bucketBody) *api.Fault {
 // featurePoll is the polling interval for the feature level. A new cluster raises it within a second.
 const featurePoll = 50 * time.Millisecond
 
-// awaitFeature waits until the feature level allows strong buckets. If any node runs an older version, it
+// awaitFeature waits until the ring has the feature level that what needs. If any node runs an older version, it
 // fails at once and names those nodes; otherwise the level is about to rise.
-func (c *call) awaitFeature() *api.Fault {
+func (c *call) awaitFeature(level uint16, what string) *api.Fault {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
 		return f
@@ -64,15 +66,15 @@ func (c *call) awaitFeature() *api.Fault {
 	defer look.Stop()
 	for {
 		ring := c.a.b.Ring()
-		if ring != nil && ring.Feature >= hashring.FeatureStrong {
+		if ring != nil && ring.Feature >= level {
 			return nil
 		}
 		c.a.refresh.wait(ctx)
-		if ring = c.a.b.Ring(); ring != nil && ring.Feature >= hashring.FeatureStrong {
+		if ring = c.a.b.Ring(); ring != nil && ring.Feature >= level {
 			return nil
 		}
-		if old := olderThan(ring, hashring.FeatureStrong); len(old) > 0 {
-			return api.Refuse(api.NotSupported, "mode strong needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
+		if old := olderThan(ring, level); len(old) > 0 {
+			return api.Refuse(api.NotSupported, what+" needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
 		}
 		select {
 		case <-look.C:

@@ -73,6 +73,8 @@ func TestBucketRefusals(t *testing.T) {
 		{400, "invalid_argument", "POST", "", `{"name":"b","n":0}`},
 		{400, "invalid_argument", "POST", "", `{"name":"b","r":-1}`},
 		{400, "invalid_argument", "POST", "", `{"name":"b","ttl_ms":-1}`},
+		{400, "invalid_argument", "POST", "", `{"name":"b","cache_ms":-1}`},
+		{400, "invalid_argument", "POST", "", `{"name":"b","cache_ms":60001}`},
 		{400, "invalid_argument", "POST", "", `{"name":"b","ttl_ms":9223372036854775807}`},
 		{400, "invalid_argument", "POST", "", `{"name":"b","replicas":3}`},
 		{400, "invalid_argument", "POST", "", `{"name":7}`},

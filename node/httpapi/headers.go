@@ -42,6 +42,7 @@ const (
 	hdrRoute       = "Quorate-Route"
 	hdrServedBy    = "Quorate-Served-By"
 	hdrSiblings    = "Quorate-Siblings"
+	hdrHot         = "Quorate-Hot"
 	hdrStale       = "Quorate-Stale"
 	hdrTimeout     = "Quorate-Timeout"
 )

@@ -122,6 +122,7 @@ paths:
             Quorate-Siblings: {$ref: '#/components/headers/Siblings'}
             Quorate-Consistency: {$ref: '#/components/headers/Consistency'}
             Quorate-Stale: {$ref: '#/components/headers/Stale'}
+            Quorate-Hot: {$ref: '#/components/headers/Hot'}
           content: &value {application/octet-stream: {schema: {type: string, format: binary}}}
         '304':
           description: The version is one of those in If-None-Match.
@@ -534,7 +535,7 @@ paths:
     patch:
       tags: [buckets]
       operationId: patchBucket
-      summary: Change n, r, w, sloppy or ttl_ms
+      summary: Change n, r, w, sloppy, ttl_ms or cache_ms
       description: |
         mode and conflict are fixed at creation, and n of a strong bucket follows the ring; changing them returns 422
         not_supported. A change of n returns once it is committed. The data then follows partition by partition, and `resizing`
@@ -1309,7 +1310,8 @@ components:
 
   headers:
     ETag: {description: 'The version, as a strong ETag.', required: true, schema: {type: string, pattern: '^"([0-9a-f]+|\d+\.\d+\.\d+)"$'}}
-    Receipt: {description: The replicas that took part in the request., required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+$'}}
+    Hot: {description: 'On leader reads of a hot key in a strong bucket. For the next few seconds, send them to all replicas of the key instead of only its primary.', schema: {type: string, enum: ['1']}}
+    Receipt: {description: 'The replicas that took part in the request. A read that was answered from the cache also has its age.', required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+(, age_ms=\d+)?$'}}
     Context: {description: Token to pass back with the next write or as Quorate-Read-After. Eventual buckets only., schema: {$ref: '#/components/schemas/Token'}}
     Consistency: {description: The level at which a strong read was served. It is leader if lease was requested but the primary had none., schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
     Stale: {description: 'For stale reads, the log index that the response reflects.', schema: {type: string, pattern: '^applied=\d+$'}}
@@ -1368,6 +1370,7 @@ components:
           w: *defaultCount
           sloppy: {type: boolean}
           ttl_ms: {type: integer, minimum: 0, description: 0 means no expiry.}
+          cache_ms: {type: integer, minimum: 0, maximum: 60000, description: 'Eventual buckets: reads of a hot key with r=1 may be answered from memory up to this age. 0 or absent means never.'}
         resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}
     NewBucket:
       type: object

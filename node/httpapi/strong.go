@@ -136,6 +136,9 @@ func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
 		return
 	}
 	h.text(hdrConsistency, api.LevelName(s.Level))
+	if s.Hot {
+		h.text(hdrHot, "1")
+	}
 	if s.Level == core.LevelStale {
 		h.buf = api.AppendStale(h.buf, s)
 		h.done(hdrStale)

@@ -451,6 +451,7 @@ func TestStrongBuckets(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"name":"c","mode":"strong","n":2}`:             "422 not_supported",
 		`{"name":"c","mode":"strong","n":5}`:             "422 not_supported",
+		`{"name":"c","mode":"strong","cache_ms":5}`:      "422 not_supported",
 		`{"name":"c","mode":"strong","ttl_ms":5}`:        "422 not_supported",
 		`{"name":"c","mode":"strong","limits":{}}`:       "422 not_supported",
 		`{"name":"c","mode":"strong","n":0}`:             "400 invalid_argument",

@@ -17,7 +17,7 @@ import (
 
 // ClientMin and ClientMax are the client message versions this binary supports; the handshake picks one.
 // Version 2 added strong buckets: increments, and Strong in replies.
-const ClientMin, ClientMax uint16 = 1, 2
+const ClientMin, ClientMax uint16 = 1, 3
 
 // Decoder limits, in bytes. The request limits exceed the API's, so that an oversized request gets the
 // proper API error.
@@ -102,6 +102,7 @@ type ClientReply struct {
 	Token []byte
 
 	Receipt     ClientReceipt
+	AgeMS       uint32 // of a read from the cache; must be zero before version 3
 	RingVersion uint64
 	HasPlace    bool // Epoch and Partition are given
 	Epoch       uint64
@@ -125,6 +126,7 @@ type ClientStrong struct {
 	Level   core.Level     // reads: the consistency level used
 	Stale   bool           // if set, Applied is the log index that the stale read reflects
 	Applied uint64
+	Hot     bool // leader reads: the client should spread them over the replicas; must be false before version 3
 	Again   bool // writes: an earlier copy of the request had already been applied
 	Counted bool // if set, Count is the counter's value
 	Count   int64

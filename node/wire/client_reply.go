@@ -22,10 +22,10 @@ const (
 	crpPlace
 	crpSize
 	crpValue
-	crpNames         // failed and owners
-	crpValues        // siblings, with status 300
-	crpStrong        // since version 2
-	crpUnused uint16 = 1 << 15
+	crpNames  // failed and owners
+	crpValues // siblings, with status 300
+	crpStrong // since version 2
+	crpAge    // since version 3
 )
 
 // Flags of ClientStrong. The highest three bits are the level.
@@ -34,12 +34,13 @@ const (
 	crsStale
 	crsAgain
 	crsCounted
-	crsKnown      = crsVersion | crsStale | crsAgain | crsCounted
+	crsHot        // since version 3
+	crsKnown      = crsVersion | crsStale | crsAgain | crsCounted | crsHot
 	crsLevel byte = 5 // shift
 )
 
 func appendClientStrong(dst []byte, s *ClientStrong) []byte {
-	f := bitIf(!s.Version.IsZero(), crsVersion) | bitIf(s.Stale, crsStale) | bitIf(s.Again, crsAgain) | bitIf(s.Counted, crsCounted)
+	f := bitIf(!s.Version.IsZero(), crsVersion) | bitIf(s.Stale, crsStale) | bitIf(s.Again, crsAgain) | bitIf(s.Counted, crsCounted) | bitIf(s.Hot, crsHot)
 	dst = append(dst, f|byte(s.Level)<<crsLevel)
 	if f&crsVersion != 0 {
 		dst = appendVersion(dst, s.Version)
@@ -56,7 +57,7 @@ func appendClientStrong(dst []byte, s *ClientStrong) []byte {
 func (d *decoder) clientStrong(s *ClientStrong) {
 	f := d.flags(crsKnown | 7<<crsLevel)
 	s.Level = core.Level(f >> crsLevel)
-	s.Stale, s.Again, s.Counted = f&crsStale != 0, f&crsAgain != 0, f&crsCounted != 0
+	s.Stale, s.Again, s.Counted, s.Hot = f&crsStale != 0, f&crsAgain != 0, f&crsCounted != 0, f&crsHot != 0
 	if f&crsVersion != 0 {
 		s.Version = d.version()
 	}
@@ -79,7 +80,7 @@ func (r *ClientReply) texts() [5]*string {
 // AppendClientReply appends r:
 //
 //	status(2) flags(2) request id(16)
-//	[retry after ms] [receipt: six numbers] [etag(8)] [siblings] [ring version] [epoch, partition] [size] [strong] [counts of failed and owners]
+//	[retry after ms] [receipt: six numbers] [etag(8)] [siblings] [ring version] [epoch, partition] [size] [strong] [age] [counts of failed and owners]
 //	length of served by, context, content type, code, detail; of each failed node and reason, of each owner
 //	all texts in that order
 //	values: count, each actor(8) counter hlc(8) content type length, value length, content type, value
@@ -112,6 +113,7 @@ func (sp *splitter) appendClientReply(dst []byte, r *ClientReply) []byte {
 	set(len(r.Failed)+len(r.Owners) != 0, crpNames)
 	set(len(r.Values) != 0, crpValues)
 	set(r.Strong != ClientStrong{}, crpStrong)
+	set(r.AgeMS != 0, crpAge)
 	dst = append(dst, byte(r.Status>>8), byte(r.Status), byte(f>>8), byte(f))
 	dst = append(dst, r.RequestID[:]...)
 	if f&crpRetryAfter != 0 {
@@ -137,6 +139,9 @@ func (sp *splitter) appendClientReply(dst []byte, r *ClientReply) []byte {
 	}
 	if f&crpStrong != 0 {
 		dst = appendClientStrong(dst, &r.Strong)
+	}
+	if f&crpAge != 0 {
+		dst = binary.AppendUvarint(dst, uint64(r.AgeMS))
 	}
 	if f&crpNames != 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(len(r.Failed))), uint64(len(r.Owners)))
@@ -202,7 +207,7 @@ const minClientValue = 8 + 1 + 8 + 1 + 1
 
 // ClientReplySize returns an upper bound on the encoded size of r.
 func ClientReplySize(r *ClientReply) int {
-	n := 192 + len(r.Value) + len(r.Token)
+	n := 200 + len(r.Value) + len(r.Token)
 	for _, t := range r.texts() {
 		n += len(*t)
 	}
@@ -232,10 +237,6 @@ func DecodeClientReply(b []byte, r *ClientReply) error {
 func (d *decoder) clientReply(r *ClientReply) {
 	r.Status = d.u16()
 	f := d.u16()
-	if f&crpUnused != 0 {
-		d.fail()
-		return
-	}
 	r.Outcome = core.Outcome(f & crpOutcome)
 	r.RequestID = d.id16()
 	r.Retryable, r.Quorum, r.HasETag, r.HasPlace = f&crpRetryable != 0, f&crpQuorum != 0, f&crpETag != 0, f&crpPlace != 0
@@ -269,6 +270,9 @@ func (d *decoder) clientReply(r *ClientReply) {
 	}
 	if f&crpStrong != 0 {
 		d.clientStrong(&r.Strong)
+	}
+	if f&crpAge != 0 {
+		r.AgeMS = uint32(d.nonZero(d.uvarintTo(math.MaxUint32)))
 	}
 	failed, owners := 0, 0
 	if f&crpNames != 0 {

@@ -42,10 +42,12 @@ func goldenReplies() []ClientReply {
 		{Status: 200, Strong: ClientStrong{Version: strong.Version{Incarnation: 1, Epoch: 300, Index: 70_000}, Level: core.LevelStale, Stale: true, Applied: 70_001}, Size: 1, Value: []byte("v")},
 		{Status: 200, Outcome: core.Applied, Strong: ClientStrong{Again: true, Counted: true, Count: -3}},
 		{Status: 404, Code: "key_not_found", Strong: ClientStrong{Level: core.LevelQuorum}},
+		{Status: 200, Strong: ClientStrong{Level: core.LevelLeader, Hot: true}},
+		{Status: 200, Receipt: ClientReceipt{N: 3, Need: 1, Acks: 1, Owners: 1}, AgeMS: 300},
 	}
 }
 
-// The bytes of versions 1 and 2, of which the second only adds. A change here breaks
+// The bytes of versions 1 to 3, each of which only adds. A change here breaks
 // clients: raise ClientMax, and keep speaking the old ones.
 func TestGoldenClientBytes(t *testing.T) {
 	var out bytes.Buffer

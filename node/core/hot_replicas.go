@@ -1,0 +1,52 @@
+package core
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// A round of leader reads asks a validated replica in place of the primary (H2). Both levels are
+// linearizable, and the primary then sends an index instead of a value. A member asks its own replica, and
+// other nodes ask the members in turn. But a replica may lag or be cut off while the primary is well, so it
+// gets little time, and after a failure the key's reads go to the primary for a while.
+
+const (
+	replicaPatience = 100 * time.Millisecond
+	replicaPause    = 5 * time.Second
+)
+
+// replicasMayServe reports whether a round should ask a replica first.
+func (s *readSharer) replicasMayServe(kind readKind, r *Request) bool {
+	if kind.level != LevelDefault || kind.ownerOnly || s.now.Mono < kind.key.primaryUntil {
+		return false
+	}
+	bucket, ok := s.ring.Bucket(r.Bucket)
+	return ok && bucket.Mode == hashring.Strong && s.ring.StrongPrimary(s.ring.PartitionOf(kind.key.Hash)) != s.cfg.Self
+}
+
+// askReplica leaves most of the time until the readers' first deadline for the primary.
+func (o *readRound) askReplica(first time.Duration) {
+	r, now := o.req, o.s.now.Mono
+	if r.Level = LevelReplica; plant.Is(plant.HotReplicaStale) {
+		r.Level = LevelStale
+	}
+	o.s.start(origin{round: o}, r, now+min(replicaPatience, (first-now)/4))
+}
+
+// replicaAnswered reports whether r answers the round. If not, it asks the primary.
+func (o *readRound) replicaAnswered(r *Reply) bool {
+	s := o.s
+	o.replicas = false
+	if !r.isResult() || r.Strong == nil { // without Strong, the bucket was recreated in the other mode
+		o.kind.key.primaryUntil = s.now.Mono + replicaPause
+		s.start(origin{round: o}, o.req, o.deadline)
+		return false
+	}
+	r.Strong.Level = LevelLeader // the level that was asked for, and whose promise holds
+	if r.ServedBy != s.ring.StrongPrimary(r.Partition) {
+		s.relieved(o.kind.key, ReliefReplicaReads, len(o.readers))
+	}
+	return true
+}
