@@ -217,7 +217,7 @@ func TestEscaping(t *testing.T) {
 }
 
 func TestReceipt(t *testing.T) {
-	want := Receipt{3, 2, 2, 1, 1, 2}
+	want := Receipt{3, 2, 2, 1, 1, 2, 0}
 	if got := parseReceipt([]byte(want.String())); got != want {
 		t.Errorf("%+v", got)
 	}

@@ -59,14 +59,14 @@ func (w *world) startGets(n int, at, bucket string, opts ...opt) (calls []*call)
 
 // The first read begins a round at once, and the other 99 share the next.
 func TestReadsOfAHotKeyShareRounds(t *testing.T) {
-	for mode, want := range map[HotMode]int{HotRelieve: 2, HotWatch: 100} {
+	for mode, want := range map[HotMode]int{HotRelieve: 4, HotWatch: 200} {
 		w := newWorld(t, "abc", 1)
 		w.node("a").core.cfg.Hot = mode
 		w.put("a", "strict", "k", "v", wOf(All))
 		w.heat("a", "strict", "k")
 		sent, seen := w.countSent(MsgRead, deliver), map[*Reply]bool{}
 		before := w.node("a").core.stats.Reads
-		for _, c := range w.startGets(100, "a", "strict") {
+		for _, c := range w.startGets(100, "a", "strict", rOf(All)) {
 			w.expect("get", w.show(w.wait(c)), "v")
 			seen[c.reply] = true
 		}
