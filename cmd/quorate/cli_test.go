@@ -131,7 +131,7 @@ var sample = canned{
 		{"node":"n2","role":"owner","state":"unreachable","in_sync":false},
 		{"node":"n4","role":"fallback","state":"present","etag":"\"e1\"","size":5,"in_sync":true}]}`),
 	"GET /v1/buckets": jsonReply(`{"buckets":[{"name":"default","mode":"eventual","conflict":"siblings","n":3,"r":0,"w":0,"sloppy":true,"ttl_ms":0},
-		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000}]}`),
+		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000,"cache_ms":250}]}`),
 	"GET /v1/cluster": jsonReply(`{"ring_version":17,"raft_leader":"n2","nodes":[
 		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,"disk_bytes":5120,"dead_bytes":2048,"reclaiming":true,"api":"10.0.0.1:7400","later":"kept"},
 		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
@@ -369,13 +369,13 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 		_, _ = io.WriteString(w, `{"name":"b","mode":"eventual","conflict":"lww","n":3,"r":2,"w":2,"sloppy":false}`)
 	}))
 	defer srv.Close()
-	for _, line := range []string{"bucket create b --conflict lww --n 3 --sloppy=false --ttl 1m", "bucket set b --r 2 --w 0", "bucket show b", "bucket delete b --yes"} {
+	for _, line := range []string{"bucket create b --conflict lww --n 3 --sloppy=false --ttl 1m --cache 50ms", "bucket set b --r 2 --w 0", "bucket show b", "bucket delete b --yes"} {
 		if r := invoke(t, "", nil, append(strings.Fields(line), "--addrs", srv.URL)...); r.code != 0 {
 			t.Errorf("%s: %+v", line, r)
 		}
 	}
 	want := []string{
-		`POST /v1/buckets {"conflict":"lww","n":3,"name":"b","sloppy":false,"ttl_ms":60000}`,
+		`POST /v1/buckets {"cache_ms":50,"conflict":"lww","n":3,"name":"b","sloppy":false,"ttl_ms":60000}`,
 		`PATCH /v1/buckets/b {"r":2,"w":0}`, "GET /v1/buckets/b ", "DELETE /v1/buckets/b ",
 	}
 	if g := strings.Join(got.all(), "\n"); g != strings.Join(want, "\n") {
