@@ -91,3 +91,28 @@ func (w etcdWorker) Swap(key, val []byte) (refused bool, err error) {
 	w.seen.set(k, now)
 	return true, nil
 }
+
+// Increment reads the counter and writes it back if it is unchanged, until that succeeds. After a conflict
+// the failed transaction does the reading.
+func (w etcdWorker) Increment(key []byte) error {
+	k := string(key)
+	got, err := w.c.Get(w.ctx, k)
+	if err != nil {
+		return err
+	}
+	for kvs := got.Kvs; ; {
+		var n, revision int64
+		if len(kvs) > 0 {
+			revision = kvs[0].ModRevision
+			if n, err = strconv.ParseInt(string(kvs[0].Value), 10, 64); err != nil {
+				return err
+			}
+		}
+		r, err := w.c.Txn(w.ctx).If(clientv3.Compare(clientv3.ModRevision(k), "=", revision)).
+			Then(clientv3.OpPut(k, strconv.FormatInt(n+1, 10))).Else(clientv3.OpGet(k)).Commit()
+		if err != nil || r.Succeeded {
+			return err
+		}
+		kvs = r.Responses[0].GetResponseRange().Kvs
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/wire"
@@ -97,6 +99,13 @@ func (w *framesWorker) Put(key, val []byte) error {
 
 func (w *framesWorker) Delete(key []byte) error {
 	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientDelete, key, nil, 2, 0
+	return w.do()
+}
+
+// Increment sends an idempotency key, as the Go client does.
+func (w *framesWorker) Increment(key []byte) error {
+	id := strconv.FormatInt(time.Now().UnixMilli(), 10) + "-" + strconv.FormatUint(rand.Uint64()|1<<63, 16)
+	w.req = wire.ClientRequest{Op: wire.ClientIncrement, Bucket: w.req.Bucket, Key: key, Delta: 1, IdempotencyKey: id}
 	return w.do()
 }
 

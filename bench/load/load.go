@@ -41,6 +41,11 @@ type Deleter interface {
 	Delete(key []byte) error
 }
 
+// An Incrementer is a Worker that can add one to a counter, atomically.
+type Incrementer interface {
+	Increment(key []byte) error
+}
+
 // A Driver creates workers for one system.
 type Driver interface {
 	// Worker creates worker number id. Cancelling ctx aborts its request in progress.

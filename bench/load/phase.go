@@ -2,6 +2,7 @@ package load
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -17,9 +18,10 @@ import (
 //	smix  half put, half sget
 //	rN    N percent get, the rest put (YCSB A is r50, B is r95, C is get)
 //	cas   compare-and-set on the first casKeys keys
+//	incr  add one to a counter
 //
-// DIST is uniform or zipf (theta 0.99, scrambled). RATE, in operations per second, selects an open loop,
-// which measures latency from each operation's scheduled time.
+// DIST is uniform, zipf (theta 0.99, scrambled), hot (80 % on key 0, the rest uniform) or one (only key 0).
+// RATE, in operations per second, selects an open loop, which measures latency from each operation's scheduled time.
 type Phase struct {
 	Mode    string
 	Workers int
@@ -31,6 +33,9 @@ type Phase struct {
 
 // casKeys is the number of keys for cas, small enough that clients sometimes conflict.
 const casKeys = 1000
+
+// hotShare is the share of key 0 in the distribution hot.
+const hotShare = 0.8
 
 // Limits on a phase. Beyond them the load generator becomes the bottleneck.
 const (
@@ -59,8 +64,8 @@ func ParsePhase(s string) (Phase, error) {
 	if p.Value, err = strconv.Atoi(f[2]); err != nil || p.Value < keyLen || p.Value > valueMax {
 		return bad(fmt.Sprintf("value must be %d to %d bytes", keyLen, valueMax))
 	}
-	if p.Dist != "uniform" && p.Dist != "zipf" {
-		return bad("distribution must be uniform or zipf")
+	if !slices.Contains([]string{"uniform", "zipf", "hot", "one"}, p.Dist) {
+		return bad("distribution must be uniform, zipf, hot or one")
 	}
 	if open {
 		if p.Rate, err = strconv.ParseFloat(rate, 64); err != nil || p.Rate <= 0 || p.Rate > 1e7 {
@@ -88,7 +93,7 @@ func ParsePhases(s string) ([]Phase, error) {
 
 func readPercent(mode string) (int, error) {
 	switch mode {
-	case "load", "del", "put", "cas":
+	case "load", "del", "put", "cas", "incr":
 		return 0, nil
 	case "get", "sget":
 		return 100, nil
@@ -111,6 +116,8 @@ func (p Phase) Sweeps() bool { return p.Mode == "load" || p.deletes() }
 func (p Phase) deletes() bool { return p.Mode == "del" }
 
 func (p Phase) swaps() bool { return p.Mode == "cas" }
+
+func (p Phase) increments() bool { return p.Mode == "incr" }
 
 func (p Phase) String() string {
 	s := fmt.Sprintf("%s:%d:%d:%s", p.Mode, p.Workers, p.Value, p.Dist)

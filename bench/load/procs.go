@@ -104,8 +104,11 @@ type meter struct {
 	busy, idle float64
 }
 
-func readMeter(pids []int) meter {
+func readMeter(pids, beside []int) meter {
 	m := meter{servers: SampleProcs(pids), client: selfCPU()}
 	m.busy, m.idle = machineCPU()
+	if len(beside) > 0 {
+		m.busy -= SampleProcs(beside).CPU - m.servers.CPU
+	}
 	return m
 }

@@ -21,6 +21,7 @@ type Options struct {
 	Dur     time.Duration // measured time
 	LoadMax time.Duration // upper bound on a load phase; 0: loadMaxDefault
 	Pids    []int         // servers whose resource usage is measured
+	Beside  []int         // all servers that run at the same time, Pids included; they are not "other" processes
 	// Quiet repeats a run, up to twice, if other processes used more than this many cores. 0 disables the
 	// check.
 	Quiet float64
@@ -95,21 +96,16 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 		if err != nil {
 			return Result{}, fmt.Errorf("worker %d: %w", i, err)
 		}
-		if _, can := w.(Swapper); p.swaps() && !can {
-			w.Close()
-			return Result{}, fmt.Errorf("phase %s: this driver cannot compare and set", p)
-		}
-		if _, can := w.(Deleter); p.deletes() && !can {
-			w.Close()
-			return Result{}, fmt.Errorf("phase %s: this driver cannot delete", p)
-		}
 		workers = append(workers, w)
+		if op := lacks(w, p); op != "" {
+			return Result{}, fmt.Errorf("phase %s: this driver cannot %s", p, op)
+		}
 	}
 	runtime.GC()
 	if p.Sweeps() {
 		run.phase.Store(measuring)
 	}
-	before := readMeter(o.Pids)
+	before := readMeter(o.Pids, o.Beside)
 	var wg sync.WaitGroup
 	for i, w := range workers {
 		t := newTally()
@@ -124,15 +120,18 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 	if p.Sweeps() {
 		err = run.awaitLoad(ctx, finished, o)
 	} else if err = workload.Sleep(ctx, o.Warm); err == nil {
-		before = readMeter(o.Pids)
+		before = readMeter(o.Pids, o.Beside)
 		run.start = time.Now()
 		run.phase.Store(measuring)
 		err = measured(ctx, o)
 	}
 	secs := time.Since(run.start).Seconds()
 	run.phase.Store(done)
-	after := readMeter(o.Pids)
+	after := readMeter(o.Pids, o.Beside)
 	endPhase()
+	if p.increments() { // a loop of compare-and-swap may need minutes to get every worker through
+		cancel()
+	}
 	select {
 	case <-finished:
 	case <-time.After(drainMax):
@@ -145,6 +144,22 @@ func runOnce(ctx context.Context, d Driver, ks *Keyspace, p Phase, o Options) (R
 		err = o.Ledger.verify(ctx, d, ks, p.Value, &r)
 	}
 	return r, err
+}
+
+// lacks names the operation that p needs and w does not have, or returns "".
+func lacks(w Worker, p Phase) string {
+	_, swaps := w.(Swapper)
+	_, deletes := w.(Deleter)
+	_, increments := w.(Incrementer)
+	switch {
+	case p.swaps() && !swaps:
+		return "compare and set"
+	case p.deletes() && !deletes:
+		return "delete"
+	case p.increments() && !increments:
+		return "increment"
+	}
+	return ""
 }
 
 // run is the state that the workers of one phase share.
@@ -203,6 +218,8 @@ func (r *run) work(ctx context.Context, id int, w Worker, t *tally) {
 			refused, err = w.(Swapper).Swap(key, val)
 		} else if r.p.deletes() {
 			err = w.(Deleter).Delete(key)
+		} else if r.p.increments() {
+			err = w.(Incrementer).Increment(key)
 		} else if write {
 			err = w.Put(key, val)
 			log.settle(n, err)
@@ -228,6 +245,9 @@ func (r *run) pick(rng *rand.Rand) int {
 		return rng.IntN(min(casKeys, r.ks.n))
 	}
 	if !r.p.Sweeps() {
+		if r.p.Dist == "one" || r.p.Dist == "hot" && rng.Float64() < hotShare {
+			return 0
+		}
 		return r.ks.pick(rng, r.p.Dist == "zipf")
 	}
 	if n := int(r.next.Add(1) - 1); n < r.ks.n {
