@@ -53,6 +53,7 @@ func addStats(t, s *core.Stats) {
 	t.ParkedDropped += s.ParkedDropped
 	t.Corrupt += s.Corrupt
 	t.Purge.Add(&s.Purge)
+	addHot(&t.Hot, &s.Hot)
 	t.Ops += s.Ops
 	t.OverlayBytes += s.OverlayBytes
 	t.Parked += s.Parked
@@ -175,7 +176,7 @@ var nodeMetrics = []metric{
 }
 
 func allMetrics() [][]metric {
-	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics}
+	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics, hotMetrics}
 }
 
 // Describe implements prometheus.Collector.

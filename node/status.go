@@ -44,6 +44,8 @@ func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (a
 		answer, err = json.Marshal(n.repairReport(ctx))
 	case methodStartRepair:
 		answer, err = json.Marshal(n.startRepair(ctx, ask.Partition))
+	case methodHotKeys:
+		answer, err = json.Marshal(n.hotReport(ctx))
 	case methodStrongLogs:
 		answer, err = json.Marshal(n.strongLogs(ctx))
 	default:
@@ -68,6 +70,11 @@ func storeNodes(ring *hashring.Ring) (names []string) {
 // askAll calls all live nodes concurrently and returns their answers in store order. ok is false for a
 // node that did not answer.
 func askAll[T any](ctx context.Context, n *Node, method string, ask any, own func(ctx context.Context) T) []askedOf[T] {
+	return askFrom(ctx, n, 0, method, ask, own)
+}
+
+// askFrom is askAll for a method that came with a feature level. It does not call older nodes.
+func askFrom[T any](ctx context.Context, n *Node, level uint16, method string, ask any, own func(ctx context.Context) T) []askedOf[T] {
 	ring := n.ring.Load()
 	if ring == nil {
 		return nil
@@ -94,6 +101,8 @@ func askAll[T any](ctx context.Context, n *Node, method string, ask any, own fun
 		switch {
 		case s.SID == n.self:
 			to.v, to.ok = own(ctx), true
+		case s.FeatureMax < level:
+			to.older = true
 		case n.alive(s.SID):
 			all.Go(func() {
 				b, err := n.peers.Call(ctx, s.Peer, method, payload)
@@ -106,9 +115,10 @@ func askAll[T any](ctx context.Context, n *Node, method string, ask any, own fun
 }
 
 type askedOf[T any] struct {
-	node string
-	v    T
-	ok   bool
+	node  string
+	v     T
+	ok    bool
+	older bool // not asked, because its build lacks the method
 }
 
 // hintsReport adds up the newest statistics, of one partition or of all.

@@ -264,6 +264,13 @@ func (b suspectBackend) Repair(context.Context) (out []httpapi.NodeRepair) {
 	return out
 }
 
+func (b suspectBackend) HotKeys(context.Context) (out []httpapi.NodeHotKeys) {
+	for _, name := range storeNodes(b.Ring()) {
+		out = append(out, httpapi.NodeHotKeys{Node: name})
+	}
+	return out
+}
+
 func (b suspectBackend) StartRepair(context.Context, int) []httpapi.NodeAsked {
 	out := []httpapi.NodeAsked{}
 	for _, name := range storeNodes(b.Ring()) {

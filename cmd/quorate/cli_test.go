@@ -91,6 +91,7 @@ func problemReply(status int, code, outcome string) func(http.ResponseWriter, *h
 }
 
 var sample = canned{
+	"GET /v1/hotkeys": jsonReply(sampleHotKeys),
 	"GET /v1/kv/default/a%2Fb": func(w http.ResponseWriter, _ *http.Request) {
 		for k, v := range map[string]string{"ETag": `"e1"`, "Content-Type": "text/plain", "Quorate-Context": "ctx", "Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", "Quorate-Served-By": "n1"} {
 			w.Header().Set(k, v)
@@ -186,6 +187,8 @@ func TestGoldenOutputs(t *testing.T) {
 		"start.table":    {"repair", "start", "--partition", "7"},
 		"hints.table":    {"repair", "hints"},
 		"hints.ndjson":   {"repair", "hints", "-o", "ndjson"},
+		"hotkeys.table":  {"hotkeys"},
+		"hotkeys.raw":    {"hotkeys", "-o", "raw"},
 		"config.table":   {"config", "print"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -423,7 +426,7 @@ func TestCommandsAreThoseThereAre(t *testing.T) {
 		names = append(names, c.Name())
 	}
 	got := strings.Join(names, " ")
-	if want := "bench bucket check cluster config counter delete demo get inspect list node put repair ring serve sim version"; got != want {
+	if want := "bench bucket check cluster config counter delete demo get hotkeys inspect list node put repair ring serve sim version"; got != want {
 		t.Fatalf("got %s", got)
 	}
 }

@@ -17,7 +17,7 @@ import (
 const demoHelp = `Start real nodes as child processes on loopback, write some keys, run a light load, and
 print example requests. Node i serves its API on port --api-port+10(i-1) and uses the next
 two ports for gossip and peer traffic. Unless --dir is set, data goes to a temporary
-directory that is removed on exit.
+directory that is removed on exit. The load has a hot key, which "quorate hotkeys" shows.
 
 On a terminal, press keys to kill, pause, resume, start, isolate, add and drain nodes. The
 status line shows replica moves. --script performs the same actions at set times:

@@ -12,25 +12,32 @@
 package topk
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 )
 
 // Item is one tracked item.
 type Item struct {
-	Hash  uint64
-	Group string // a namespace for Name, such as a bucket
-	Name  []byte
-	Count float64 // an upper bound on its weight
-	Error float64 // by how much Count may be too high
+	Hash  uint64  `json:"hash"`
+	Group string  `json:"group"` // a namespace for Name, such as a bucket
+	Name  []byte  `json:"name"`
+	Count float64 `json:"count"` // an upper bound on its weight
+	Error float64 `json:"error"` // by how much Count may be too high
 }
+
+// Least returns a lower bound on the item's weight.
+func (it Item) Least() float64 { return it.Count - it.Error }
 
 // Sketch tracks the heaviest items. It is not safe for concurrent use.
 type Sketch struct {
+	tags   []byte // the low byte of each hash, which a few vector instructions can search
 	hashes []uint64
 	counts []float64
 	rest   []details
 	total  float64
+	least  float64 // no count is lower
+	next   int     // where the search for a count equal to least continues
 }
 
 // details is the part of an item that Add does not scan.
@@ -42,26 +49,45 @@ type details struct {
 
 // New returns a sketch that tracks up to k items; k must be positive.
 func New(k int) *Sketch {
-	return &Sketch{hashes: make([]uint64, 0, k), counts: make([]float64, 0, k), rest: make([]details, 0, k)}
+	return &Sketch{tags: make([]byte, 0, k), hashes: make([]uint64, 0, k), counts: make([]float64, 0, k), rest: make([]details, 0, k)}
 }
 
 // Add counts an item with a positive weight. It copies name, into memory that it reuses.
 func (s *Sketch) Add(hash uint64, group string, name []byte, weight float64) {
 	s.total += weight
-	at := slices.Index(s.hashes, hash)
+	at := s.find(hash)
 	if at < 0 {
 		at = s.evict()
 		d := &s.rest[at]
-		s.hashes[at], d.group, d.name, d.error = hash, group, append(d.name[:0], name...), s.counts[at]
+		s.tags[at], s.hashes[at] = byte(hash), hash
+		d.group, d.name, d.error = group, append(d.name[:0], name...), s.counts[at]
 	}
 	s.counts[at] += weight
 }
 
-// evict returns a free slot, or else that of the lightest item.
+// find returns the slot of an item, or -1.
+func (s *Sketch) find(hash uint64) int {
+	for at := 0; ; at++ {
+		skip := bytes.IndexByte(s.tags[at:], byte(hash))
+		if skip < 0 {
+			return -1
+		}
+		if at += skip; s.hashes[at] == hash {
+			return at
+		}
+	}
+}
+
+// evict returns a free slot, or else that of a lightest item. Under an even load many items are equally
+// light, so one search for the minimum serves many evictions.
 func (s *Sketch) evict() int {
 	if n := len(s.hashes); n < cap(s.hashes) {
-		s.hashes, s.counts, s.rest = s.hashes[:n+1], s.counts[:n+1], s.rest[:n+1]
+		s.tags, s.hashes, s.counts, s.rest = s.tags[:n+1], s.hashes[:n+1], s.counts[:n+1], s.rest[:n+1]
 		return n
+	}
+	if skip := slices.Index(s.counts[s.next:], s.least); skip >= 0 {
+		s.next += skip
+		return s.next
 	}
 	at, least := 0, s.counts[0]
 	for i, c := range s.counts {
@@ -69,6 +95,7 @@ func (s *Sketch) evict() int {
 			at, least = i, c
 		}
 	}
+	s.next, s.least = at, least
 	return at
 }
 
@@ -76,6 +103,7 @@ func (s *Sketch) evict() int {
 // averaged over the last few seconds.
 func (s *Sketch) Decay() {
 	s.total /= 2
+	s.least /= 2
 	for i := range s.counts {
 		s.counts[i] /= 2
 		s.rest[i].error /= 2
@@ -84,9 +112,9 @@ func (s *Sketch) Decay() {
 
 // Summary is a copy of a sketch's contents.
 type Summary struct {
-	Items []Item  // heaviest first
-	Total float64 // the weight of all items, tracked or not
-	Floor float64 // an upper bound on the weight of any item that is not listed
+	Items []Item  `json:"items"` // heaviest first
+	Total float64 `json:"total"` // the weight of all items, tracked or not
+	Floor float64 `json:"floor"` // an upper bound on the weight of any item that is not listed
 }
 
 // Summary returns a copy that shares no memory with the sketch.

@@ -17,7 +17,7 @@ func TestBoundsHoldAgainstExactCounts(t *testing.T) {
 		for range 1 + r.IntN(8) {
 			shift := r.Uint64N(3) * 100 // the popular items change
 			for range r.IntN(1500) {
-				key, weight := keys.Uint64()+shift, float64(1+r.IntN(1+int(seed%2)*1000))
+				key, weight := (keys.Uint64()+shift)<<(seed%3*3), float64(1+r.IntN(1+int(seed%2)*1000))
 				s.Add(key, "g", strconv.AppendUint(nil, key, 10), weight)
 				exact[key] += weight
 			}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -26,6 +27,8 @@ const (
 	hotSketchSize = 32
 	// defaultHotRate is about the rate at which requests for one key begin to overlap.
 	defaultHotRate = 200
+	// cooledFor is how many seconds a key stays listed after it has cooled, so that operators see relief end.
+	cooledFor = 30
 )
 
 // Relief is a mechanism that takes load off a hot key.
@@ -44,11 +47,29 @@ func (r Relief) String() string {
 	return [...]string{"shared_reads", "replica_reads", "cache", "shared_writes", "throttled"}[r]
 }
 
+// Client identifies the host that sent a request. Front ends make one for each connection.
+type Client struct {
+	host string
+	hash uint64
+}
+
+// ClientAt returns the client at a network address such as "10.0.0.7:5112" or "[::1]:5112".
+func ClientAt(addr string) *Client {
+	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
+		addr = strings.Trim(addr[:i], "[]")
+	}
+	return &Client{host: addr, hash: hashring.Hash(addr, nil)}
+}
+
 // HotKey is a key that is hot at this shard.
 type HotKey struct {
 	Bucket string
 	Key    []byte
 	Hash   uint64
+	// Seconds is how long it has been hot or, in HotStats.Recent, cold again.
+	Seconds int
+	// AnyReplica and Increments are the reads that one replica may answer, and the increments, per second.
+	AnyReplica, Increments float64
 	// Relieved is the requests per second that each mechanism has handled, averaged like the key's rate.
 	Relieved [ReliefCount]float64
 
@@ -62,23 +83,30 @@ type HotKey struct {
 // Its slices are shared and read only.
 type HotStats struct {
 	Reads, Writes, Bytes topk.Summary
+	Clients              topk.Summary // requests by host, which is the items' Group
 	Keys                 []HotKey
+	Recent               []HotKey            // cooled within cooledFor, newest first; at most hotSketchSize
+	Busiest              float64             // a lower bound on the reads or writes of the busiest key
+	Partitions           int                 // hot partitions that this shard leads (strong_hot.go)
 	Heated, Cooled       uint64              // how often a key became hot, and cold again
 	Relieved             [ReliefCount]uint64 // requests, since the process started
 }
 
 type hotKeys struct {
-	reads, writes, bytes *topk.Sketch
-	keys                 []*HotKey // at most twice hotSketchSize
-	stats                HotStats
+	reads, writes, bytes, clients *topk.Sketch
+	keys                          []*HotKey // at most twice hotSketchSize
+	stats                         HotStats
 }
 
 func newHotKeys() hotKeys {
-	return hotKeys{reads: topk.New(hotSketchSize), writes: topk.New(hotSketchSize), bytes: topk.New(hotSketchSize)}
+	return hotKeys{reads: topk.New(hotSketchSize), writes: topk.New(hotSketchSize), bytes: topk.New(hotSketchSize), clients: topk.New(hotSketchSize)}
 }
 
 // count records a local client's request when it is answered, since only then a read's size is known.
 func (h *hotKeys) count(r *Request, reply *Reply) {
+	if r.Client != nil {
+		h.clients.Add(r.Client.hash, r.Client.host, nil, 1)
+	}
 	sketch, size := h.writes, len(r.Value)
 	switch {
 	case r.Op == OpGet && reply.Strong != nil:
@@ -91,6 +119,21 @@ func (h *hotKeys) count(r *Request, reply *Reply) {
 	hash := hashring.Hash(r.Bucket, r.Key)
 	sketch.Add(hash, r.Bucket, r.Key, 1)
 	h.bytes.Add(hash, r.Bucket, r.Key, float64(len(r.Key)+size))
+	for _, key := range h.keys {
+		if key.Hash == hash {
+			key.classify(r)
+		}
+	}
+}
+
+// classify counts the kinds of request for which an operator could get more relief.
+func (key *HotKey) classify(r *Request) {
+	switch {
+	case r.Op == OpIncrement:
+		key.Increments++
+	case r.Op == OpGet && (r.R == 1 || r.Level == LevelReplica || r.Level == LevelStale):
+		key.AnyReplica++
+	}
 }
 
 // tick decays the rates and decides which keys are hot. A key becomes hot by the lower bound of its rate
@@ -99,13 +142,16 @@ func (h *hotKeys) tick(threshold float64) {
 	h.reads.Decay()
 	h.writes.Decay()
 	h.bytes.Decay()
+	h.clients.Decay()
 	s := &h.stats
 	s.Reads, s.Writes, s.Bytes, s.Keys = h.reads.Summary(), h.writes.Summary(), h.bytes.Summary(), nil
+	s.Clients, s.Busiest = h.clients.Summary(), 0
 	before := h.keys
 	h.keys = nil
 	for _, items := range [][]topk.Item{s.Reads.Items, s.Writes.Items} {
 		for _, it := range items {
-			rate, key := it.Count-it.Error, findHot(before, it.Group, it.Name)
+			rate, key := it.Least(), findHot(before, it.Group, it.Name)
+			s.Busiest = max(s.Busiest, rate)
 			switch {
 			case findHot(h.keys, it.Group, it.Name) != nil:
 			case key != nil && rate >= threshold/2:
@@ -117,12 +163,32 @@ func (h *hotKeys) tick(threshold float64) {
 		}
 	}
 	s.Cooled = s.Heated - uint64(len(h.keys))
+	s.Recent = h.recent(before)
 	for _, key := range h.keys {
+		key.Seconds++
+		key.AnyReplica /= 2
+		key.Increments /= 2
 		for i := range key.Relieved {
 			key.Relieved[i] /= 2
 		}
 		s.Keys = append(s.Keys, *key)
 	}
+}
+
+// recent returns the next HotStats.Recent, given the keys that were hot before this tick.
+func (h *hotKeys) recent(before []*HotKey) (out []HotKey) {
+	add := func(key *HotKey, seconds int) {
+		if seconds <= cooledFor && len(out) < hotSketchSize && findHot(h.keys, key.Bucket, key.Key) == nil {
+			out = append(out, HotKey{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Seconds: seconds})
+		}
+	}
+	for _, key := range before {
+		add(key, 1)
+	}
+	for i := range h.stats.Recent {
+		add(&h.stats.Recent[i], h.stats.Recent[i].Seconds+1)
+	}
+	return out
 }
 
 func findHot(keys []*HotKey, bucket string, key []byte) *HotKey {

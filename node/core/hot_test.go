@@ -1,6 +1,7 @@
 package core
 
 import (
+	"encoding/binary"
 	"strconv"
 	"testing"
 )
@@ -49,5 +50,39 @@ func TestAUniformLoadHasNoHotKeys(t *testing.T) {
 	}
 	if got := h.second(OpGet, map[string]int{"x": 1000}, 50_000); got != "x" {
 		t.Fatalf("hot keys %q, want x", got)
+	}
+}
+
+func TestACooledKeyStaysListedForAWhile(t *testing.T) {
+	h := newHotKeys()
+	h.second(OpGet, map[string]int{"x": 400}, 0)
+	for h.second(OpGet, nil, 0) != "" {
+	}
+	for s := 1; s <= cooledFor; s++ {
+		if r := h.stats.Recent; len(r) != 1 || string(r[0].Key) != "x" || r[0].Seconds != s {
+			t.Fatalf("after %d s: %+v", s, r)
+		}
+		h.second(OpGet, nil, 0)
+	}
+	if len(h.stats.Recent) != 0 {
+		t.Fatalf("still listed: %+v", h.stats.Recent)
+	}
+}
+
+func TestClientAt(t *testing.T) {
+	for addr, want := range map[string]string{"10.0.0.7:5112": "10.0.0.7", "[fe80::1%eth0]:80": "fe80::1%eth0", "pipe": "pipe"} {
+		if got := ClientAt(addr); got.host != want {
+			t.Errorf("%s: %+v", addr, got)
+		}
+	}
+}
+
+// What seeing adds to a request. With uniform keys every request evicts one from two sketches.
+func BenchmarkHotCount(b *testing.B) {
+	h, reply := newHotKeys(), &Reply{}
+	r := &Request{Op: OpGet, Bucket: "default", Key: []byte("user:12345678"), Client: ClientAt("10.0.0.7:5112")}
+	for i := uint32(0); b.Loop(); i++ {
+		binary.BigEndian.PutUint32(r.Key[5:], i)
+		h.count(r, reply)
 	}
 }

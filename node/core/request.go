@@ -101,6 +101,8 @@ type Request struct {
 
 	// Waiter is the front end's opaque handle. It is returned with the Reply and never leaves the node.
 	Waiter any
+	// Client is who sent the request, or nil if that is not known. It never leaves the node either.
+	Client *Client
 }
 
 // ListRequest asks for one ordered page over all partitions.

@@ -36,9 +36,10 @@ var (
 
 // conn is one client's connection.
 type conn struct {
-	s    *Server
-	nc   net.Conn
-	name string
+	s      *Server
+	nc     net.Conn
+	name   string
+	client *core.Client
 	// version is the message version negotiated in the handshake.
 	version uint16
 	self    api.Self
@@ -104,7 +105,7 @@ func (p *pending) Reply(r *core.Reply) {
 }
 
 func newConn(s *Server, nc net.Conn, h *hello) *conn {
-	return &conn{s: s, nc: nc, name: h.name, version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
+	return &conn{s: s, nc: nc, name: h.name, client: core.ClientAt(nc.RemoteAddr().String()), version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
 }
 
 // complete hands an answer to the writer. The request stops counting against the server-wide limit now,

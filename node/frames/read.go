@@ -227,7 +227,7 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 	case core.OpDelete:
 		api.BindID(&p.req, q.IdempotencyKey)
 	}
-	p.req.Waiter = p
+	p.req.Waiter, p.req.Client = p, p.c.client
 	return false, f
 }
 

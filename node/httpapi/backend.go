@@ -38,6 +38,8 @@ type Backend interface {
 	Hints(ctx context.Context, partition int) []NodeHints
 	Repair(ctx context.Context) []NodeRepair
 	StartRepair(ctx context.Context, partition int) []NodeAsked
+	// HotKeys returns an entry for every node, within a bounded time.
+	HotKeys(ctx context.Context) []NodeHotKeys
 	// StrongLogs returns the strong log positions of the live nodes that answer within a bounded time.
 	StrongLogs(ctx context.Context) []NodeLogs
 	// Refound reports what the stores hold if the Raft group has lost its majority, and returns nil

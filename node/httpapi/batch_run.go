@@ -153,7 +153,7 @@ func (b *batchRun) limit(req *core.Request) *api.Fault {
 
 // do executes one request and records its result.
 func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) {
-	rep := b.c.a.b.Do(ctx, req)
+	rep := b.c.do(ctx, req)
 	switch {
 	case rep.Code != core.OK:
 		b.fail(res, api.FromReply(rep))

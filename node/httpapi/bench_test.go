@@ -64,6 +64,7 @@ type benchBackend struct {
 }
 
 func (benchBackend) Hints(context.Context, int) []NodeHints       { return nil }
+func (benchBackend) HotKeys(context.Context) []NodeHotKeys        { return nil }
 func (benchBackend) Repair(context.Context) []NodeRepair          { return nil }
 func (benchBackend) StartRepair(context.Context, int) []NodeAsked { return nil }
 

@@ -48,6 +48,7 @@ type callState struct {
 	length   int64 // body length, or -1 if unknown
 	src      io.Reader
 	ctx      context.Context
+	client   *core.Client
 
 	op    *operation
 	q     query
@@ -74,7 +75,7 @@ var calls = sync.Pool{New: func() any { return new(call) }}
 func (a *apiHandler) newCall(w http.ResponseWriter, r *http.Request, o *operation) *call {
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: w, r: r, method: r.Method, rawQuery: r.URL.RawQuery, h: netHeaders(r.Header), length: r.ContentLength, src: r.Body,
-		ctx: r.Context(), op: o, start: a.Now(), write: isWrite(r.Method)}
+		ctx: r.Context(), client: core.ClientAt(r.RemoteAddr), op: o, start: a.Now(), write: isWrite(r.Method)}
 	return c
 }
 
@@ -123,6 +124,12 @@ func (c *call) finish() {
 	c.a.metrics.observe(c, c.a.Now().Sub(c.start))
 	c.callState = callState{} // drop references to the request
 	calls.Put(c)
+}
+
+// do hands a request to the node on behalf of the call's client.
+func (c *call) do(ctx context.Context, req *core.Request) *core.Reply {
+	req.Client = c.client
+	return c.a.b.Do(ctx, req)
 }
 
 // find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just

@@ -378,7 +378,7 @@ func TestProbes(t *testing.T) {
 
 func TestReservedRoutes(t *testing.T) {
 	r := newRig(t)
-	for _, c := range []string{"GET /v1/watch/default?prefix=x", "GET /v1/hotkeys", "GET /v1/snapshots",
+	for _, c := range []string{"GET /v1/watch/default?prefix=x", "GET /v1/snapshots",
 		"GET /console", "GET /console/", "GET /console/app.js"} {
 		method, target, _ := strings.Cut(c, " ")
 		a := r.want(422, "not_supported", method, target, "")

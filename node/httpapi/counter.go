@@ -36,7 +36,7 @@ func (c *call) increment() {
 		return
 	}
 	req.Delta = *body.Delta
-	rep := c.a.b.Do(c.ctx, req)
+	rep := c.do(c.ctx, req)
 	if f = api.FromReply(rep); f == nil && rep.Strong == nil {
 		f = api.Refuse(api.Internal, "the increment returned no result")
 	}
@@ -57,7 +57,7 @@ func (c *call) counter() {
 		c.fail(f)
 		return
 	}
-	rep := c.a.b.Do(c.ctx, req)
+	rep := c.do(c.ctx, req)
 	v, f := c.presentStrong(rep)
 	if f == nil && v.Status == http.StatusNotModified {
 		h := c.headers()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 )
 
@@ -31,9 +32,14 @@ func (f *fastPath) takes(x *h1.Exchange) bool {
 }
 
 func (f *fastPath) serve(x *h1.Exchange) {
+	client, known := x.PerConn.(*core.Client)
+	if !known {
+		client = core.ClientAt(x.RemoteAddr())
+		x.PerConn = client
+	}
 	c := calls.Get().(*call)
 	c.callState = callState{a: f.a, x: x, method: x.Method(), rawQuery: x.Query(), h: x, length: x.Length(), src: x,
-		ctx: x.Context(), op: f.ops[x.Method()], start: f.a.Now(), write: isWrite(x.Method())}
+		ctx: x.Context(), client: client, op: f.ops[x.Method()], start: f.a.Now(), write: isWrite(x.Method())}
 	c.serve()
 }
 

@@ -43,7 +43,7 @@ func (c *call) inspect() {
 		return
 	}
 	req.OwnerOnly = false // any node can query the replicas
-	rep := c.a.b.Do(c.ctx, req)
+	rep := c.do(c.ctx, req)
 	if f := api.FromReply(rep); f != nil {
 		c.fail(f)
 		return

@@ -59,7 +59,7 @@ func (c *call) get() {
 		c.fail(f)
 		return
 	}
-	rep := c.a.b.Do(c.ctx, req)
+	rep := c.do(c.ctx, req)
 	c.showRead(rep)
 }
 
@@ -84,7 +84,7 @@ func (c *call) put() {
 	req.Sum = api.Checksum(req.Value)
 	c.bindID(req)
 	c.in = len(req.Value)
-	c.showWrite(req, c.a.b.Do(c.ctx, req))
+	c.showWrite(req, c.do(c.ctx, req))
 }
 
 func (c *call) del() {
@@ -97,7 +97,7 @@ func (c *call) del() {
 		return
 	}
 	c.bindID(req)
-	c.showWrite(req, c.a.b.Do(c.ctx, req))
+	c.showWrite(req, c.do(c.ctx, req))
 }
 
 // bindID applies api.BindID if the request has an Idempotency-Key.

@@ -187,7 +187,7 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 	req := l.req // copy it: the core keeps the request
 	req.ID = randomID()
 	req.List.Limit = want
-	rep := l.c.a.b.Do(l.c.ctx, &req)
+	rep := l.c.do(l.c.ctx, &req)
 	if f := api.FromReply(rep); f != nil {
 		return nil, f
 	}

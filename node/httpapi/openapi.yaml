@@ -1082,6 +1082,23 @@ paths:
         '503': *e503
         '504': *e504
 
+  /v1/hotkeys:
+    get: &hotkeys
+      tags: [cluster]
+      operationId: hotkeys
+      summary: Show the busiest keys and clients, and what relieves hot keys
+      responses:
+        '200':
+          description: Merged from the nodes that answer within a second. Rates are per second, averaged over the last few seconds.
+          headers: *localHeaders
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/HotKeys'}}
+        '400': *e400
+        '403': *e403
+        '405': *e405
+        '503': *e503
+    head: {<<: *hotkeys, operationId: headHotkeys}
+
   /v1/repair:
     get: &repair
       tags: [cluster]
@@ -1265,9 +1282,6 @@ paths:
         '422': *e422
         '503': *e503
     head: {<<: *reserved, operationId: headWatch}
-  /v1/hotkeys:
-    get: {<<: *reserved, operationId: hotkeys}
-    head: {<<: *reserved, operationId: headHotkeys}
   /v1/snapshots:
     get: {<<: *reserved, operationId: snapshots}
     head: {<<: *reserved, operationId: headSnapshots}
@@ -1577,6 +1591,75 @@ components:
               dirty_partitions: {type: integer}
               holders: *nodeNames
         silent: *nodeNames
+    BoundedRate:
+      type: object
+      required: [rate, error]
+      properties: &boundedRate
+        rate: {type: number, description: A lower bound on the rate per second.}
+        error: {type: number, description: The true rate is at most this much higher.}
+    HotKeys:
+      type: object
+      required: [requests, bytes, keys, clients, advice, nodes]
+      properties:
+        requests: {type: number, description: Reads and writes per second of all keys.}
+        bytes: {type: number, description: Their bytes of keys and values per second.}
+        keys:
+          type: array
+          description: At most 32 keys. Hot ones come first, then cooled ones, then others whose rate is above its error.
+          items:
+            type: object
+            required: [bucket, rate, error, share, reads, writes, bytes, partition, primary, replicas, state, for_ms, hot_at, relief]
+            properties:
+              <<: *boundedRate
+              bucket: {type: string}
+              key: {type: string, description: The key if it is UTF-8.}
+              key64: {type: string, description: Otherwise the key as base64url.}
+              share: {type: number, description: 'Its share of all requests, from 0 to 1.'}
+              reads: {$ref: '#/components/schemas/BoundedRate'}
+              writes: {$ref: '#/components/schemas/BoundedRate'}
+              bytes: {$ref: '#/components/schemas/BoundedRate'}
+              partition: {type: integer}
+              primary: {type: string, nullable: true, description: Null in an eventual bucket.}
+              replicas: {type: array, items: {type: string}}
+              state: {type: string, enum: [hot, cooled, normal], description: A key is cooled for 30 s after it was hot.}
+              for_ms: {type: integer, description: How long it has been hot or cooled.}
+              hot_at: {type: array, items: {type: string}, description: The nodes at which it is hot.}
+              relief:
+                type: object
+                description: 'Requests per second handled by each mechanism in use: shared_reads, replica_reads, cache, shared_writes, throttled.'
+                additionalProperties: {type: number}
+        clients:
+          type: array
+          description: At most 10 hosts, by requests. Clients behind a proxy appear as the proxy.
+          items:
+            type: object
+            required: [host, rate, error, share]
+            properties:
+              <<: *boundedRate
+              host: {type: string}
+              share: {type: number}
+        advice:
+          type: array
+          description: Changes that would relieve a hot key but have a price.
+          items:
+            type: object
+            required: [bucket, change, gain, price, command]
+            properties:
+              bucket: {type: string}
+              change: {type: string, description: The name of the setting.}
+              gain: {type: string}
+              price: {type: string}
+              command: {type: string}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [node, answered, requests]
+            properties:
+              node: {type: string}
+              answered: {type: boolean}
+              requests: {type: number, description: Reads and writes per second from its clients.}
+              note: {type: string, description: Why its clients are not counted or its keys not relieved.}
     Repair:
       type: object
       required: [debt_keys, behind_ms, partitions, in_sync, running, tombstones, nodes]

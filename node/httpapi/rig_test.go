@@ -44,6 +44,7 @@ type fakeBackend struct {
 	status     ClusterStatus
 	hints      []NodeHints
 	repair     []NodeRepair
+	hot        []NodeHotKeys
 	asked      []int     // partitions of Hints and StartRepair
 	moved      []string  // what MovePrimary was asked
 	moveBy     time.Time // its deadline
@@ -153,7 +154,8 @@ func (b *fakeBackend) Hints(_ context.Context, partition int) []NodeHints {
 	b.asked = append(b.asked, partition)
 	return b.hints
 }
-func (b *fakeBackend) Repair(context.Context) []NodeRepair { return b.repair }
+func (b *fakeBackend) HotKeys(context.Context) []NodeHotKeys { return b.hot }
+func (b *fakeBackend) Repair(context.Context) []NodeRepair   { return b.repair }
 func (b *fakeBackend) StartRepair(_ context.Context, partition int) []NodeAsked {
 	b.asked = append(b.asked, partition)
 	return []NodeAsked{{Node: "n1", Answered: true, Comparisons: 16}, {Node: "n2"}}

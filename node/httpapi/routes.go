@@ -114,6 +114,7 @@ func (a *apiHandler) routes() *mux.Router {
 	}))
 	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).changeNode, hasBody: true}}))
 	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), run: (*call).hints}}))
+	m.Handle("/v1/hotkeys", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).hotKeys}}))
 	m.Handle("/v1/repair", a.endpoint(endpoint{
 		get:  &operation{name: opRepair, run: (*call).repair},
 		post: &operation{name: opRepair, run: (*call).startRepair, hasBody: true},
@@ -176,7 +177,6 @@ func (a *apiHandler) notFound(w http.ResponseWriter, r *http.Request) {
 // reserved lists the routes kept for future features. They return not_supported.
 var reserved = []struct{ path, methods, what string }{
 	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
-	{"/v1/hotkeys", "GET", "hot-key detection"},
 	{"/v1/snapshots", "GET", "snapshots"},
 	{"/console", "GET", "the console"},
 	{"/console/{page:.*}", "GET", "the console"},

@@ -11,6 +11,9 @@ import (
 
 // Exchange is one parsed request and its response. It is not safe for concurrent use.
 type Exchange struct {
+	// PerConn belongs to the handler. It keeps its value from one request of a connection to the next.
+	PerConn any
+
 	c    *conn
 	head head
 	text string // the head
@@ -53,6 +56,9 @@ func (x *Exchange) Path() string { return x.cut(x.head.path) }
 
 // Host returns the Host header, which may be empty in HTTP/1.0.
 func (x *Exchange) Host() string { return x.cut(x.head.host) }
+
+// RemoteAddr returns the client's network address.
+func (x *Exchange) RemoteAddr() string { return x.c.nc.RemoteAddr().String() }
 
 // Query returns the raw query, without the question mark.
 func (x *Exchange) Query() string { return x.cut(x.head.query) }

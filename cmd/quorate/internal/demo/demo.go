@@ -114,6 +114,7 @@ func (d *demo) live(ctx context.Context) error {
 		_, err := load.Do(ctx)
 		seeded <- err
 	}()
+	d.wg.Go(func() { d.crowd(ctx) })
 	fmt.Fprint(d.o.Term.Out, d.welcome())
 	d.loop(ctx, load)
 	d.console.end()
@@ -151,6 +152,7 @@ func (d *demo) welcome() string {
 	for _, line := range d.curls() {
 		b.WriteString("  " + line + "\n")
 	}
+	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n  quorate hotkeys --addrs %s\n", crowdKey, d.plans[0].api)
 	if d.o.Term.In != nil {
 		b.WriteString("\n" + keyHelp + "\n")
 		if d.links != nil {

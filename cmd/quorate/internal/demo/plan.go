@@ -100,6 +100,7 @@ func (o *Options) plan(dir string) []nodePlan {
 func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
 		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // small, so that the demo runs on a small disk
+	args = append(args, "--hot-key-rate", hotKeyRate)
 	args = append(args, p.extra...)
 	if len(first) == 1 && p.name == first[0].name {
 		return args

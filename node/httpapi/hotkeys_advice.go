@@ -1,0 +1,82 @@
+package httpapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// Some relief costs disk or weakens a promise, so the operator must choose it. /v1/hotkeys proposes it
+// where it would help.
+
+const (
+	// readMostly is the ratio of reads to writes from which a change may favour reads.
+	readMostly = 10
+	// busyReplica is the reads per second of one key, for each replica, from which more replicas are worth
+	// their disk: about a tenth of a processor.
+	busyReplica = 5000
+)
+
+// hotAdviceJSON is a change that would relieve a hot key.
+type hotAdviceJSON struct {
+	Bucket  string `json:"bucket"`
+	Change  string `json:"change"`
+	Gain    string `json:"gain"`
+	Price   string `json:"price"`
+	Command string `json:"command"`
+}
+
+// advise appends the changes that would help k, unless the list has them for another key.
+func advise(list []hotAdviceJSON, ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) []hotAdviceJSON {
+	if k.State != keyHot {
+		return list
+	}
+	for _, propose := range []func(*hashring.Ring, *hashring.Bucket, *hotKeyJSON) (hotAdviceJSON, bool){moreReplicas} {
+		a, ok := propose(ring, b, k)
+		if ok && !slices.ContainsFunc(list, func(o hotAdviceJSON) bool { return o.Command == a.Command }) {
+			a.Bucket = b.Name
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+// anyReplicaReads returns the key's reads per second that one replica answers.
+func (k *hotKeyJSON) anyReplicaReads(b *hashring.Bucket) float64 {
+	if b.Mode != hashring.Strong && b.R == 1 {
+		return k.Reads.Rate
+	}
+	return k.anyReplica + k.Relief[core.ReliefReplicaReads.String()]
+}
+
+// moreReplicas proposes a larger n if single replicas answer most reads. Majority reads gain nothing from
+// it, because the majority grows too.
+func moreReplicas(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
+	reads := k.anyReplicaReads(b) - k.Relief[core.ReliefCache.String()]
+	n := min(b.N+2, storesUp(ring), hashring.MaxReplicas)
+	if b.N < ring.Replicas {
+		n = min(n, ring.Replicas)
+	}
+	if n <= b.N || reads < float64(busyReplica*b.N) || 2*reads < k.Reads.Rate || k.Reads.Rate < readMostly*k.Writes.Rate {
+		return hotAdviceJSON{}, false
+	}
+	command, affected := fmt.Sprintf("quorate bucket set %s --n %d", b.Name, n), "the bucket"
+	if n > ring.Replicas {
+		command, affected = fmt.Sprintf("quorate ring replicas %d", n), fmt.Sprintf("every bucket with n=%d", b.N)
+	}
+	return hotAdviceJSON{Change: "n", Command: command,
+		Gain: fmt.Sprintf("%d replicas instead of %d would share the %.0f reads a second that any one of them may answer.", n, b.N, reads),
+		Price: fmt.Sprintf("%d%% more disk and replica writes for %s, and a majority becomes %d instead of %d.",
+			100*(n-b.N)/b.N, affected, hashring.Majority(n), hashring.Majority(b.N))}, true
+}
+
+func storesUp(ring *hashring.Ring) (n int) {
+	for i := range ring.Stores {
+		if ring.Stores[i].State == hashring.StoreUp {
+			n++
+		}
+	}
+	return n
+}
