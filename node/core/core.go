@@ -211,6 +211,7 @@ func (c *Core) tick() {
 	c.hot.tick(c.cfg.HotRate)
 	c.strong.scrubTick()
 	c.strong.spreadTick()
+	c.strong.hotTick()
 	c.repair.tick()
 	c.handoff.offerAll()
 	c.purge.tick()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/internal/topk"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -23,6 +24,7 @@ type strongDriver struct {
 	distrusted    bool    // the replicas have been told that this store is suspect
 	scrub         strongScrub
 	spread        strongSpread
+	led           *topk.Sketch // the requests that it serves as primary, by key (strong_hot.go)
 	beats         beats
 	flushes       fifo[pendingFlush] // partitions with deferred rows, oldest first
 	deferredBytes int                // total size of those rows
@@ -35,7 +37,7 @@ type strongDriver struct {
 }
 
 func newStrongDriver(k *kernel) strongDriver {
-	return strongDriver{kernel: k, partitions: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: k.cfg.Starts << strongBootShift, beats: newBeats(&k.cfg.Strong)}
+	return strongDriver{kernel: k, led: topk.New(hotSketchSize), partitions: map[uint32]*strongPart{}, peeks: map[uint64]peeker{}, downs: map[hashring.SID]time.Duration{}, lastPeek: k.cfg.Starts << strongBootShift, beats: newBeats(&k.cfg.Strong)}
 }
 
 // strongPart is a strong partition as this shard sees it.
@@ -262,7 +264,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 	for i := range proposals {
 		p := &proposals[i]
-		c.ready.Reports = append(c.ready.Reports, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full})
+		c.ready.Reports = append(c.ready.Reports, strong.Report{Partition: sp.id, From: c.cfg.Self, Kind: p.Kind, Epoch: p.Epoch, Prefer: p.Prefer, Last: p.Last, Full: p.Full, Rate: p.Rate})
 	}
 }
 

@@ -122,6 +122,7 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 	if to.startedAs(o); to.round != nil {
 		o.last = to.round.kind.key.rounds
 	}
+	c.countLed(o)
 	if to.from.IsZero() {
 		c.queue.push(o)
 	}

@@ -13,7 +13,7 @@ import (
 const (
 	// reportsMax bounds the queue: one report per partition and kind, plus some for learners. Excess
 	// reports are dropped, and their shards repeat them.
-	reportsMax = 6 * hashring.MaxPartitions
+	reportsMax = 7 * hashring.MaxPartitions
 	// reportsPerCall bounds one message. A report is about 200 bytes of JSON.
 	reportsPerCall = 2048
 	// reportKeep is how long an undelivered report is retried. Shards repeat reports that still apply

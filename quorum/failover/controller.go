@@ -20,6 +20,7 @@ type Controller struct {
 	failover    rateLimiter   // limits T1
 	moves       rateLimiter   // limits T2
 	spreadAt    time.Duration // earliest time for the next batch of spreading
+	hotAt       time.Duration // earliest time for the next move of a hot partition
 	disruptedAt time.Duration // last failure, or last change other than spreading
 	begun       bool
 	gather      time.Duration // when activations began to wait for more; 0: none is waiting
@@ -136,6 +137,8 @@ func (c *Controller) Take(now time.Duration, r strong.Report) {
 		h.learned(o)
 	case strong.Spare:
 		h.spare = o
+	case strong.Hot:
+		h.hot, h.rate = o, r.Rate
 	case strong.Stalled:
 		if len(c.stalled) < hashring.MaxStores {
 			c.stalled[r.From] = now
@@ -261,6 +264,7 @@ type evaluation struct {
 	st                *hashring.State
 	alive             func(hashring.SID) bool
 	led               map[hashring.SID]int     // partitions led by each store, including those assigned in this call
+	load              map[hashring.SID]float64 // the sum of hotRate by primary; nil: not computed yet
 	busy              int                      // partitions with live learners or joint sets; -1: not counted yet
 	silence           map[hashring.SID]silence // by primary; nil: not computed yet
 	inactive, spreads int                      // partitions that are inactive; that this call has spread

@@ -24,6 +24,8 @@ type partitionHistory struct {
 	ready       []request
 	move        request // an operator's move: to
 	spare       request // strong.Spare: by, to
+	hot         request // strong.Hot: by, to
+	rate        float64 // of that report
 	proposed    struct {
 		epoch  uint64
 		kind   hashring.StrongKind

@@ -23,6 +23,10 @@ const spreadEvery = time.Second
 // spread returns the store that should take over a partition to balance the primaries, if any.
 func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partition) (hashring.SID, bool) {
 	o, cfg := &h.spare, part.Strong
+	hot := e.hotRate(h) > 0
+	if hot {
+		o = &h.hot
+	}
 	earliest := max(e.disruptedAt+e.opts.Quiet, e.spreadAt)
 	switch {
 	case o.epoch != cfg.Epoch || o.by != part.Primary || !e.fresh(e.now, o.at) || !cfg.Activated || len(cfg.Sets) != 1:
@@ -35,8 +39,15 @@ func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partit
 	}
 	state, _ := e.state(o.to)
 	_, stalls := e.stalled[o.to]
-	if state != hashring.StoreUp || stalls || !e.alive(o.to) || e.leads(part.Primary) < e.leads(o.to)+spreadGap && !plant.Is(plant.FailoverSpreadsEven) {
+	if state != hashring.StoreUp || stalls || !e.alive(o.to) {
 		return hashring.SID{}, false
+	}
+	uneven := e.leads(part.Primary) >= e.leads(o.to)+spreadGap || plant.Is(plant.FailoverSpreadsEven)
+	if hot && !e.unloads(h, part.Primary, o.to) || !hot && !uneven {
+		return hashring.SID{}, false
+	}
+	if hot {
+		e.hotAt = e.now + hotEvery
 	}
 	e.spreads++
 	e.led[part.Primary]--

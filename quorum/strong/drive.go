@@ -59,3 +59,20 @@ func (r *Replica) Spare(to hashring.SID) bool {
 	r.propose(Spare, to)
 	return true
 }
+
+// hotLag is how many entries a member may lack and still take over a hot partition. Under constant writes
+// no member has the whole log, and these few take a successor milliseconds to fetch.
+const hotLag = 1024
+
+// ReportHot reports the load on a hot partition, and proposes to as a successor if it keeps up.
+func (r *Replica) ReportHot(rate float64, to hashring.SID) {
+	l := r.lead
+	if l == nil || !l.active {
+		return
+	}
+	if p := l.peer(to); p == nil || !p.member || !p.full || p.differs || p.match+hotLag < r.log.lastIndex() {
+		to = hashring.SID{}
+	}
+	r.propose(Hot, to)
+	r.out.Proposals[len(r.out.Proposals)-1].Rate = rate
+}

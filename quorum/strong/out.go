@@ -85,10 +85,13 @@ const (
 	// Spare: the primary of Epoch leads more than its share of partitions. Prefer leads fewer and has the
 	// whole log.
 	Spare
+	// Hot: the primary of Epoch serves Rate requests a second for hot keys. Prefer, if set, keeps up with the
+	// log. From hashring.FeatureHot on.
+	Hot
 )
 
 func (k ProposalKind) String() string {
-	return [...]string{"none", "activate", "silent", "ask_out", "learner_ready", "stalled", "spare", "unknown"}[min(k, 7)]
+	return [...]string{"none", "activate", "silent", "ask_out", "learner_ready", "stalled", "spare", "hot", "unknown"}[min(k, 8)]
 }
 
 // Proposal is the replica's part of a Report. It is repeated until the configuration changes.
@@ -98,6 +101,7 @@ type Proposal struct {
 	Prefer hashring.SID
 	Last   Position // end of this store's durable log
 	Full   bool     // the store may lead: it has lost no data and its values match their sum
+	Rate   float64  // Hot
 }
 
 // Out is the output of a step. The caller owns its slices until Recycle.

@@ -9,8 +9,9 @@ type Report struct {
 	Kind      ProposalKind `json:"kind"`
 	Epoch     uint64       `json:"epoch"` // of the configuration that it refers to
 	Prefer    hashring.SID `json:"prefer,omitzero"`
-	Last      Position     `json:"last"` // end of the sender's durable log
-	Full      bool         `json:"full"` // the sender has lost no data, so it may lead
+	Last      Position     `json:"last"`           // end of the sender's durable log
+	Full      bool         `json:"full"`           // the sender has lost no data, so it may lead
+	Rate      float64      `json:"rate,omitempty"` // Hot
 }
 
 // SpreadBatch returns how many Spare reports are acted on at once. A handover pauses its partition, so a

@@ -1,0 +1,45 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// The primary counts forwarded requests too, and offers each member in turn. It reports only if all nodes
+// understand the report and relief is on.
+func TestAPrimaryReportsItsHotPartition(t *testing.T) {
+	for _, c := range []struct {
+		level uint16
+		mode  HotMode
+		want  int
+	}{{hashring.FeatureHot, HotRelieve, 2}, {hashring.FeatureHot - 1, HotRelieve, 0}, {hashring.FeatureHot, HotWatch, 0}} {
+		w := newStrongWorldAt(t, "abc", 3, c.level, 0)
+		w.active()
+		p := w.partition("s", "k")
+		for _, n := range w.nodes {
+			n.core.cfg.Hot, n.core.cfg.HotRate = c.mode, 5
+		}
+		for end := w.now + 7*time.Second; w.now < end; w.run(150 * time.Millisecond) {
+			for _, at := range "abc" { // each node's clients alone are below the hot rate
+				w.put(string(at), "s", "k", "v")
+				w.run(50 * time.Millisecond)
+			}
+		}
+		offered := map[hashring.SID]bool{}
+		for _, s := range w.said {
+			if s.Kind != strong.Hot {
+				continue
+			}
+			if s.Partition != p || s.From != w.primary(p).sid || s.Rate < 5 || s.Rate > 11 {
+				t.Errorf("%+v", s)
+			}
+			offered[s.Prefer] = true
+		}
+		if delete(offered, hashring.SID{}); len(offered) != c.want {
+			t.Errorf("%+v: offered %v", c, offered)
+		}
+	}
+}
