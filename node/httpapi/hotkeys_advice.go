@@ -17,6 +17,8 @@ const (
 	// busyReplica is the reads per second of one key, for each replica, from which more replicas are worth
 	// their disk: about a tenth of a processor.
 	busyReplica = 5000
+	// busyReader is the reads per second of one key from which a cache is worth proposing.
+	busyReader = 1000
 )
 
 // hotAdviceJSON is a change that would relieve a hot key.
@@ -33,7 +35,7 @@ func advise(list []hotAdviceJSON, ring *hashring.Ring, b *hashring.Bucket, k *ho
 	if k.State != keyHot {
 		return list
 	}
-	for _, propose := range []func(*hashring.Ring, *hashring.Bucket, *hotKeyJSON) (hotAdviceJSON, bool){moreReplicas} {
+	for _, propose := range []func(*hashring.Ring, *hashring.Bucket, *hotKeyJSON) (hotAdviceJSON, bool){cache, moreReplicas} {
 		a, ok := propose(ring, b, k)
 		if ok && !slices.ContainsFunc(list, func(o hotAdviceJSON) bool { return o.Command == a.Command }) {
 			a.Bucket = b.Name
@@ -49,6 +51,16 @@ func (k *hotKeyJSON) anyReplicaReads(b *hashring.Bucket) float64 {
 		return k.Reads.Rate
 	}
 	return k.anyReplica + k.Relief[core.ReliefReplicaReads.String()]
+}
+
+// cache proposes cache_ms for a key that is mostly read. Only reads with r=1 can use it.
+func cache(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
+	if b.Mode == hashring.Strong || b.Cache > 0 || ring.Feature < hashring.FeatureHot || k.Reads.Rate < max(busyReader, readMostly*k.Writes.Rate) {
+		return hotAdviceJSON{}, false
+	}
+	return hotAdviceJSON{Change: "cache_ms", Command: fmt.Sprintf("quorate bucket set %s --cache 100ms", b.Name),
+		Gain:  fmt.Sprintf("Reads of hot keys with consistency=one would come from memory. %.0f%% of this key's reads ask for that level now.", 100*min(1, k.anyReplicaReads(b)/k.Reads.Rate)),
+		Price: "Such a read may miss the last 100 ms of writes through other nodes."}, true
 }
 
 // moreReplicas proposes a larger n if single replicas answer most reads. Majority reads gain nothing from

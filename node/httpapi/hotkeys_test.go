@@ -61,7 +61,9 @@ _w {100 15} 0.05 normal 0 [] map[]
 }
 
 func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
-	ring := hashring.NewRing(testState(t)) // four stores, three replicas
+	state := *testState(t) // four stores, three replicas
+	state.Feature = hashring.FeatureHot
+	ring := hashring.NewRing(&state)
 	eventual := func(n, r int) hashring.Bucket { return hashring.Bucket{Name: "b", Mode: hashring.Eventual, N: n, R: r} }
 	reads := func(all, anyReplica, writes float64) hotKeyJSON {
 		return hotKeyJSON{State: keyHot, Reads: rateJSON{Rate: all}, Writes: rateJSON{Rate: writes}, anyReplica: anyReplica}
@@ -77,6 +79,10 @@ func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 		"all replicas in use":  {hashring.Bucket{Mode: hashring.Strong, N: 3}, reads(20000, 20000, 0), "n", "quorate ring replicas 4"},
 		"majority reads":       {eventual(1, 0), reads(90000, 6000, 0), "n", ""},
 		"a modest rate":        {eventual(2, 1), reads(6000, 0, 0), "n", ""},
+		"mostly read":          {eventual(3, 0), reads(2000, 0, 10), "cache_ms", "quorate bucket set b --cache 100ms"},
+		"often written":        {eventual(3, 0), reads(2000, 0, 500), "cache_ms", ""},
+		"cached already":       {hashring.Bucket{N: 3, Cache: 1e6}, reads(2000, 2000, 0), "cache_ms", ""},
+		"strong":               {hashring.Bucket{Mode: hashring.Strong, N: 3}, reads(2000, 2000, 0), "cache_ms", ""},
 		"many writes":          {eventual(1, 1), reads(6000, 0, 1000), "n", ""},
 		"no node to spare":     {eventual(4, 1), reads(90000, 0, 0), "n", ""},
 	} {
