@@ -109,6 +109,8 @@ func (h *hotKeys) count(r *Request, reply *Reply) {
 	}
 	sketch, size := h.writes, len(r.Value)
 	switch {
+	case reply.Code == Starting: // without a ring, the request may not have come to its key's shard
+		return
 	case r.Op == OpGet && reply.Strong != nil:
 		sketch, size = h.reads, bytesOf(nil, reply.Strong.Value)
 	case r.Op == OpGet:
