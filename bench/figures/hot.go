@@ -3,7 +3,8 @@ package figures
 // The systems of the hot-key figures: a bucket and a protocol, on the cluster that relieves hot keys. With
 // the suffix Off they name the same on the cluster that does not.
 const (
-	LWW          = "lww" // a last-write-wins bucket, HTTP
+	LWW          = "lww"           // a last-write-wins bucket, HTTP
+	StrongClient = "strong-client" // the Go client over HTTP, which sends leader reads to the primary
 	StrongFrames = "strong-frames"
 	Off          = "-off"
 )
@@ -25,7 +26,8 @@ func Hot() []Figure {
 	}
 	return []Figure{
 		relief("get", "quorum GETs over HTTP, 80 % of them on one key", HTTP, get, 1.25, 1.4),
-		relief("leader", "leader GETs of one strong key", Strong, leader, 2, 3),
+		relief("leader", "leader GETs of one strong key, sent to all nodes", Strong, leader, 2, 3),
+		relief("leader-client", "the same by the Go client, which knows the primary", StrongClient, leader, 2, 3),
 		ratio("incr", "increments of one strong counter by frames, against etcd's loop of get and compare-and-swap", Need{StrongFrames, incr}, Need{Etcd, incr}, 10, 30),
 		others("others", "the other keys' p99 while one key takes 80 % of all operations, against a uniform load", HTTP),
 		published(others("others-off", "the same with relief off", HTTP+Off)),

@@ -14,7 +14,7 @@ func TestComparedSystemsRunAbreast(t *testing.T) {
 		got += fmt.Sprintln(s.Phase, abreast(s.Systems))
 	}
 	const want = `get:256:80:hot [[http http-off]]
-get:256:80:one [[strong strong-off]]
+get:256:80:one [[strong strong-off] [strong-client strong-client-off]]
 incr:256:80:one [[strong-frames etcd]]
 others@hot [[http http-off]]
 others@uniform [[http http-off]]

@@ -82,6 +82,9 @@ func (tb *testbed) startQuorate(ctx context.Context, mode, suffix string) error 
 			return errors.Join(err, fmt.Errorf("filling bucket %s failed: %s", b.Name, r.FirstErr))
 		}
 	}
+	if err := tb.open(figures.StrongClient+suffix, "client", q.Addrs(), q.Pids(), load.Opts{"bucket": figures.Strong, "mode": "strong"}); err != nil {
+		return err
+	}
 	if err := q.CreateBucket(ctx, servers.Bucket{Name: "counters", Mode: "strong"}); err != nil {
 		return err
 	}

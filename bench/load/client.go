@@ -12,10 +12,11 @@ import (
 // share one client, as an application's goroutines would.
 //
 // Options: bucket; transport=http|frames; route=owner sends each request to an owner of its key, and
-// route=spread to any address, like a load balancer.
+// route=spread to any address, like a load balancer; mode=strong sends no r or w, as a strong bucket requires.
 type clientDriver struct {
-	c *client.Client
-	b *client.Bucket
+	c      *client.Client
+	b      *client.Bucket
+	strong bool
 }
 
 func newClient(addrs []string, o Opts) (Driver, error) {
@@ -41,34 +42,43 @@ func newClient(addrs []string, o Opts) (Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &clientDriver{c: c, b: c.Bucket(o["bucket"])}, nil
+	return &clientDriver{c: c, b: c.Bucket(o["bucket"]), strong: o["mode"] == "strong"}, nil
 }
 
 func (d *clientDriver) Close() { _ = d.c.Close() } // never fails
 
 func (d *clientDriver) Worker(ctx context.Context, _ int) (Worker, error) {
-	return clientWorker{ctx, d.b}, nil
+	return clientWorker{ctx, d}, nil
 }
 
 type clientWorker struct {
 	ctx context.Context
-	b   *client.Bucket
+	*clientDriver
 }
 
 func (w clientWorker) Close() {}
 
 func (w clientWorker) Put(key, val []byte) error {
-	_, err := w.b.Put(w.ctx, string(key), val, client.W(2))
+	opts := []client.PutOption{client.W(2)}
+	if w.strong {
+		opts = nil
+	}
+	_, err := w.b.Put(w.ctx, string(key), val, opts...)
 	return shedOr(err)
 }
 
-// Get is a quorum read; stale asks for one replica.
+// Get is a quorum or leader read; stale asks for one replica.
 func (w clientWorker) Get(key []byte, stale bool) ([]byte, error) {
-	r := 2
-	if stale {
-		r = 1
+	opts := []client.GetOption{client.R(2), client.Newest()}
+	switch {
+	case w.strong && stale:
+		opts = []client.GetOption{client.Consistency(client.Stale)}
+	case w.strong:
+		opts = nil
+	case stale:
+		opts[0] = client.R(1)
 	}
-	v, err := w.b.Get(w.ctx, string(key), client.R(r), client.Newest())
+	v, err := w.b.Get(w.ctx, string(key), opts...)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return nil, nil

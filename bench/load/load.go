@@ -64,7 +64,7 @@ var drivers = map[string]driver{
 	"cassandra": {newCassandra, nil},
 	"redis":     {newRedis, []string{"wait"}},
 	"frames":    {newFrames, []string{"bucket", "conns"}},
-	"client":    {newClient, []string{"bucket", "transport", "route"}},
+	"client":    {newClient, []string{"bucket", "transport", "route", "mode"}},
 }
 
 // Drivers returns the sorted names that Open accepts.
