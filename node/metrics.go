@@ -172,6 +172,7 @@ var nodeMetrics = []metric{
 	counter("prefetches_total", "Rows read outside the shards because reads from the disk were slow.", (*snapshot).prefetches),
 	counter("peer_messages_sent_total", "Messages sent to peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Sent) }),
 	counter("peer_messages_dropped_total", "Messages to peers dropped because the connection was congested or down.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Dropped) }),
+	counter("peer_sent_bytes_total", "Bytes of messages sent to peers.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().BytesOut) }),
 	counter("peer_writes_total", "Write system calls on peer connections.", func(s *snapshot) float64 { return float64(s.n.peers.Stats().Writes) }),
 }
 

@@ -33,6 +33,7 @@ var table = []unit{
 	{dir: "internal/assert", level: 0, class: pure},
 	{dir: "internal/plant", level: 0, class: pure},
 	{dir: "internal/buildinfo", level: 0, class: plain},
+	{dir: "internal/capacity", level: 0, class: pure},
 	{dir: "internal/process", level: 0, class: adapter},
 	{dir: "internal/topk", level: 0, class: pure},
 	{dir: "internal/workload", level: 0, class: adapter},

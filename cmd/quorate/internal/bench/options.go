@@ -5,6 +5,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 )
 
@@ -45,6 +46,7 @@ type Options struct {
 	OpTimeout      time.Duration // one operation with all its retries
 	SettleTimeout  time.Duration // the final read of all keys
 
+	HTTP     *http.Client // lets several runs share connections; nil opens new ones
 	Seed     uint64
 	Progress io.Writer // receives one line per second; may be nil
 }

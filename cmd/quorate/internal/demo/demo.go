@@ -48,7 +48,24 @@ func (d *demo) first() []nodePlan { return d.plans[:d.o.Nodes] }
 
 // Run runs a demo until the user quits, the duration elapses or ctx is done. It returns after all nodes
 // have exited.
-func Run(ctx context.Context, o Options, stderr io.Writer) (err error) {
+func Run(ctx context.Context, o Options, stderr io.Writer) error {
+	return run(ctx, o, stderr, func(d *demo) error { return d.live(ctx) })
+}
+
+// WithNodes starts the nodes of a demo without its load, and calls use with their base URLs. It returns
+// after all nodes have exited.
+func WithNodes(ctx context.Context, o Options, stderr io.Writer, use func(addrs []string) error) error {
+	return run(ctx, o, stderr, func(d *demo) error {
+		var addrs []string
+		for _, p := range d.first() {
+			addrs = append(addrs, "http://"+p.api)
+		}
+		return use(addrs)
+	})
+}
+
+// run starts the nodes, calls use once they are ready, and cleans up.
+func run(ctx context.Context, o Options, stderr io.Writer, use func(*demo) error) (err error) {
 	if err := o.Check(); err != nil {
 		return err
 	}
@@ -77,7 +94,7 @@ func Run(ctx context.Context, o Options, stderr io.Writer) (err error) {
 	if err := d.startAll(ctx); err != nil {
 		return err
 	}
-	return d.live(ctx)
+	return use(d)
 }
 
 func (d *demo) startAll(ctx context.Context) error {

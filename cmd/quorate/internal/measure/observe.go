@@ -1,0 +1,137 @@
+package measure
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/internal/capacity"
+	"github.com/quoratedb/quorate/internal/workload"
+)
+
+// Observation is what a live cluster holds, and what it did during a sample.
+type Observation struct {
+	nodes []nodeDoc
+	ring  ringDoc
+	interval
+}
+
+type nodeDoc struct {
+	Name, Zone, API string
+	Alive           bool
+	Disk            float64  `json:"disk_bytes"`
+	Room            *float64 `json:"room_bytes"`
+}
+
+type ringDoc struct {
+	Partitions []struct{ Replicas []string }
+}
+
+// Observe watches every node of a cluster for the length of sample. It changes nothing. It fails if a node
+// is down or restarts, because its share of the data and of the requests would be missing.
+func Observe(ctx context.Context, c rest.Client, sample time.Duration) (*Observation, error) {
+	var o Observation
+	var cluster struct{ Nodes []nodeDoc }
+	if err := get(ctx, c, "/v1/cluster", &cluster); err != nil {
+		return nil, err
+	}
+	if err := get(ctx, c, "/v1/cluster/ring", &o.ring); err != nil {
+		return nil, err
+	}
+	if o.nodes = cluster.Nodes; len(o.nodes) == 0 || len(o.ring.Partitions) == 0 {
+		return nil, errors.New("the cluster has not formed yet")
+	}
+	scheme, _, _ := strings.Cut(c.Addrs[0], "://")
+	c.Addrs = nil
+	for _, n := range o.nodes {
+		if !n.Alive {
+			return nil, fmt.Errorf("node %s is down: bring it back or remove it first", n.Name)
+		}
+		c.Addrs = append(c.Addrs, scheme+"://"+n.API)
+	}
+	var err error
+	if o.interval, err = during(ctx, c, func() error { return workload.Sleep(ctx, sample) }); err != nil {
+		return nil, err
+	}
+	if o.rise["process_start_time_seconds"] >= 1 {
+		return nil, errors.New("a node restarted during the sample: try again")
+	}
+	return &o, nil
+}
+
+func get(ctx context.Context, c rest.Client, path string, into any) error {
+	reply, err := c.Do(ctx, rest.Request{Method: http.MethodGet, Path: path})
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(reply.Body, into); err != nil {
+		return fmt.Errorf("%s is not the expected JSON: %w", path, err)
+	}
+	return nil
+}
+
+// requests returns the requests with a label during the sample, over HTTP and frames.
+func (o *Observation) requests(label string) float64 {
+	return o.rise["http_requests_total,"+label] + o.rise["frames_requests_total,"+label]
+}
+
+// Workload returns w with what the cluster shows, and remarks on what it does not show.
+func (o *Observation) Workload(w capacity.Workload, k capacity.Costs) (capacity.Workload, []string) {
+	notes := []string{fmt.Sprintf("Rates and growth are those of %.0f s, and are taken as the daily average. All buckets count as one, with the ring's replicas.", o.seconds)}
+	w.Replicas = max(1, len(o.ring.Partitions[0].Replicas))
+	n := float64(w.Replicas)
+	reads, writes := o.rise["coordinator_reads_total"], o.rise["coordinator_writes_total"]
+	if w.Rate = (reads + writes) / o.seconds; w.Rate > 0 {
+		w.Reads, w.Deletes = reads/(reads+writes), min(1, o.requests("op=delete")/max(1, writes))
+	}
+	if o.requests("mode=strong") > o.requests("mode=eventual") {
+		w.Mode = capacity.Strong
+	}
+	if keys := o.end["keys"]; keys > 0 && w.Mode == capacity.Eventual {
+		w.ValueBytes = max(0, math.Round(o.end["record_bytes"]/(keys+o.end["tombstones"])-capacity.RecordBytes))
+	} else if count := o.end["http_value_in_bytes_count"] + o.end["frames_value_in_bytes_count"]; count > 0 {
+		w.ValueBytes = math.Round((o.end["http_value_in_bytes_sum"] + o.end["frames_value_in_bytes_sum"]) / count)
+	}
+	w.Keys = o.end["keys"] / n
+	if o.end["strong_partitions"] > 0 {
+		w.Keys = max(w.Keys, math.Round(w.KeysIn((o.end["store_live_bytes"]-o.end["strong_log_bytes"])/n, k)))
+		notes = append(notes, "Nodes do not count the keys of strong buckets. Their number is estimated from the disk space in use, and their growth is not seen: give --growth.")
+	}
+	// Keys that arrive by repair are not growth, so growth is capped by the writes.
+	added := min(max(0, o.rise["keys"]/n), writes*(1-w.Deletes))
+	w.Growth = added / o.seconds * (24 * time.Hour).Seconds() * (w.KeyBytes + w.ValueBytes)
+	return w, notes
+}
+
+// Cluster returns c with what the cluster shows, and remarks on what it does not show.
+func (o *Observation) Cluster(c capacity.Cluster) (capacity.Cluster, []string) {
+	notes := []string{"Nodes report their cores and disk size. Memory, IOPS and bandwidths are the flags' values."}
+	c.Nodes, c.Partitions = len(o.nodes), len(o.ring.Partitions)
+	if cores := o.end["go_sched_gomaxprocs_threads"]; cores > 0 {
+		c.Machine.Cores = cores / float64(c.Nodes)
+	}
+	zones, smallest := map[string]int{}, math.Inf(1)
+	for _, n := range o.nodes {
+		zones[n.Zone]++
+		if n.Room != nil {
+			smallest = min(smallest, capacity.DiskOf(n.Disk, *n.Room))
+		}
+	}
+	if !math.IsInf(smallest, 1) {
+		c.Machine.Disk = smallest
+	}
+	c.Zones = len(zones)
+	for _, size := range zones {
+		if size*len(zones) != c.Nodes {
+			c.Zones = 1
+			return c, append(notes, "The zones differ in size, so the plan covers the loss of one node only.")
+		}
+	}
+	return c, notes
+}

@@ -1,0 +1,95 @@
+package capacity
+
+// RecordBytes is what a node counts for an eventual record beside its value: its version and content type.
+const RecordBytes = 120
+
+// Sizes that follow from the storage format and the protocols, and so are the same on every machine.
+// docs/BENCHMARKS.md lists where each comes from.
+const (
+	largeRecord  = 256 // a record of this size stays in the value log
+	headerBytes  = 80  // of an encoded eventual record
+	versionBytes = 38  // an eventual record's version and hash tree row, compressed in the tree
+	pointerBytes = 37  // in the tree, for a value in the log
+	httpBytes    = 450 // the headers of a request or of its reply, whichever is larger
+	pageBytes    = 4 << 10
+
+	journalBytes   = 2 * 64 << 20 // the segment being written and the one being checkpointed
+	strongLogBytes = 256 << 10    // the latest entries of a strong partition
+	reserveBytes   = 256 << 20    // --disk-reserve-bytes
+	hintBytes      = 1 << 30      // --hint-bytes-max
+	fillMax        = 0.9          // moves stop at this share of the disk
+	memoryBytes    = 300 << 20    // resident, with a full row cache
+
+	repairFloor   = 4 << 20   // --repair-floor
+	repairCeiling = 128 << 20 // --repair-ceiling
+	repairRow     = 2 << 10   // what the pacer charges for a record, beside its size
+
+	day          = 24 * 60 * 60
+	purgeTime    = 60 * 60  // how long a tombstone stays
+	countPerKey  = 60 / 2e6 // the pause between two counts of dead bytes, for each key of a store
+	daysMax      = 36500
+	busyMax      = 0.7 // the share of processor, disk and network time that a plan may use
+	nodesTested  = 40
+	coresTested  = 2
+	keysMeasured = 2e6 // on one node
+)
+
+// Costs holds what depends on the machine. Fit derives it from measurements.
+type Costs struct {
+	Source   string    `json:"source"`     // where they were measured
+	Idle     float64   `json:"idle_cores"` // of a node without requests
+	Sync     float64   `json:"fsync_s"`
+	Eventual ModeCosts `json:"eventual"`
+	Strong   ModeCosts `json:"strong"`
+}
+
+// ModeCosts holds the costs of one bucket mode.
+type ModeCosts struct {
+	Read     OpCosts `json:"read"`
+	Write    OpCosts `json:"write"`
+	LogBytes float64 `json:"log_bytes"`      // logged for each write and replica, beside key and value
+	Commit   float64 `json:"commit_cycle_s"` // between two fsyncs of a saturated node
+}
+
+// OpCosts holds the costs of reads or of writes. A visit is one node's part in one operation.
+type OpCosts struct {
+	Batched   float64 `json:"batched_cpu_s"` // per visit, on a saturated node
+	Alone     float64 `json:"alone_cpu_s"`   // per visit, on a node that has nothing else to do
+	PerByte   float64 `json:"byte_cpu_s"`    // per byte of value that a node stores or sends
+	WireBytes float64 `json:"wire_bytes"`    // per visit to another node, beside key and value
+	P50       float64 `json:"p50_s"`         // latency without queueing
+	P99       float64 `json:"p99_s"`
+}
+
+// Default returns the costs measured on the machine of docs/BENCHMARKS.md.
+func Default() Costs {
+	return Costs{Source: "built in (AMD EPYC, 2 cores shared by five nodes)", Idle: 0.021, Sync: 670e-6,
+		Eventual: ModeCosts{LogBytes: 160, Commit: 3.7e-3,
+			Read:  OpCosts{Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65, P50: 0.8e-3, P99: 13e-3},
+			Write: OpCosts{Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100, P50: 5.9e-3, P99: 19e-3}},
+		Strong: ModeCosts{LogBytes: 89, Commit: 4.7e-3,
+			Read:  OpCosts{Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80, P50: 1.7e-3, P99: 19e-3},
+			Write: OpCosts{Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210, P50: 5e-3, P99: 19e-3}},
+	}
+}
+
+// Check reports costs that no calibration can have produced, such as those of an incomplete file.
+func (c Costs) Check() error {
+	limits := []limit{{"idle_cores", c.Idle, 0, 64}, {"fsync_s", c.Sync, 0, 60}}
+	for _, m := range []ModeCosts{c.Eventual, c.Strong} {
+		limits = append(limits, limit{"log_bytes", m.LogBytes, 0, 1e9}, limit{"commit_cycle_s", m.Commit, c.Sync, 60})
+		for _, o := range []OpCosts{m.Read, m.Write} {
+			limits = append(limits, limit{"batched_cpu_s", o.Batched, 1e-9, 60}, limit{"alone_cpu_s", o.Alone, o.Batched, 3600},
+				limit{"byte_cpu_s", o.PerByte, 0, 1}, limit{"wire_bytes", o.WireBytes, 0, 1e9},
+				limit{"p50_s", o.P50, 0, 3600}, limit{"p99_s", o.P99, o.P50, 3600})
+		}
+	}
+	return checkLimits(limits)
+}
+
+func (c Costs) of(mode string) ModeCosts {
+	if mode == Strong {
+		return c.Strong
+	}
+	return c.Eventual
+}
