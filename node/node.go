@@ -247,6 +247,8 @@ func (n *Node) watch(ctx context.Context) {
 			n.fail(n.markIfDamaged(err))
 		case d := <-n.store.Damaged():
 			n.rest.Go(func() { n.stopForDamage(ctx, d) })
+		case err := <-n.store.DamagedValues():
+			limited.Warn("damaged value", "a stored value fails its checksum: check the disk and memory", "err", err)
 		case <-n.clock.met:
 			if n.compareClocks() {
 				n.tellRing()

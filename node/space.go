@@ -14,9 +14,6 @@ const spaceEvery = time.Second
 // whole disk.
 const maxSpare = 256 << 20
 
-// spareBytes returns the size of the spare file for a reserve.
-func spareBytes(reserve int64) int64 { return min(reserve/2, maxSpare) }
-
 // noteFull is the status note of a node below the reserve.
 const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but no new values"
 
@@ -44,9 +41,10 @@ func (n *Node) watchSpace() {
 		room = min(room, 0)
 	}
 	n.space.room.Store(&room)
-	err = spare.Keep(spareBytes(reserve), free)
+	keep := min(reserve/2, maxSpare)
+	err = spare.Keep(keep, free)
 	if err != nil && !low && !n.space.noSpare {
-		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", spareBytes(reserve), "err", err)
+		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", keep, "err", err)
 	}
 	n.space.noSpare = err != nil
 	if n.space.low.Swap(low) == low {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // A started node holds its spare file, releases it on demand, and reports when it is below the reserve.
@@ -34,11 +35,16 @@ func TestSpareBytesAreKept(t *testing.T) {
 	})
 }
 
-// The test above does not try a huge reserve on a real node: without the bound, that fills the machine's disk.
+// The reserve is large enough to reach the bound, and small enough not to fill the disk without it.
 func TestAHugeReserveDoesNotTakeTheDisk(t *testing.T) {
-	if got := spareBytes(1 << 60); got != 256<<20 {
-		t.Errorf("the spare file would have %d bytes", got)
-	}
+	inBubble(t, 1, func(b *bubble) {
+		n := b.nodes[0]
+		n.conf = func(c *Config) { c.DiskReserve = 2*maxSpare + 8<<20 }
+		n.start()
+		if held := n.node.store.Spare().Held(); held != 256<<20 {
+			t.Errorf("the spare file has %d bytes", held)
+		}
+	})
 }
 
 // Moves fill a store to nine tenths of what its disk allows, so that clients can still write there.
@@ -48,4 +54,13 @@ func TestMovesLeaveHeadroom(t *testing.T) {
 			t.Errorf("%d free beside %d stored: %d, want %d", c.free, c.size, got, c.want)
 		}
 	}
+	inBubble(t, 1, func(b *bubble) {
+		b.startAll()
+		n := b.nodes[0].node
+		time.Sleep(time.Millisecond) // past any instant at which the node measures its disk
+		n.space.room.Store(new(int64(1 << 30)))
+		if r := n.report(); *r.Room != roomForMoves(1<<30, r.Disk) {
+			t.Errorf("the node offers %d bytes of 1 GiB", *r.Room)
+		}
+	})
 }

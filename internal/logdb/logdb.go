@@ -41,7 +41,7 @@ type Options struct {
 	// Reserve is the free space below which the caller refuses new values. Reclaiming may
 	// borrow from it, and works to keep more than that free.
 	Reserve int64
-	// OnDamage is called when the reclaimer finds a damaged table. It must not block.
+	// OnDamage is called when the reclaimer finds a damaged table, or a read a damaged value. It must not block.
 	OnDamage func(error)
 }
 
@@ -98,7 +98,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 		return nil, err
 	}
 	db.logFiles = leveldisk.Guard(log, o.Tree)
-	db.values = newValueFiles(log, o.OpenSegments)
+	db.values = newValueFiles(log, o)
 	if err := db.recover(); err != nil {
 		return nil, errors.Join(err, db.shutDown())
 	}

@@ -64,8 +64,9 @@ func segmentName(number uint64) string { return SegmentsDir + "/" + segmentFile(
 
 // valueFiles reads values, and keeps the most recently used segments open.
 type valueFiles struct {
-	dir  leveldisk.Base
-	open *cache.Cache
+	dir      leveldisk.Base
+	open     *cache.Cache
+	onDamage func(error)
 }
 
 type openSegment struct{ storage.Reader }
@@ -73,8 +74,8 @@ type openSegment struct{ storage.Reader }
 // Release is called by the cache once the segment is evicted and no longer in use.
 func (s openSegment) Release() { _ = s.Close() } // it was only read
 
-func newValueFiles(dir leveldisk.Base, limit int) valueFiles {
-	return valueFiles{dir, cache.NewCache(cache.NewLRU(limit))}
+func newValueFiles(dir leveldisk.Base, o Options) valueFiles {
+	return valueFiles{dir, cache.NewCache(cache.NewLRU(o.OpenSegments)), o.OnDamage}
 }
 
 func (v valueFiles) read(p pointer) (value []byte, err error) {
@@ -97,7 +98,10 @@ func (v valueFiles) read(p pointer) (value []byte, err error) {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, fs.ErrNotExist):
 		err = ErrDamagedValue
 	}
-	return nil, fmt.Errorf("%s at offset %d: %w", segmentName(p.segment), p.offset, err)
+	if err = fmt.Errorf("%s at offset %d: %w", segmentName(p.segment), p.offset, err); errors.Is(err, ErrDamagedValue) {
+		v.onDamage(err)
+	}
+	return nil, err
 }
 
 func (v valueFiles) evict(segment uint64) { v.open.Evict(0, segment) }

@@ -135,7 +135,11 @@ func TestPurgeSliceCost(t *testing.T) {
 		"keys only expire":           {Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
 		"a small partition":          {Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
 	} {
-		if got := sliceCost(c.counters, purgeRows); got != c.want {
+		k := New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
+		k.part(0).counters, k.now.Mono = c.counters, time.Second
+		k.purge.loadSlice(Load{Kind: LoadPurgeable, MaxRows: purgeRows}, func(*Loaded) {})
+		k.grant()
+		if got := k.pace.pacer.Granted[antientropy.ClassExchange]; got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}

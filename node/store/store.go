@@ -32,16 +32,17 @@ type Store struct {
 	writing  chan struct{} // a lock, held while replacing the identity file
 	hlcBound version.HLC   // greatest durable bound at open
 
-	inUse       gate
-	fatal       chan error
-	fatalOnce   sync.Once
-	damaged     chan *DamagedError
-	damagedOnce sync.Once
-	writers     sync.Pool // *commit
-	rows        *rowCache
-	logs        logs
-	sweeper     sweeper
-	ring        ringRows
+	inUse         gate
+	fatal         chan error
+	fatalOnce     sync.Once
+	damaged       chan *DamagedError
+	damagedOnce   sync.Once
+	damagedValues chan error
+	writers       sync.Pool // *commit
+	rows          *rowCache
+	logs          logs
+	sweeper       sweeper
+	ring          ringRows
 }
 
 var (
@@ -87,7 +88,8 @@ func newStore(d Disk, o Options) *Store {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = cacheBytes
 	}
-	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), damaged: make(chan *DamagedError, 1), writing: make(chan struct{}, 1)}
+	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), damaged: make(chan *DamagedError, 1),
+		damagedValues: make(chan error, 1), writing: make(chan struct{}, 1)}
 	s.inUse.idle = make(chan struct{}, 1)
 	s.writers.New = func() any { return &commit{} }
 	return s
@@ -165,6 +167,22 @@ func (s *Store) fail(err error) {
 // of the affected rows return core.ErrCorrupt, and scans cannot get past them. The store may keep serving,
 // but must be replaced as soon as that is safe (D4).
 func (s *Store) Damaged() <-chan *DamagedError { return s.damaged }
+
+// DamagedValues delivers the file and offset of values in the log that fail their checksum. Each affects
+// only its own row (D8). Reports are dropped while one is waiting.
+func (s *Store) DamagedValues() <-chan error { return s.damagedValues }
+
+// onDamage receives the damage that the database finds.
+func (s *Store) onDamage(err error) {
+	if !errors.Is(err, logdb.ErrDamagedValue) {
+		s.checkDamage(err)
+		return
+	}
+	select {
+	case s.damagedValues <- err:
+	default:
+	}
+}
 
 // checkDamage sends a read error to Damaged if it indicates a damaged file.
 func (s *Store) checkDamage(err error) {
