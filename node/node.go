@@ -256,6 +256,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			n.clock.meet()
 			n.watchSpace()
+			n.store.Yield(n.clientsSlow())
 			n.watchLost(limited)
 		case <-ctx.Done():
 			return

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -56,4 +57,12 @@ func (n *Node) watchSpace() {
 	}
 	n.log.Warn("free disk space crossed the reserve", "free_bytes", free, "kept_bytes", held, "reserve_bytes", reserve, "new_values_refused", low)
 	n.router.tell(core.Event{Space: state})
+}
+
+// clientsSlow reports whether the clients' p99 in the last second exceeded the operator's target on any shard.
+func (n *Node) clientsSlow() bool {
+	return n.cfg.RepairTarget > 0 && slices.ContainsFunc(n.router.shards, func(s *shard) bool {
+		stats := s.stats.Load()
+		return stats != nil && stats.Repair.P99 > n.cfg.RepairTarget
+	})
 }

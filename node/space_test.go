@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -57,10 +58,29 @@ func TestMovesLeaveHeadroom(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.startAll()
 		n := b.nodes[0].node
-		time.Sleep(time.Millisecond) // past any instant at which the node measures its disk
+		synctest.Wait() // the node must not measure its disk meanwhile
 		n.space.room.Store(new(int64(1 << 30)))
 		if r := n.report(); *r.Room != roomForMoves(1<<30, r.Disk) {
 			t.Errorf("the node offers %d bytes of 1 GiB", *r.Room)
 		}
 	})
+}
+
+// The store yields while clients are slower than the target, and stops when they are gone.
+func TestSlowClientsReachTheStore(t *testing.T) {
+	for target, want := range map[time.Duration]bool{time.Nanosecond: true, time.Minute: false} {
+		inBubble(t, 1, func(b *bubble) {
+			n := b.nodes[0]
+			n.conf = func(c *Config) { c.RepairTarget = target }
+			b.startAll()
+			for range 50 {
+				n.put("k", "v", "")
+				time.Sleep(100 * time.Millisecond)
+			}
+			if got := n.node.store.Stats().Yielding; got != want {
+				t.Errorf("with a target of %v, yielding is %v", target, got)
+			}
+			b.within(10*time.Second, "no yielding without clients", func() bool { return !n.node.store.Stats().Yielding })
+		})
+	}
 }

@@ -20,11 +20,17 @@ func newTableWriter(file *writer) *tableWriter {
 }
 
 func (w *tableWriter) Write(p []byte) (int, error) {
-	if pace := w.file.s.pace; pace != nil && len(p) > w.buffer.Available() {
+	if pace := w.file.s.pace; pace != nil && w.pieceEnds(len(p)) {
 		pace(time.Since(w.since))
 		w.since = time.Now()
 	}
 	return w.buffer.Write(p)
+}
+
+// pieceEnds reports whether a pause is due before the next n bytes.
+func (w *tableWriter) pieceEnds(n int) bool {
+	yielding := w.file.s.yielding
+	return n > w.buffer.Available() || yielding != nil && yielding() && time.Since(w.since) >= time.Millisecond
 }
 
 func (w *tableWriter) Sync() error {

@@ -71,13 +71,14 @@ type DB struct {
 	readers  *sync.WaitGroup  // reads that began since segments were last removed
 	segments map[uint64]usage // the covered (checkpointed) segments, by number
 
-	filter    atomic.Pointer[filter] // nil until the first walk has ended
-	written   atomic.Int64           // bytes that Write has appended since the last walk began
-	inserted  atomic.Int64           // how many of those bytes are values of new keys
-	stale     atomic.Int64           // estimated bytes of deleted rows in the tree
-	logging   atomic.Bool            // recovery is over, and writes go to the log
-	waiters   atomic.Int32           // goroutines that wait for a checkpoint
-	reclaimer reclaimer
+	filter      atomic.Pointer[filter] // nil until the first walk has ended
+	written     atomic.Int64           // bytes that Write has appended since the last walk began
+	inserted    atomic.Int64           // how many of those bytes are values of new keys
+	stale       atomic.Int64           // estimated bytes of deleted rows in the tree
+	logging     atomic.Bool            // recovery is over, and writes go to the log
+	waiters     atomic.Int32           // goroutines that wait for a checkpoint
+	clientsSlow atomic.Bool            // see Yield
+	reclaimer   reclaimer
 
 	background sync.WaitGroup
 	stopOnce   sync.Once
@@ -89,7 +90,7 @@ type DB struct {
 // for the log. On failure the caller must close both directories.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
-	o.Tree.OnFatal, o.Tree.Pace = db.fail, db.pace
+	o.Tree.OnFatal, o.Tree.Pace, o.Tree.Yielding = db.fail, db.pace, db.yielding
 	err := log.SyncDir() // a killed process may have created a segment and not synced its name
 	if err != nil {
 		return nil, err

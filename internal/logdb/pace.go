@@ -10,11 +10,35 @@ import (
 // so without pauses they would all slow down at once.
 const treeRest = 4
 
+// yieldFactor is how many times longer the pauses are while space is reclaimed and clients are slow. It is
+// fixed, so that space comes back in a bounded time however slow they are.
+const yieldFactor = 3
+
+// Yield tells the database whether its clients are too slow. While they are, reclaiming and the
+// compactions that it causes take longer pauses.
+func (db *DB) Yield(slow bool) { db.clientsSlow.Store(slow) }
+
+func (db *DB) yielding() bool { return db.clientsSlow.Load() && db.reclaimer.busy.Load() }
+
 // pace is called between the slices of a checkpoint or a compaction.
 func (db *DB) pace(worked time.Duration) {
-	if !db.urgent() {
-		db.rest(treeRest * worked)
+	if db.urgent() {
+		return
 	}
+	if room := db.level0Room(); room > 0 {
+		db.rest(treeRest*worked, room)
+	}
+}
+
+// level0Room falls from 1, when level 0 is due for compaction, to 0 shortly before writes are slowed down.
+func (db *DB) level0Room() float64 {
+	var s leveldb.DBStats
+	if err := db.tree.Stats(&s); err != nil || len(s.LevelTablesCounts) == 0 {
+		return 1
+	}
+	o := db.o.Tree.DB
+	due, full := o.GetCompactionL0Trigger(), o.GetWriteL0SlowdownTrigger()*5/6
+	return min(1, float64(full-s.LevelTablesCounts[0])/float64(max(1, full-due)))
 }
 
 // urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
@@ -26,21 +50,20 @@ func (db *DB) urgent() bool {
 	db.mu.RLock()
 	active, checkpointing := db.active, db.frozen != nil
 	db.mu.RUnlock()
-	if checkpointing && db.fill(active) >= 2.0/3 {
-		return true
-	}
-	var s leveldb.DBStats
-	_ = db.tree.Stats(&s) // zero once it is closed
-	return len(s.LevelTablesCounts) > 0 && s.LevelTablesCounts[0] >= db.o.Tree.DB.GetWriteL0SlowdownTrigger()*5/6
+	return checkpointing && db.fill(active) >= 2.0/3
 }
 
 // maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
 const maxRest = 100 * time.Millisecond
 
-// rest pauses background work to leave CPU and disk to clients.
-func (db *DB) rest(d time.Duration) {
+// rest pauses background work to leave CPU and disk to clients. room, from 0 to 1, is how far
+// the work can afford to yield.
+func (db *DB) rest(d time.Duration, room float64) {
+	if d = min(d, maxRest); db.yielding() {
+		d += time.Duration((yieldFactor - 1) * room * float64(d))
+	}
 	select {
-	case <-time.After(min(d, maxRest)):
+	case <-time.After(d):
 	case <-db.stopped:
 	}
 }

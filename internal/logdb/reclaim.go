@@ -131,7 +131,7 @@ func (db *DB) Reclaim() error {
 // restReclaiming pauses after a slice of work that started at began.
 func (db *DB) restReclaiming(began time.Time) {
 	if !db.behind() {
-		db.rest(reclaimRest * time.Since(began))
+		db.rest(reclaimRest*time.Since(began), 1)
 	}
 }
 

@@ -15,6 +15,7 @@ type Stats struct {
 	// overwritten counts as live until the reclaimer's next walk.
 	Live, Dead int64
 	Reclaiming bool  // values are being moved, or the tree compacted
+	Yielding   bool  // as last set by Yield
 	Reclaimed  int64 // bytes
 }
 
@@ -24,7 +25,7 @@ func (db *DB) Stats() (s Stats) {
 	tree, log := db.treeFiles.Stats(), db.logFiles.Stats()
 	s.Disk = leveldisk.Stats{Syncs: tree.Syncs + log.Syncs, DirSyncs: tree.DirSyncs + log.DirSyncs,
 		BytesWritten: tree.BytesWritten + log.BytesWritten, SyncTime: tree.SyncTime + log.SyncTime}
-	s.Reclaiming, s.Reclaimed = db.reclaimer.busy.Load(), db.reclaimer.reclaimed.Load()
+	s.Reclaiming, s.Yielding, s.Reclaimed = db.reclaimer.busy.Load(), db.clientsSlow.Load(), db.reclaimer.reclaimed.Load()
 
 	db.mu.RLock()
 	defer db.mu.RUnlock()

@@ -7,6 +7,7 @@ type Stats struct {
 	LiveBytes, DeadBytes int64 // of tables and log, as last counted (D9)
 	ReclaimedBytes       int64
 	Reclaiming           bool
+	Yielding             bool // see Yield
 
 	Tables     int
 	TableBytes int64
@@ -38,7 +39,7 @@ func (s *Store) Stats() (out Stats) {
 	all := s.db.Stats()
 	db, d := all.Tree, all.Disk
 	out = Stats{
-		LiveBytes: all.Live, DeadBytes: all.Dead, ReclaimedBytes: all.Reclaimed, Reclaiming: all.Reclaiming,
+		LiveBytes: all.Live, DeadBytes: all.Dead, ReclaimedBytes: all.Reclaimed, Reclaiming: all.Reclaiming, Yielding: all.Yielding,
 		TableBytes: db.LevelSizes.Sum(), Levels: db.LevelTablesCounts,
 		OpenTables: db.OpenedTablesCount, Iterators: int(db.AliveIterators),
 		Delays: int(db.WriteDelayCount), DelayTime: db.WriteDelayDuration, Paused: db.WritePaused,

@@ -1,0 +1,83 @@
+package logdb
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+)
+
+func timed(f func()) time.Duration {
+	began := time.Now()
+	f()
+	return time.Since(began)
+}
+
+func TestReclaimingYieldsToSlowClients(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		must(t, db.StartLog())
+		for _, c := range []struct {
+			slow, reclaiming bool
+			factor           time.Duration
+		}{{false, true, 1}, {true, false, 1}, {true, true, yieldFactor}} {
+			db.Yield(c.slow)
+			db.reclaimer.busy.Store(c.reclaiming)
+			tree := timed(func() { db.pace(time.Millisecond) })
+			log := timed(func() { db.restReclaiming(time.Now().Add(-time.Millisecond)) })
+			longest := timed(func() { db.pace(time.Hour) })
+			if unit := c.factor * time.Millisecond; tree != treeRest*unit || log != reclaimRest*unit || longest != c.factor*maxRest {
+				t.Errorf("%+v: compaction rested %v, reclaiming %v, and at most %v", c, tree, log, longest)
+			}
+		}
+		db.written.Store(1 << 39) // the disk would fill
+		if d := timed(func() { db.pace(time.Millisecond); db.restReclaiming(time.Now().Add(-time.Millisecond)) }); d > 0 {
+			t.Errorf("rested %v although it is behind", d)
+		}
+		db.written.Store(0)
+	})
+}
+
+// Compaction yields less as level 0 fills, so that it need not catch up at full speed.
+func TestYieldingEndsAsLevel0Fills(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		var s leveldb.DBStats
+		for i := 0; len(s.LevelTablesCounts) == 0 || s.LevelTablesCounts[0] < 5; i++ {
+			must(t, m.write(db, model{"0000a": value(i, 300<<10)}))
+			synctest.Wait() // for the flush
+			must(t, db.tree.Stats(&s))
+		}
+		must(t, db.StartLog())
+		db.Yield(true)
+		db.reclaimer.busy.Store(true)
+		for _, c := range []struct{ due, slowdown, factor int }{{6, 12, 3}, {5, 12, 3}, {1, 11, 2}, {1, 6, 0}} {
+			tree := *db.o.Tree.DB // goleveldb has its own copy
+			tree.CompactionL0Trigger, tree.WriteL0SlowdownTrigger = c.due, c.slowdown
+			db.o.Tree.DB = &tree
+			if d := timed(func() { db.pace(time.Millisecond) }); d != time.Duration(c.factor)*treeRest*time.Millisecond {
+				t.Errorf("%+v with %d tables: rested %v", c, s.LevelTablesCounts[0], d)
+			}
+		}
+	})
+}
+
+func TestYieldingCompactionPausesEveryMillisecond(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		must(t, db.StartLog())
+		db.reclaimer.busy.Store(true)
+		table, err := db.treeFiles.Create(storage.FileDesc{Type: storage.TypeTable, Num: 1000})
+		must(t, err)
+		defer table.Close()
+		for _, slow := range []bool{false, true} {
+			db.Yield(slow)
+			time.Sleep(time.Millisecond)
+			rested := timed(func() { _, err = table.Write([]byte("block")) })
+			if must(t, err); (rested > 0) != slow {
+				t.Errorf("with slow clients %v: rested %v", slow, rested)
+			}
+		}
+	})
+}
