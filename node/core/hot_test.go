@@ -86,3 +86,15 @@ func BenchmarkHotCount(b *testing.B) {
 		h.count(r, reply)
 	}
 }
+
+func TestKindsOfRequestForAHotKeyAreCounted(t *testing.T) {
+	h := newHotKeys()
+	h.second(OpGet, map[string]int{"x": 1000}, 0)
+	for _, r := range []Request{{Op: OpGet}, {Op: OpGet, R: 2}, {Op: OpGet, R: 1}, {Op: OpGet, Level: LevelStale}, {Op: OpPut}, {Op: OpIncrement}} {
+		r.Bucket, r.Key = "b", []byte("x")
+		h.count(&r, &Reply{})
+	}
+	if h.tick(200); h.stats.Keys[0].AnyReplica != 1 || h.stats.Keys[0].Increments != 0.5 { // halved by the tick
+		t.Fatalf("%+v", h.stats.Keys[0])
+	}
+}

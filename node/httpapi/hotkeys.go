@@ -83,9 +83,11 @@ type hotKeyJSON struct {
 	ForMS     int64              `json:"for_ms"` // in that state, unless it is normal
 	HotAt     []string           `json:"hot_at"`
 	Relief    map[string]float64 `json:"relief"`
+	// Increments is the part of Writes that increments a counter, at the nodes in HotAt.
+	Increments float64 `json:"increments,omitempty"`
 
-	hash                   uint64
-	anyReplica, increments float64
+	hash       uint64
+	anyReplica float64
 }
 
 type hotClientJSON struct {
@@ -207,7 +209,7 @@ func (k *hotKeyJSON) add(node string, s *HotKeyState) {
 	}
 	k.HotAt = append(k.HotAt, node)
 	k.anyReplica += s.AnyReplica
-	k.increments += s.Increments
+	k.Increments = tenths(k.Increments + s.Increments)
 	for by, rate := range s.Relieved {
 		if rate >= minListedRate {
 			k.Relief[by] = tenths(k.Relief[by] + rate)

@@ -1623,6 +1623,7 @@ components:
               replicas: {type: array, items: {type: string}}
               state: {type: string, enum: [hot, cooled, normal], description: A key is cooled for 30 s after it was hot.}
               for_ms: {type: integer, description: How long it has been hot or cooled.}
+              increments: {type: number, description: Increments per second at the nodes in hot_at. Absent if there are none.}
               hot_at: {type: array, items: {type: string}, description: The nodes at which it is hot.}
               relief:
                 type: object
