@@ -256,6 +256,8 @@ func framesRequest(q *request) wire.ClientRequest {
 		m.Op, m.Delta, m.IdempotencyKey = wire.ClientIncrement, q.delta, q.idempotency
 	case opDelete:
 		m.Op, m.Context, m.IdempotencyKey = wire.ClientDelete, string(q.context), q.idempotency
+	case opCount: // a value that was written concurrently does not hide the counter
+		m.Op, m.ReadAfter, m.Newest = wire.ClientGet, string(q.after), true
 	case opHead:
 		m.Op, m.ReadAfter = wire.ClientHead, string(q.after)
 	default:

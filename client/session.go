@@ -95,7 +95,7 @@ func join(a, b Context) Context {
 	case x.Bucket > y.Bucket:
 		return a
 	}
-	x.Seen, x.HLC = x.Seen.Join(y.Seen), max(x.HLC, y.HLC)
+	x.Seen, x.HLC, x.Counter = x.Seen.Join(y.Seen), max(x.HLC, y.HLC), x.Counter.Join(y.Counter)
 	if len(x.Seen) > version.MaxContextActors {
 		return b
 	}

@@ -166,9 +166,10 @@ func (b *Bucket) Swap(ctx context.Context, key string, change func(*Value) ([]by
 	}
 }
 
-// Counter is the state of a counter in a strong bucket.
+// Counter is the state of a counter.
 type Counter struct {
 	Value    int64
+	Context  Context // eventual buckets: a Delete with it covers exactly the increments in Value
 	ETag     ETag
 	Receipt  Receipt
 	Node     string // the coordinating node
@@ -177,12 +178,15 @@ type Counter struct {
 	Applied  uint64
 }
 
-// Increment adds delta to a counter in a strong bucket. A missing counter starts at 0. Retries share an
-// idempotency key, so delta is added once. Increment fails with ErrConflict if the key holds another kind
-// of value or the counter would overflow.
+// Increment adds delta to a counter. A missing counter starts at 0. Retries share an idempotency key, so
+// delta is added at most once. Increment fails with ErrConflict if the key holds another kind of value or
+// the counter would overflow.
+//
+// In an eventual bucket, the result is the value that the coordinating replica knows, and the idempotency
+// key needs a majority of the key's replicas. With NoIdempotencyKey, W replicas suffice.
 func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ...WriteOption) (*Counter, error) {
 	k := b.call(opIncrement, key)
-	k.req.delta, k.strong = delta, true
+	k.req.delta = delta
 	for _, o := range opts {
 		o.applyPut(k)
 	}
@@ -193,7 +197,6 @@ func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ..
 // Counter reads a counter. It fails with ErrNotFound if the counter does not exist.
 func (b *Bucket) Counter(ctx context.Context, key string, opts ...GetOption) (*Counter, error) {
 	k := b.call(opCount, key)
-	k.strong = true
 	for _, o := range opts {
 		o.applyGet(k)
 	}
@@ -211,7 +214,7 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 	if p.status == 304 {
 		return nil, ErrNotModified
 	}
-	return &Counter{Value: p.counted, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied}, nil
+	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied}, nil
 }
 
 // bucketInfo caches what responses have revealed about a bucket.
@@ -236,9 +239,12 @@ func (k *bucketInfo) learn(p *response) {
 	}
 }
 
+// inStrongBucket reports whether the call's options or earlier responses show that its bucket is strong.
+func (k *call) inStrongBucket() bool { return k.strong || k.known != nil && k.known.strong.Load() }
+
 // primaryOnly reports whether only the primary can serve the call; other nodes forward it.
 func (k *call) primaryOnly() bool {
-	if !k.keyed || !k.strong && (k.known == nil || !k.known.strong.Load()) {
+	if !k.keyed || !k.inStrongBucket() {
 		return false
 	}
 	return k.req.op.write() || k.req.level == 0 || k.req.level == levelLeader || k.req.level == levelLease
@@ -269,7 +275,7 @@ func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
 	}
-	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && k.req.op == opIncrement
+	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && k.req.op == opIncrement && k.inStrongBucket()
 }
 
 const deltaHead = `{"delta":`

@@ -112,7 +112,7 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "no tag", q: Q{Op: put, IfMatch: "1.1.1"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "not nothing", q: Q{Op: put, IfNoneMatch: `"1.1.1"`}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "too old", q: Q{Op: put, IdempotencyKey: "1-a"}, status: 409, code: "idempotency_expired", sameKey: true},
-			{name: "counter of an eventual bucket", q: Q{Op: add, Bucket: "default", Delta: 1}, status: 422, code: "not_supported", sameKey: true},
+			{name: "condition on an eventual counter", q: Q{Op: add, Bucket: "default", Delta: 1, IfMatch: "*"}, status: 422, code: "conditional_needs_strong", sameKey: true},
 		} {
 			if c.q.Bucket == "" {
 				c.q.Bucket = "s"

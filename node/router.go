@@ -117,9 +117,9 @@ func gone(req *core.Request, why error) *core.Reply {
 	return &core.Reply{Code: core.Internal, Outcome: fate(req, core.Unknown), Detail: "stopped waiting for the reply: " + why.Error()}
 }
 
-// fate returns o for a put or delete, and OutcomeNone otherwise.
+// fate returns o for a write, and OutcomeNone otherwise.
 func fate(req *core.Request, o core.Outcome) core.Outcome {
-	if req.Op == core.OpPut || req.Op == core.OpDelete {
+	if req.Op == core.OpPut || req.Op == core.OpDelete || req.Op == core.OpIncrement {
 		return o
 	}
 	return core.OutcomeNone

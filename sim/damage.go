@@ -96,6 +96,7 @@ func (n *node) damage(p uint32, k recordKey) {
 	if kt := n.w.truth.keys[truthKey(k)]; kt != nil {
 		n.w.truth.lostRow(n, kt, rows.records[k])
 	}
+	n.w.counters.keys[truthKey(k)].lost(n.w, n)
 	if rows.corrupt == nil {
 		rows.corrupt = map[recordKey]bool{}
 	}
@@ -145,6 +146,7 @@ func (n *node) rot(r *rand.Rand) {
 	if kt := n.w.truth.keys[truthKey(k)]; kt != nil {
 		n.w.truth.lostRow(n, kt, rows.records[k])
 	}
+	n.w.counters.keys[truthKey(k)].lost(n.w, n)
 	leaf := rows.leaves[k]
 	leaf.version ^= 1 << r.IntN(64)
 	rows.leaves[k] = leaf

@@ -102,6 +102,7 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 	} else {
 		*n = uint32(count)
 	}
+	q.Delta, q.IdempotencyKey = req.Delta, l.keyTexts[req.StrongID]
 	if req.HasContext {
 		q.Context = req.Context.Token()
 	}
@@ -164,6 +165,12 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 		}
 	}
 	if got.Status != 200 && got.Status != 300 {
+		return nil
+	}
+	if r.Outcome == core.Applied { // an increment
+		if sum := r.Object.Counter().Sum(); !got.Strong.Counted || got.Strong.Count != sum.Low {
+			return fmt.Errorf("count %v decodes as %d", sum, got.Strong.Count)
+		}
 		return nil
 	}
 	live := r.Object.Live(wall)

@@ -83,8 +83,9 @@ type call struct {
 	strict  bool
 	steady  bool // strict, and R is a majority
 	mustSee version.Vector
-	strong  *strongTry // set for the strong bucket
-	then    func()     // completion callback, for scenarios
+	strong  *strongTry   // set for the strong bucket
+	counter *counterCall // set for a counter in an eventual bucket
+	then    func()       // completion callback, for scenarios
 }
 
 func (l *load) ids() int { l.idSeq++; return l.idSeq }
@@ -150,6 +151,12 @@ func (l *load) make(o *order) {
 		o.req.Timeout = between(l.rand, time.Millisecond, 50*time.Millisecond)
 	}
 	l.made++
+	if o.counter != nil {
+		if c := l.askCounter(w, node, o.client, &o.req, o.counter); o.again {
+			l.retryIncrement(w, o.r, c)
+		}
+		return
+	}
 	o.node = node
 	c := l.ask(w, node, o.client, &o.req, o.token)
 	if c.strong != nil {
@@ -340,6 +347,8 @@ func (l *load) send(w *World, c *call) {
 	case n.ring == nil:
 	case c.key != nil:
 		shard = n.shards[int(c.key.partition)%len(n.shards)]
+	case c.counter != nil:
+		shard = n.shards[int(c.counter.of.partition)%len(n.shards)]
 	case c.strong != nil:
 		shard = n.shards[int(c.strong.partition)%len(n.shards)]
 	}
@@ -367,6 +376,9 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 	c.reply = r
 	l.fits(w, c, r)
 	w.truth.checkCache(n, c, r)
+	if c.counter != nil {
+		c.counter.replied(w, c, r)
+	}
 	if chance(l.rand, l.replyLost) {
 		w.probe.hit(pReplyLost)
 		c.reply = nil
@@ -402,6 +414,8 @@ func (l *load) answered(w *World, c *call) {
 	r := c.reply
 	if c.strong != nil {
 		l.strongAnswered(w, c, r)
+	} else if c.counter != nil {
+		l.counterAnswered(w, c, r)
 	} else if c.key != nil && c.op >= 0 {
 		if c.att != nil {
 			l.wrote(w, c, r)

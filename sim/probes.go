@@ -170,6 +170,8 @@ const (
 	pHotReplica
 	pCached
 	pHotFailover
+	pIncrementRetried
+	pCounterLostDisk
 	probeCount
 )
 
@@ -188,7 +190,8 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"old_primary", "old_entry", "primary_lost_entries", "late_append", "restart_leads", "strong_unknown", "stalled_primary", "strong_damage", "many_primaries", "intruder", "long_pause", "value_rot", "drifted", "drift_found",
 	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "resized", "removed", "moves_overlap", "left_with_hints",
 	"burst",
-	"shared_write", "throttled", "shared_read", "hot_replica", "cached", "hot_failover"}
+	"shared_write", "throttled", "shared_read", "hot_replica", "cached", "hot_failover",
+	"increment_retried", "counter_lost_disk"}
 
 // probes counts how often a run hit each probe.
 type probes struct {

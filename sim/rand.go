@@ -16,6 +16,7 @@ const (
 	forCores
 	forControl
 	forBursts
+	forCounters
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

@@ -155,6 +155,7 @@ func (w *World) verify() {
 		}
 	}
 	w.verifyStrong()
+	w.counters.verify(w)
 	if !w.failed() {
 		w.checkHistory(left)
 	}

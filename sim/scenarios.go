@@ -10,10 +10,7 @@ type Scenario struct {
 	needs []probe
 }
 
-const (
-	laterCounters = "counters"
-	inStore       = "the store's own crash tests: the disk model is too coarse"
-)
+const inStore = "the store's own crash tests: the disk model is too coarse"
 
 // Scenarios returns all scenarios, including the unreachable ones.
 func Scenarios() []Scenario { return append([]Scenario{}, scenarios...) }
@@ -82,8 +79,8 @@ var scenarios = []Scenario{
 	{ID: "F66", About: "two moves overlap", needs: []probe{pMovesOverlap}},
 	{ID: "F67", About: "clean-up before the fence", needs: []probe{pDropped, pOldEpoch}},
 	{ID: "F68", About: "a store leaves with undelivered hints", needs: []probe{pLeftWithHints}},
-	{ID: "F69", About: "an increment times out and is retried elsewhere", Later: laterCounters},
-	{ID: "F70", About: "a counter's actor reused after the loss of a disk", Later: laterCounters},
+	{ID: "F69", About: "an increment times out and is retried elsewhere", needs: []probe{pIncrementRetried}},
+	{ID: "F70", About: "a counter's actor reused after the loss of a disk", needs: []probe{pCounterLostDisk}},
 	{ID: "F71", About: "a loop of writes with a stale context", needs: []probe{pSiblingLimit}},
 	{ID: "F72", About: "one store's ack arrives twice", needs: []probe{pMessageTwice, pFalseView}},
 	{ID: "F74", About: "a quorum read ranks by version while a peer dropped the tombstone", needs: []probe{pReadMidPurge}},

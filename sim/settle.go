@@ -38,7 +38,7 @@ func (w *World) pending() string {
 		out = w.strongPending()
 	}
 	if len(out) == 0 {
-		out = w.divergent(ring)
+		out = append(w.divergent(ring), w.counters.divergent(w)...)
 	}
 	return strings.Join(out, "; ")
 }

@@ -214,6 +214,9 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 		}
 		for i := range b.Records {
 			w := &b.Records[i]
+			if ct := t.w.counters.keys[truthKey{w.Bucket, string(w.Key)}]; ct != nil {
+				ct.staged(t.w, s.n, w.Object)
+			}
 			if kt := t.keys[truthKey{w.Bucket, string(w.Key)}]; kt != nil {
 				if t.w.logging() {
 					t.w.note("%s stages %s/%s: %v", s.n.name, kt.name, kt.key, w.Object)

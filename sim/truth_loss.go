@@ -16,6 +16,9 @@ import (
 // write acked by W stores is guaranteed as long as fewer than W copies are lost.
 func (t *truth) lost(n *node, e *engine) {
 	t.w.strong.lostStore(n, e)
+	for _, ct := range t.w.counters.order {
+		ct.lost(t.w, n)
+	}
 	for _, kt := range t.order {
 		if t.hasHint(kt, e) {
 			kt.noteHintHeld(n, t.w.now) // its read reply may still be in flight

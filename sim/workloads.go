@@ -22,18 +22,19 @@ type workload struct {
 
 // order is an operation that a workload is building.
 type order struct {
-	w      *World
-	r      *rand.Rand
-	client *client
-	node   *node // nil: any
-	req    core.Request
-	token  *token
-	again  bool
-	lock   *lockOrder
-	burst  *burst // if not nil, it decides the bucket and the key
+	w       *World
+	r       *rand.Rand
+	client  *client
+	node    *node // nil: any
+	req     core.Request
+	token   *token
+	again   bool
+	lock    *lockOrder
+	counter *counterTruth // set for a counter in an eventual bucket
+	burst   *burst        // if not nil, it decides the bucket and the key
 }
 
-var workloads = slices.Concat(eventualWorkloads, strongWorkloads)
+var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload})
 
 var eventualWorkloads = []workload{
 	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
@@ -51,7 +52,8 @@ var eventualWorkloads = []workload{
 }
 
 func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
-	for _, w := range workloads {
+	d.drawCounters(o)
+	for _, w := range slices.Concat(eventualWorkloads, strongWorkloads) {
 		weight := []int{0, 1, 2, 4}[r.IntN(4)]
 		if w.name == "survey" || w.name == "pile" {
 			weight = min(weight, 1)

@@ -27,17 +27,18 @@ type World struct {
 	eventLog    io.Writer
 	steps       int
 
-	nodes   []*node
-	bySID   map[hashring.SID]*node // includes lost stores; see holder
-	sids    []hashring.SID         // all stores, in order of creation
-	pairs   []pair                 // see link
-	wire    wireFaults
-	auth    authority
-	truth   truth
-	strong  strongTruth
-	load    load
-	nemesis nemesis
-	probe   probes
+	nodes    []*node
+	bySID    map[hashring.SID]*node // includes lost stores; see holder
+	sids     []hashring.SID         // all stores, in order of creation
+	pairs    []pair                 // see link
+	wire     wireFaults
+	auth     authority
+	truth    truth
+	strong   strongTruth
+	load     load
+	counters counters
+	nemesis  nemesis
+	probe    probes
 
 	netRand, diskRand, coreRand, ctlRand *rand.Rand
 
@@ -54,6 +55,7 @@ func newWorld(o Options, d Draw) *World {
 		netRand: stream(o.Seed, forNetwork), diskRand: stream(o.Seed, forDisks), coreRand: stream(o.Seed, forCores), ctlRand: stream(o.Seed, forControl)}
 	w.probe.init()
 	w.truth.init(w)
+	w.counters = counters{keys: map[truthKey]*counterTruth{}, slots: map[string]*counterTruth{}}
 	w.strong.init(w)
 	for i := range d.Nodes {
 		w.nodes = append(w.nodes, w.newNode(i))

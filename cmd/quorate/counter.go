@@ -15,12 +15,12 @@ import (
 )
 
 func newCounter(a *app) *cobra.Command {
-	return group("counter", "Read and change counters of strong buckets", newCounterGet(a), newCounterAdd(a))
+	return group("counter", "Read and change counters", newCounterGet(a), newCounterAdd(a))
 }
 
 // counterKey adds the flags that identify a counter.
 func counterKey(c *cobra.Command, f *kvFlags) {
-	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket (must be strong)")
+	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
 	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 }
 
@@ -39,7 +39,7 @@ func newCounterGet(a *app) *cobra.Command {
 			return a.counter(c.Context(), args[0], rest.Request{Method: http.MethodGet, Path: path, Query: q})
 		}}
 	counterKey(c, &f)
-	c.Flags().StringVar(&f.consistency, "consistency", "", "leader, lease, quorum, replica or stale")
+	c.Flags().StringVar(&f.consistency, "consistency", "", "one, quorum or all; in a strong bucket leader, lease, quorum, replica or stale")
 	a.clientFlags(c, asRaw)
 	return c
 }
@@ -48,13 +48,13 @@ func newCounterAdd(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
 	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print the new value", Args: cobra.RangeArgs(1, 2),
-		Long: `Add DELTA (default 1) to a counter in a strong bucket and print the new value. A missing key
+		Long: `Add DELTA (default 1) to a counter and print the new value. A missing key
 counts as 0. Put "--" before a negative DELTA:
 
   quorate counter add -b BUCKET KEY -- -5
 
 If the reply is lost, the request is retried on the next address in --addrs with the same
-idempotency key, so DELTA is added only once.`,
+idempotency key, so DELTA is added at most once.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			path, err := f.path("/v1/counter/", args[0])
 			if err != nil {

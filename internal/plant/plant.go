@@ -98,7 +98,9 @@ const (
 )
 
 // All lists the bugs that have a scripted scenario in sim.
-func All() []Bug { return slices.Concat(eventual(), hotReads(), StrongCluster(), StrongCore()) }
+func All() []Bug {
+	return slices.Concat(eventual(), counters(), hotReads(), StrongCluster(), StrongCore())
+}
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.
 func eventual() []Bug {

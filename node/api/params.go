@@ -78,12 +78,12 @@ func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring)
 		req.TTL = p.TTL
 		return a.Fill(req)
 	}
-	if p.Op == core.OpIncrement {
-		return NoCounters()
-	}
 	f := p.conditions()
 	if f == nil {
 		f = p.tokens(req)
+	}
+	if f == nil {
+		f = EventualIncrement(req, p.IdempotencyKey)
 	}
 	if f == nil {
 		f = p.counts(req)
@@ -94,11 +94,6 @@ func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring)
 	req.Sloppy = p.Sloppy
 	Resolve(req, p.Consistency, b, ring)
 	return f
-}
-
-// NoCounters returns the fault for a counter request to an eventual bucket.
-func NoCounters() *Fault {
-	return Refuse(NotSupported, "eventual buckets do not support counters yet; use a bucket of mode strong")
 }
 
 // strongParams returns the parameters that a strong bucket must check.

@@ -80,11 +80,6 @@ func Counter(v *strong.Value) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// NotCounter returns the fault for reading an ordinary value as a counter.
-func NotCounter(rep *core.Reply) *Fault {
-	return &Fault{Code: Conflict, Detail: "the key holds a value that is not a counter", Reply: rep}
-}
-
 // AppendStale appends the value of the Quorate-Stale header: the log index that a stale read reflects.
 func AppendStale(b []byte, s *core.StrongReply) []byte {
 	return strconv.AppendUint(append(b, "applied="...), s.Applied, 10)

@@ -65,7 +65,7 @@ func damaged(rep *core.Reply) *Fault {
 
 // Live returns the siblings that are visible at wall time nowMS, newest first.
 func Live(o *version.Object, nowMS int64, scratch *Scratch) []*version.Sibling {
-	if o != nil && len(o.Siblings) == 1 {
+	if o != nil && len(o.Siblings) == 1 && o.Siblings[0].Counter == nil {
 		s := &o.Siblings[0]
 		if s.Tombstone || s.ExpiryMS != 0 && s.ExpiryMS <= nowMS {
 			return nil

@@ -15,7 +15,8 @@ type requests struct {
 	fallbackOrder  *hashring.FallbackCache // derived from the ring
 	echoes         map[hashring.SID]Echo   // the last clock reading from each store
 	hedger         hedger
-	held           []*sharedPut   // their messages are not sent yet
+	held           []*sharedPut // their messages are not sent yet
+	claims         claims
 	stalled        []stalled      // at most one per op
 	order, waiting []hashring.SID // scratch for readOrder and getOp.waiting
 }
@@ -46,7 +47,12 @@ func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 			c.decline(to, m.Partition, c.notLeading(&pl))
 			return
 		}
-		if r.Timeout = m.Timeout; c.enqueue(&to, r) {
+		if r.Timeout = m.Timeout; !c.enqueue(&to, r) {
+			return
+		}
+		if r.identified() {
+			c.countOnce(to, r, pl)
+		} else {
 			c.coordinateWrite(to, r, pl, true)
 		}
 	}
@@ -65,10 +71,6 @@ func (c *requests) notLeading(pl *plan) quorum.Reason {
 
 // begin plans a client's request and dispatches it by kind.
 func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
-	if r.Op == OpIncrement {
-		c.refuse(to, r, 0, NotSupported, "counters require a strong bucket")
-		return
-	}
 	pl := c.plan(bucket, r.Key)
 	owner := pl.leads(c.cfg.Self)
 	switch {
@@ -80,6 +82,8 @@ func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 		c.answer(to, reply)
 	case r.Op == OpGet:
 		c.startGet(to, r, pl)
+	case r.Op == OpIncrement:
+		c.beginIncrement(to, r, pl)
 	case r.Op == OpInspect:
 		c.startInspect(to, r, pl)
 	case r.Op == OpDelete && !r.HasContext:

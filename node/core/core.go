@@ -29,7 +29,7 @@ func New(cfg Config, eng Engine) *Core {
 	cfg.setDefaults()
 	c := &Core{kernel: newKernel(cfg, eng)}
 	k := &c.kernel
-	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger()}
+	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger(), claims: newClaims()}
 	c.strong = newStrongDriver(k)
 	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
 	c.repair = repairer{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}

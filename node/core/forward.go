@@ -17,16 +17,17 @@ const forwardAfter = 800 * time.Millisecond
 // forwardOp offers a write to each owner in turn. If none accepts it and the quorum is sloppy, this store
 // coordinates it as a fallback.
 type forwardOp struct {
-	c        *requests
-	id       uint64
-	origin   origin
-	req      *Request
-	plan     plan
-	untried  []hashring.SID // owners not tried
-	to       hashring.SID   // the current owner; zero: waiting for outstanding copies to expire
-	copies   []forwardCopy  // at most one for each owner
-	reply    *Reply         // an owner's reply, held until no copy is outstanding
-	deadline time.Duration
+	c         *requests
+	id        uint64
+	origin    origin
+	req       *Request
+	plan      plan
+	untried   []hashring.SID // owners not tried
+	to        hashring.SID   // the current owner; zero: waiting for outstanding copies to expire
+	copies    []forwardCopy  // at most one for each owner
+	reply     *Reply         // an owner's reply, held until no copy is outstanding
+	unclaimed *Reply         // an owner's reply that it may not count the increment
+	deadline  time.Duration
 	// maybeApplied is set if an earlier owner may have applied the write, which rules out not_applied.
 	maybeApplied bool
 	why          []quorum.Failure
@@ -37,7 +38,7 @@ func (c *requests) startForward(to origin, r *Request, pl plan) {
 	c.stats.Forwards++
 	o := &forwardOp{c: c, origin: to, maybeApplied: to.maybeApplied, req: r, plan: pl, deadline: c.deadlineOf(r)}
 	for _, s := range pl.full {
-		if s != c.cfg.Self {
+		if s != c.cfg.Self || r.identified() { // this store may hold the claim (E14b)
 			o.untried = append(o.untried, s)
 		}
 	}
@@ -49,6 +50,10 @@ func (c *requests) startForward(to origin, r *Request, pl plan) {
 // next tries the next owner.
 func (o *forwardOp) next() {
 	assert.That(o.over(), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
+	if o.req.sentOnce() && o.maybeApplied {
+		o.fail(QuorumUnavailable, "the connection to the owner was lost before it answered")
+		return
+	}
 	if i := o.c.pickStore(o.untried); i >= 0 {
 		s := o.untried[i]
 		o.untried = slices.Delete(o.untried, i, i+1)
@@ -104,7 +109,7 @@ func (o *forwardOp) exhausted() {
 		o.c.impossible(o.origin, o.req, &o.plan, err)
 		return
 	}
-	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out {
+	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out || o.req.Op == OpIncrement {
 		o.retryOwners()
 		return
 	}
@@ -147,6 +152,9 @@ func (o *forwardOp) onMessage(m *Message) {
 	case m.Reply != nil && predatesBucket(m, o.plan.bucket.ID):
 		f.done = true
 		o.giveUp(f.to, quorum.ReasonStaleEpoch)
+	case m.Reply != nil && m.Reply.Code == IdempotencyExpired: // another owner may hold the claim (E14b)
+		f.done, o.maybeApplied, o.unclaimed = true, true, m.Reply
+		o.giveUp(f.to, quorum.ReasonNotOwner)
 	case m.Reply != nil: // any owner's reply counts, even after giving up on it
 		f.done = true
 		if o.reply == nil || m.Reply.Outcome == Applied {
@@ -219,7 +227,7 @@ func (o *forwardOp) onTimer(k timerKind) {
 		o.fail(WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
+	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.sentOnce() && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
 		o.maybeApplied = true
 		o.c.suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)
@@ -229,6 +237,10 @@ func (o *forwardOp) onTimer(k timerKind) {
 func (o *forwardOp) fail(code Code, detail string) {
 	delete(o.c.ops, o.id)
 	o.origin.maybeApplied = o.maybeApplied
+	if o.unclaimed != nil && code == QuorumUnavailable {
+		o.c.answer(o.origin, o.unclaimed)
+		return
+	}
 	o.c.answer(o.origin, &Reply{Code: code, Outcome: NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
 		Receipt: quorum.Receipt{N: len(o.plan.full)}, RetryAfter: retryAfter})
 }

@@ -74,7 +74,7 @@ func (c *requests) read(to origin, r *Request, pl plan, policy quorum.Policy, do
 	if w == 0 {
 		w = pl.write
 	}
-	g.strict = !policy.Sloppy && policy.Need+w > policy.N
+	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil
 	c.hedger.began()
 	to.startedAs(g)
 	g.gather()
@@ -449,7 +449,9 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 	if o == nil {
 		return contextOf(pl, 0, nil)
 	}
-	return contextOf(pl, o.MaxHLC(), o.Context)
+	seen := contextOf(pl, o.MaxHLC(), o.Context)
+	seen.Counter = o.Counter()
+	return seen
 }
 
 // readThenDelete handles a delete without a context. It deletes what R owners hold, and writes nothing if

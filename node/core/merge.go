@@ -64,6 +64,8 @@ func (k *kernel) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in
 // checkCapacity returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).
 func (k *kernel) checkCapacity(in *version.Object) quorum.Reason {
 	switch {
+	case k.tooNew(in):
+		return quorum.ReasonStarting
 	case k.overlay.bytes > MaxOverlay:
 		return quorum.ReasonOverloaded
 	case k.lowSpace && !onlyTombstones(in):

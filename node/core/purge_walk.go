@@ -143,7 +143,7 @@ func (w *purgeWalk) key(r *Row) uint64 {
 		now = r.Object
 	}
 	switch {
-	case antientropy.Purgeable(now, w.c.purgeClock(w.part.id)), plant.Is(plant.PurgeUnproven) && onlyTombstones(now):
+	case w.c.purgeable(w.part.id, now), plant.Is(plant.PurgeUnproven) && onlyTombstones(now):
 		now = nil
 		w.c.stats.Purge.Dropped++
 	case now == old, plant.Is(plant.PurgeStale):

@@ -53,7 +53,7 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.refuse(to, r, pl.partition, Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes))
 		return
 	}
-	if c.lowSpace && r.Op == OpPut {
+	if c.lowSpace && r.Op != OpDelete {
 		c.refuse(to, r, pl.partition, InsufficientStorage, "this node's disk is below its reserve of free space")
 		return
 	}
@@ -68,6 +68,10 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	local, err := c.localObject(&pl, r, owner)
 	if err != nil {
 		c.cannotMint(to, r, &pl)
+		return
+	}
+	if code, why := c.checkCounter(&pl, r, local); code != OK {
+		c.refuse(to, r, pl.partition, code, why)
 		return
 	}
 	if why := c.skewed(&pl, r, local); why != "" {
@@ -140,6 +144,9 @@ func (r *Request) replaces(local *version.Object) bool {
 
 // mintWrite returns the object that results from the request, and the context for the client.
 func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+	if r.onCounter(local) {
+		return c.mintCounter(pl, r, local)
+	}
 	seen := r.Context.Seen
 	if again := findRequest(local, r.ID); again != nil { // E16: a resent write that was already minted
 		switch { // a retried delete may have read more than its first attempt deleted

@@ -170,8 +170,8 @@ func (o *recordRepair) finish() {
 	if o.bucket.Conflict == hashring.LWW {
 		object = o.c.reduce(object)
 	}
-	if clock := o.c.purgeClock(p); len(clock) > 0 { // do not restore what the others are about to purge
-		if antientropy.Purgeable(antientropy.Expire(object, o.c.ring.Purge(p).TimeMS), clock) {
+	if len(o.c.purgeClock(p)) > 0 { // do not restore what the others are about to purge
+		if o.c.purgeable(p, antientropy.Expire(object, o.c.ring.Purge(p).TimeMS)) {
 			object = nil
 		}
 	}

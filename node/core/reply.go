@@ -20,6 +20,9 @@ type origin struct {
 	reserved     reservation   // a local read's share of the memory budget (turns.go)
 	queued       queuedWrite   // a write's place among those of its key (key_queue.go)
 	round        *readRound    // not nil: the read is on behalf of this round's local clients (hot_reads.go)
+	// done receives the reply to a request that the shard has made itself, for a counter's claim (E14b).
+	done      func(*Reply)
+	claimUpTo int64 // of an increment: how far to claim if it needs another claim
 }
 
 // clients returns how many clients wait for the request.
@@ -39,6 +42,10 @@ func (to *origin) startedAs(read timeoutReplier) {
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
 func (k *kernel) answer(to origin, r *Reply) {
+	if to.done != nil {
+		to.done(r)
+		return
+	}
 	if to.maybeApplied && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = Unknown
 		if r.Code == QuorumUnavailable || r.Code == Contention {

@@ -34,7 +34,7 @@ const (
 	OpDelete
 	OpInspect
 	OpList
-	OpIncrement // of a counter, in strong buckets
+	OpIncrement // of a counter
 )
 
 // Level is the consistency level of a read in a strong bucket (PROTOCOLS.md, 3.4).
@@ -88,11 +88,14 @@ type Request struct {
 	Timeout   time.Duration // deadline from arrival, 0: DefaultDeadline
 	OwnerOnly bool          // Quorate-Route: owner
 
-	// Strong buckets only.
+	// Strong buckets and counters only.
 	Level    Level
 	If       strong.Condition // of a write
 	StrongID strong.RequestID // of a write: its Idempotency-Key; zero: none, and it is never sent twice
 	Delta    int64            // OpIncrement
+	// Stripes, in an increment, raises the key's number of stripes. A delete is refused if the key has
+	// more (E14c).
+	Stripes uint8
 
 	// Hops counts forwards; a request is forwarded once and never bounces.
 	Hops uint8
@@ -153,9 +156,9 @@ const (
 	Internal
 	ClockSkew // a write into a last-write-wins bucket would be stamped too far ahead (E9)
 
-	// Strong buckets only.
+	// Strong buckets and counters only.
 	PreconditionFailed  // Reply.Strong has what the key held
-	Conflict            // an increment of a non-counter, or a 64-bit overflow
+	Conflict            // the key holds another kind of value, or a 64-bit overflow
 	IdempotencyExpired  // outcome unknown
 	IdempotencyMismatch // the id was used for another request
 	Contention          // too many writes of this key are waiting

@@ -76,8 +76,8 @@ func (k *kernel) ahead(m *Message) bool {
 		return true
 	}
 	if m.Kind == MsgForward {
-		_, ok := k.ring.Bucket(m.Request.Bucket)
-		return !ok
+		b, ok := k.ring.Bucket(m.Request.Bucket)
+		return !ok || k.ring.Feature < hashring.FeatureHot && (m.Request.Stripes != 0 || b.Mode != hashring.Strong && m.Request.onCounter(nil))
 	}
 	_, ok := k.ring.BucketByID(m.Bucket)
 	return !ok && m.Bucket != 0

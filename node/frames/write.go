@@ -169,6 +169,10 @@ func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.
 				x.strongWrite(a)
 			} else {
 				x.rep.HasETag, x.rep.ETag = true, a.reply.Object.Hash()
+				if p.op == wire.ClientIncrement {
+					x.rep.Status = 200
+					x.count(a.reply)
+				}
 			}
 			x.common(a.reply, ring)
 		}
@@ -205,11 +209,20 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 	} else if s := v.Value; s != nil {
 		r.ContentType, r.Size, r.Value = api.ContentTypeOf(s), uint64(len(s.Value)), s.Value
 	}
+	if a.reply.Object.Counter().Exists() {
+		x.count(a.reply)
+	}
 	if p.op == wire.ClientHead {
 		r.Value, r.Values = nil, nil
 	}
 	x.common(a.reply, ring)
 	return fault
+}
+
+// count adds the value of a counter in an eventual bucket as a number.
+func (x *printer) count(rep *core.Reply) {
+	n, fault := api.CounterOf(rep)
+	x.rep.Strong.Count, x.rep.Strong.Counted = n, fault == nil
 }
 
 func (x *printer) siblings(seen []*version.Sibling) {

@@ -169,14 +169,16 @@ func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashr
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
 	}
-	if req.Op == core.OpIncrement {
-		return api.NoCounters()
-	}
 	f := parseEventual(c.h, &c.q, req, &c.p)
-	if f == nil {
-		api.Resolve(req, c.p.consistency, b, ring)
+	if f != nil {
+		return f
 	}
-	return f
+	api.Resolve(req, c.p.consistency, b, ring)
+	key := ""
+	if req.Op == core.OpIncrement {
+		key, _, _ = one(c.h, hdrIdempotencyKey) // validated by requestID
+	}
+	return api.EventualIncrement(req, key)
 }
 
 // strong reports whether the request's bucket is strong.

@@ -21,7 +21,7 @@ type counterJSON struct {
 	Value int64 `json:"value"`
 }
 
-// increment adds to a counter in a strong bucket. A missing counter starts at 0.
+// increment adds to a counter. A missing counter starts at 0.
 func (c *call) increment() {
 	req, f := c.data(core.OpIncrement)
 	var body counterBody
@@ -37,62 +37,72 @@ func (c *call) increment() {
 	}
 	req.Delta = *body.Delta
 	rep := c.do(c.ctx, req)
-	if f = api.FromReply(rep); f == nil && rep.Strong == nil {
+	if f = api.FromReply(rep); f == nil && rep.Strong == nil && rep.Object == nil {
 		f = api.Refuse(api.Internal, "the increment returned no result")
 	}
 	if f != nil {
 		c.fail(f)
 		return
 	}
-	c.showCounter(rep, rep.Strong.Count)
+	c.showCounter(rep)
 }
 
 // counter reads a counter.
 func (c *call) counter() {
 	req, f := c.data(core.OpGet)
-	if f == nil && !c.strong() {
-		f = api.NoCounters()
-	}
 	if f != nil {
 		c.fail(f)
 		return
 	}
 	rep := c.do(c.ctx, req)
-	v, f := c.presentStrong(rep)
-	if f == nil && v.Status == http.StatusNotModified {
-		h := c.headers()
+	switch status, f := c.counterStatus(rep); {
+	case f != nil:
+		c.fail(f)
+	case status == http.StatusNotModified:
+		c.send(status, c.counterHeaders(rep), nil)
+	default:
+		c.showCounter(rep)
+	}
+}
+
+// counterStatus returns 200 or 304 for a read that found a value.
+func (c *call) counterStatus(rep *core.Reply) (int, *api.Fault) {
+	if c.strong() {
+		v, f := c.presentStrong(rep)
+		return v.Status, f
+	}
+	v, f := api.Present(rep, rep.AtMS, c.p.noneMatch, true, new(api.Scratch))
+	return v.Status, f
+}
+
+func (c *call) counterHeaders(rep *core.Reply) *headerList {
+	h := c.headers()
+	if c.strong() {
 		h.version(rep)
-		c.replyHeaders(h, rep)
-		c.send(v.Status, h, nil)
-		return
+	} else {
+		h.buf = api.AppendETag(h.buf, rep.Object.Hash())
+		h.done(hdrETag)
 	}
-	var n int64
-	if f == nil {
-		var ok bool
-		if n, ok = api.Counter(v.Value); !ok {
-			f = api.NotCounter(rep)
-		}
-	}
+	c.replyHeaders(h, rep)
+	return h
+}
+
+func (c *call) showCounter(rep *core.Reply) {
+	n, f := api.CounterOf(rep)
 	if f != nil {
 		c.fail(f)
 		return
 	}
-	c.showCounter(rep, n)
-}
-
-func (c *call) showCounter(rep *core.Reply, n int64) {
 	body, err := json.Marshal(counterJSON{n})
 	if err != nil { // cannot happen for a number
 		c.fail(api.Refuse(api.Internal, "the reply could not be encoded"))
 		return
 	}
 	body = append(body, '\n')
-	h := c.headers()
-	h.version(rep)
+	h := c.counterHeaders(rep)
 	h.text(hdrContentType, typeJSON)
 	h.text(hdrNosniff, nosniff)
 	h.number(hdrContentLength, uint64(len(body)))
 	c.out = len(body)
-	c.replyHeaders(h, rep)
 	c.send(http.StatusOK, h, body)
 }

@@ -253,7 +253,7 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 }
 
 func (l *lister) context(row *core.ListRow) string {
-	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: hashring.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context}
+	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: hashring.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context, Counter: row.Object.Counter()}
 	return seen.Token()
 }
 

@@ -371,9 +371,12 @@ paths:
     get: &counter
       tags: [data]
       operationId: readCounter
-      summary: Read a counter of a strong bucket
-      description: Returns 409 conflict if the value is not a counter, and 422 not_supported in an eventual bucket.
+      summary: Read a counter
+      description: Returns 409 conflict if the value is not a counter.
       parameters:
+        - {$ref: '#/components/parameters/r'}
+        - {$ref: '#/components/parameters/sloppy'}
+        - {$ref: '#/components/parameters/readAfter'}
         - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/ifNoneMatch'}
         - {$ref: '#/components/parameters/ifMatch'}
@@ -401,11 +404,16 @@ paths:
     post: &increment
       tags: [data]
       operationId: addToCounter
-      summary: Add to a counter of a strong bucket
+      summary: Add to a counter
       description: |
-        Atomic. A missing key counts as 0. Returns 409 conflict if the value is not a counter or would overflow 64 bits. With an
-        Idempotency-Key, retries are applied at most once.
+        A missing key counts as 0. Returns 409 conflict if the value is not a counter or would overflow 64 bits. With an
+        Idempotency-Key, retries are applied at most once. In an eventual bucket, such an increment needs a majority of the key's replicas,
+        and the reply has the value that the coordinating replica knows.
       parameters:
+        - {$ref: '#/components/parameters/w'}
+        - {$ref: '#/components/parameters/pw'}
+        - {$ref: '#/components/parameters/sloppy'}
+        - {$ref: '#/components/parameters/consistencyQuery'}
         - {$ref: '#/components/parameters/idempotencyKey'}
         - {$ref: '#/components/parameters/ifMatch'}
         - {$ref: '#/components/parameters/ifNoneMatch'}

@@ -84,8 +84,8 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/v1/inspect/{bucket:[^/]*}/{key:.*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), run: (*call).inspect}}))
 	m.Handle("/v1/inspect/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), run: (*call).inspect}}))
 	counter := a.endpoint(endpoint{
-		get:  &operation{name: opCounter, params: paramSet(paramConsistency, paramKey64), run: (*call).counter},
-		post: &operation{name: opCounter, params: paramSet(paramKey64), run: (*call).increment, hasBody: true},
+		get:  &operation{name: opCounter, params: readParams &^ paramSet(paramResolve), run: (*call).counter},
+		post: &operation{name: opCounter, params: writeParams &^ paramSet(paramTTL), run: (*call).increment, hasBody: true},
 	})
 	m.Handle("/v1/counter/{bucket:[^/]*}/{key:.*}", counter)
 	m.Handle("/v1/counter/{bucket:[^/]*}", counter)

@@ -310,10 +310,9 @@ func TestCounters(t *testing.T) {
 	for _, body := range []string{`{}`, `{"delta":1.5}`, `{"delta":"1"}`, `{"delta":9223372036854775808}`, `{"delta":1,"by":2}`, `[]`} {
 		r.want(400, "invalid_argument", "POST", "/v1/counter/s/k", body)
 	}
-	r.want(400, "unknown_parameter", "POST", "/v1/counter/s/k?w=2", `{"delta":1}`)
+	r.want(400, "invalid_argument", "POST", "/v1/counter/s/k?w=2", `{"delta":1}`)
 	r.want(400, "invalid_argument", "POST", "/v1/counter/s/", `{"delta":1}`)
-	r.want(422, "not_supported", "POST", "/v1/counter/default/k", `{"delta":1}`)
-	r.want(422, "not_supported", "GET", "/v1/counter/default/k", "")
+	r.want(400, "unknown_parameter", "POST", "/v1/counter/default/k?ttl=1s", `{"delta":1}`)
 	r.want(404, "bucket_not_found", "GET", "/v1/counter/none/k", "")
 	r.want(405, "method_not_allowed", "PUT", "/v1/counter/s/k", "")
 	if n := len(r.b.requests()); n != before {

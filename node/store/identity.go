@@ -19,10 +19,12 @@ import (
 //   - 2: entries may be in packs.
 //   - 3: the ring is also saved incrementally (hashring.FeatureMoves).
 //   - 4: writes go to the log (D8, hashring.FeatureLog).
+//   - 5: records may hold counters (E14, hashring.FeatureHot).
 const (
 	Format      = 2
 	FormatMoves = 3
 	FormatLog   = 4
+	FormatHot   = 5
 )
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
@@ -94,9 +96,9 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if !ok || !is || err != nil {
 		return damaged(0, "the first line names no format")
 	}
-	if format > FormatLog {
+	if format > FormatHot {
 		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads up to %d; upgrade quorate, or choose another directory",
-			ErrNewerFormat, format, FormatLog)
+			ErrNewerFormat, format, FormatHot)
 	}
 	body, sum, ok := strings.Cut(rest, "\n")
 	at := len(b) - len(rest) + len(body) + 1

@@ -65,8 +65,18 @@ func genSibling(t *rapid.T, dot version.Dot) version.Sibling {
 		Dot: dot, HLC: version.HLC(rapid.Uint64().Draw(t, "hlc")), Tombstone: rapid.Bool().Draw(t, "tombstone"),
 		ExpiryMS: rapid.Int64Min(0).Draw(t, "expiry"), Request: version.RequestID(genSID(t, "request")),
 		ContentType: rapid.SampledFrom([]string{"", "text/plain", "application/json", "image/png", "x/y; a=b"}).Draw(t, "type"),
-		Value:       bytesOf(t, "value", 0, 40), Sum: rapid.Uint32().Draw(t, "sum"),
+		Value:       bytesOf(t, "value", 0, 40), Sum: rapid.Uint32().Draw(t, "sum"), Counter: genCounter(t),
 	}
+}
+
+func genCounter(t *rapid.T) (c *version.Counter) {
+	if rapid.IntRange(0, 3).Draw(t, "counter") > 0 {
+		return nil
+	}
+	for _, dot := range genVector(t, 0) {
+		c = c.Join(c.Deletion()).Add(dot, rapid.Int64().Draw(t, "delta"), rapid.Uint8().Draw(t, "stripes"))
+	}
+	return c.Claim(version.Claim{Holder: rapid.Uint64().Draw(t, "holder"), UpToMS: rapid.Int64Min(1).Draw(t, "claim")})
 }
 
 func maybeObject(t *rapid.T) *version.Object {
@@ -78,7 +88,7 @@ func maybeObject(t *rapid.T) *version.Object {
 
 func genContext(t *rapid.T) version.Context {
 	return version.Context{Bucket: rapid.Uint64().Draw(t, "context bucket"), KeyHash: rapid.Uint64().Draw(t, "context key"),
-		HLC: version.HLC(rapid.Uint64().Draw(t, "context hlc")), Seen: genVector(t, 0)}
+		HLC: version.HLC(rapid.Uint64().Draw(t, "context hlc")), Seen: genVector(t, 0), Counter: genCounter(t)}
 }
 
 func duration(t *rapid.T, name string) time.Duration {

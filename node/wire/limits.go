@@ -100,10 +100,10 @@ func SizeHint(m *core.Message) int {
 	}
 	if q := m.Request; q != nil {
 		n += 128 + len(q.Bucket) + len(q.Key) + len(q.Value) + len(q.ContentType) + vectorSize(q.Context.Seen) + vectorSize(q.After.Seen) +
-			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or)
+			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
 	}
 	if r := m.Reply; r != nil {
-		n += 128 + len(r.Detail) + r.Object.Size() + vectorSize(r.Context.Seen) + 17*len(r.Failed) + 16*len(r.Owners)
+		n += 128 + len(r.Detail) + r.Object.Size() + vectorSize(r.Context.Seen) + 17*len(r.Failed) + 16*len(r.Owners) + r.Context.Counter.Size()
 		for i := range r.Inspect {
 			n += 56 + vectorSize(version.Vector(r.Inspect[i].Dots))
 		}

@@ -15,7 +15,8 @@ const (
 	sibExpiry
 	sibRequest
 	sibContentType
-	sibKnown = sibTombstone | sibExpiry | sibRequest | sibContentType
+	sibCounter // since hashring.FeatureHot
+	sibKnown   = sibTombstone | sibExpiry | sibRequest | sibContentType | sibCounter
 )
 
 const (
@@ -51,7 +52,7 @@ func appendDot(dst []byte, d version.Dot) []byte {
 
 func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	f := bitIf(s.Tombstone, sibTombstone) | bitIf(s.ExpiryMS != 0, sibExpiry) |
-		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType)
+		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType) | bitIf(s.Counter != nil, sibCounter)
 	dst = appendDot(append(dst, f), s.Dot)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(s.HLC))
 	if f&sibExpiry != 0 {
@@ -62,6 +63,9 @@ func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	}
 	if f&sibContentType != 0 {
 		dst = appendString(dst, s.ContentType)
+	}
+	if f&sibCounter != 0 {
+		dst = version.AppendCounter(dst, s.Counter)
 	}
 	dst = binary.BigEndian.AppendUint32(dst, s.Sum)
 	return sp.appendValue(dst, s.Value)
@@ -160,8 +164,19 @@ func (d *decoder) sibling(s *version.Sibling) {
 	if f&sibContentType != 0 {
 		s.ContentType = contentType(d.nonEmpty(core.MaxContentType))
 	}
+	if f&sibCounter != 0 {
+		s.Counter = d.counter()
+	}
 	s.Sum = d.u32()
 	s.Value = d.bytes(core.MaxValue)
+}
+
+func (d *decoder) counter() *version.Counter {
+	c, rest := version.DecodeCounter(d.b)
+	if d.b = rest; c == nil {
+		d.fail()
+	}
+	return c
 }
 
 // contentType converts b to a string, without allocating for common types.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/node/core"
@@ -29,7 +30,8 @@ const (
 	rqsNone
 	rqsID
 	rqsDelta
-	rqsKnown = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta
+	rqsStripes // since hashring.FeatureHot
+	rqsKnown   = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta | rqsStripes
 )
 
 // strongRequest reports whether a request uses any field or operation of strong buckets.
@@ -37,13 +39,13 @@ func strongRequest(r *core.Request) bool { return r.Op == core.OpIncrement || ha
 
 func hasStrong(r *core.Request) bool {
 	c := &r.If
-	return r.Level != core.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0
+	return r.Level != core.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0
 }
 
 func appendStrongRequest(dst []byte, r *core.Request) []byte {
 	c := &r.If
 	f := bitIf(!c.IfMatch.IsZero(), rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
-		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta)
+		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes)
 	dst = append(dst, f, byte(r.Level))
 	if f&rqsMatch != 0 {
 		dst = appendVersion(dst, c.IfMatch)
@@ -59,6 +61,9 @@ func appendStrongRequest(dst []byte, r *core.Request) []byte {
 	}
 	if f&rqsDelta != 0 {
 		dst = binary.AppendVarint(dst, r.Delta)
+	}
+	if f&rqsStripes != 0 {
+		dst = append(dst, r.Stripes)
 	}
 	return dst
 }
@@ -79,6 +84,9 @@ func (d *decoder) strongRequest(r *core.Request) {
 	}
 	if f&rqsDelta != 0 {
 		r.Delta = d.varint()
+	}
+	if f&rqsStripes != 0 {
+		r.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
 	}
 	if f&rqsMatch != 0 && c.IfMatch.IsZero() || f&rqsID != 0 && r.StrongID.IsZero() || f&rqsDelta != 0 && r.Delta == 0 || !hasStrong(r) {
 		d.fail()
@@ -186,7 +194,14 @@ func (d *decoder) replicaCount() core.Count {
 	return c
 }
 
+// contextCounter precedes the counter with which a context may begin, since hashring.FeatureHot. It is 0
+// in a form that is not the shortest, so no bucket id begins with it.
+const contextCounter = "\x80\x00"
+
 func appendContext(dst []byte, c *version.Context) []byte {
+	if c.Counter != nil {
+		dst = version.AppendCounter(append(dst, contextCounter...), c.Counter)
+	}
 	dst = binary.AppendUvarint(dst, c.Bucket)
 	dst = binary.BigEndian.AppendUint64(dst, c.KeyHash)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.HLC))
@@ -194,6 +209,10 @@ func appendContext(dst []byte, c *version.Context) []byte {
 }
 
 func (d *decoder) context(c *version.Context) {
+	if rest, ok := bytes.CutPrefix(d.b, []byte(contextCounter)); ok {
+		d.b = rest
+		c.Counter = d.counter()
+	}
 	c.Bucket = d.uvarint()
 	c.KeyHash = d.u64()
 	c.HLC = version.HLC(d.u64())

@@ -153,6 +153,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 func genStrongRequest(t *rapid.T, r *core.Request) {
 	yes := func(name string) bool { return rapid.Bool().Draw(t, name) }
 	r.Level, r.Delta = core.Level(rapid.IntRange(0, int(core.LevelLease)).Draw(t, "level")), rapid.Int64().Draw(t, "delta")
+	r.Stripes = rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes")
 	r.If = strong.Condition{IfMatch: genStrongVersion(t), IfPresent: yes("present"), IfNoneMatch: yes("none")}
 	for range rapid.IntRange(0, 3).Draw(t, "or") {
 		r.If.Or = append(r.If.Or, genStrongVersion(t))

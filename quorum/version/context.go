@@ -15,6 +15,8 @@ type Context struct {
 	KeyHash uint64 // murmur3 of bucket and key, as for placement
 	HLC     HLC    // greatest stamp seen
 	Seen    Vector
+	// Counter is the state of the counter that was seen, if any. A delete covers its increments (E14).
+	Counter *Counter
 }
 
 // IsZero reports whether there is no context at all. An empty context is different: it names its key, and
@@ -50,6 +52,9 @@ func (c Context) AppendToken(dst []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(d.Actor))
 		b = binary.AppendUvarint(b, d.Counter)
 	}
+	if c.Counter != nil {
+		b = AppendCounter(b, c.Counter)
+	}
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	return tokenText.AppendEncode(dst, b)
 }
@@ -78,6 +83,10 @@ func ParseContext(token string) (c Context, err error) {
 	c.Seen = make(Vector, 0, n)
 	for range n {
 		c.Seen = append(c.Seen, Dot{Actor(d.fixed64()), d.uvarint()})
+	}
+	if len(d.b) > 0 {
+		c.Counter, d.b = DecodeCounter(d.b)
+		d.bad = c.Counter == nil
 	}
 	if d.bad || len(d.b) != 0 || !c.Seen.Valid() {
 		return Context{}, ErrContext

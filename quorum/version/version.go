@@ -157,6 +157,9 @@ type Sibling struct {
 	Sum uint32
 	// Omitted is the length of the value that a Summary lacks.
 	Omitted uint32
+	// Counter is set in the siblings of a counter, which have no value. They are tombstones if all
+	// increments in it are deleted.
+	Counter *Counter
 }
 
 // Object is a replica's state for one key: all writes that it has seen (Context) and the surviving
@@ -272,10 +275,15 @@ func (o *Object) Brief() *Object {
 }
 
 // ReduceLWW keeps only the newest sibling, as a last-write-wins bucket does (E10). It also returns the
-// number of siblings dropped.
+// number of siblings dropped. A counter's siblings are merged by readers instead, so they all stay (E14).
 func ReduceLWW(o *Object) (out *Object, dropped int) {
 	if o == nil || len(o.Siblings) < 2 {
 		return o, 0
+	}
+	if slices.ContainsFunc(o.Siblings, isCounter) {
+		newest := (&Object{Siblings: slices.DeleteFunc(slices.Clone(o.Siblings), isCounter)}).Newest()
+		kept := slices.DeleteFunc(slices.Clone(o.Siblings), func(s Sibling) bool { return !isCounter(s) && s.Dot != newest.Dot })
+		return &Object{Context: o.Context, Siblings: kept}, len(o.Siblings) - len(kept)
 	}
 	return &Object{Context: o.Context, Siblings: []Sibling{*o.Newest()}}, len(o.Siblings) - 1
 }
@@ -319,7 +327,7 @@ func (o *Object) Size() int {
 	}
 	n := 16 + 16*len(o.Context)
 	for i := range o.Siblings {
-		n += 64 + len(o.Siblings[i].ContentType) + len(o.Siblings[i].Value) + int(o.Siblings[i].Omitted)
+		n += 64 + len(o.Siblings[i].ContentType) + len(o.Siblings[i].Value) + int(o.Siblings[i].Omitted) + o.Siblings[i].Counter.Size()
 	}
 	return n
 }
@@ -346,9 +354,12 @@ func (o *Object) String() string {
 	var b strings.Builder
 	b.WriteString(o.Context.String())
 	for _, s := range o.Siblings {
-		if s.Tombstone {
+		switch {
+		case s.Counter != nil:
+			fmt.Fprintf(&b, " %v=%v", s.Dot, *s.Counter)
+		case s.Tombstone:
 			fmt.Fprintf(&b, " %v=x", s.Dot)
-		} else {
+		default:
 			fmt.Fprintf(&b, " %v=%q", s.Dot, s.Value)
 		}
 	}

@@ -9,16 +9,19 @@ import (
 
 // Live returns pointers to the siblings that a reader sees at wall time nowMS, newest first. It omits
 // tombstones and expired siblings. A retried write may be stored twice, so of the siblings with one
-// request id it returns only the newest (E16).
+// request id it returns only the newest (E16). A counter appears as one sibling whose value is its sum (E14).
 func (o *Object) Live(nowMS int64) []*Sibling {
 	if o == nil {
 		return nil
 	}
 	var out []*Sibling
+	if s := o.counterView(); s != nil {
+		out = append(out, s)
+	}
 next:
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		if s.Tombstone || s.ExpiryMS != 0 && s.ExpiryMS <= nowMS && !plant.Is(plant.ExpiredShown) {
+		if s.Tombstone || s.Counter != nil || s.ExpiryMS != 0 && s.ExpiryMS <= nowMS && !plant.Is(plant.ExpiredShown) {
 			continue
 		}
 		for j, t := range out {
@@ -47,11 +50,11 @@ func (o *Object) IsLive(nowMS int64) bool {
 	}
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		if !s.Tombstone && (s.ExpiryMS == 0 || s.ExpiryMS > nowMS || plant.Is(plant.ExpiredShown)) {
+		if !s.Tombstone && s.Counter == nil && (s.ExpiryMS == 0 || s.ExpiryMS > nowMS || plant.Is(plant.ExpiredShown)) {
 			return true
 		}
 	}
-	return false
+	return o.Counter().Exists()
 }
 
 func newer(a, b *Sibling) bool {

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// EventualIncrement completes req if it is an increment in an eventual bucket. idempotencyKey is valid or
+// "".
+func EventualIncrement(req *core.Request, idempotencyKey string) *Fault {
+	switch {
+	case req.Op != core.OpIncrement:
+	case req.HasContext:
+		return Refuse(InvalidArgument, "an increment replaces nothing, so it takes no Quorate-Context")
+	case idempotencyKey != "":
+		req.StrongID = StrongID(idempotencyKey)
+	}
+	return nil
+}
+
+// CounterOf returns the value of the counter in the successful reply to a read or an increment, in either
+// mode. The fault is a conflict if a read found another kind of value, or a sum beyond 64 bits.
+func CounterOf(rep *core.Reply) (int64, *Fault) {
+	write := rep.Outcome != core.OutcomeNone
+	switch state := rep.Object.Counter(); {
+	case rep.Strong != nil && write:
+		return rep.Strong.Count, nil
+	case rep.Strong != nil:
+		if n, ok := Counter(rep.Strong.Value); ok {
+			return n, nil
+		}
+	case write, state.Exists():
+		sum := state.Sum()
+		if !sum.Fits() && !write { // only the retry of an increment can find such a sum, and it must not fail
+			return 0, &Fault{Code: Conflict, Detail: "the counter has exceeded 64 bits; GET /v1/kv shows its value", Reply: rep}
+		}
+		return sum.Low, nil
+	}
+	return 0, &Fault{Code: Conflict, Detail: "the key holds a value that is not a counter", Reply: rep}
+}

@@ -1,0 +1,282 @@
+package core
+
+import (
+	"container/heap"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// Why an increment with a request id is counted once (E14b).
+//
+// A process counts an id only if it has claimed the id's timestamp for that counter: it wrote the claim to
+// a majority, then read a majority, and found no other process's claim that reaches as high. Of two
+// processes that do this for one timestamp, at least one reads the other's claim. The process that counts
+// an id remembers it, so it recognizes a retry. Every other process refuses the retry.
+
+const (
+	// claimAhead is how far a busy counter claims beyond the ids at hand. It saves most claims. If the
+	// process dies, ids in that span cannot be counted by anyone.
+	claimAhead = 100 * time.Millisecond
+	// idAhead limits how far a timestamp may be ahead of cluster time, and with that how long one client's
+	// wrong clock can keep the next process from counting other clients' ids.
+	idAhead = 10 * time.Second
+	// maxIDs limits the ids that a shard remembers, to about 20 MiB.
+	maxIDs = 1 << 17
+	// maxGrants limits the counters whose claims a shard remembers. Forgetting one costs only a new claim.
+	maxGrants = 4096
+)
+
+// opClaim writes a claim up to the timestamp of the request's StrongID. It never leaves the shard.
+const opClaim Op = 0xff
+
+// identified reports whether r is an increment that can safely be sent more than once.
+func (r *Request) identified() bool { return r.Op == OpIncrement && !r.StrongID.IsZero() }
+
+// sentOnce reports whether r is a write that must not be resent if a copy may have been applied.
+func (r *Request) sentOnce() bool {
+	return r.Op == OpIncrement && r.StrongID.IsZero() && !plant.Is(plant.CounterResent)
+}
+
+// claims is what a shard knows about the request ids of increments.
+type claims struct {
+	holder  uint64 // this shard's name in claims; drawn at first use
+	grants  map[counterKey]grant
+	running map[counterKey]*claimRun
+
+	ids       map[countedID]*countedAs
+	byStamp   idHeap
+	forgotten int64 // the highest timestamp of an id that was dropped
+}
+
+type counterKey struct {
+	bucket hashring.BucketID
+	key    string
+}
+
+// grant is the span of timestamps (after, upTo] that no other process can count.
+type grant struct{ after, upTo int64 }
+
+type countedID struct {
+	id     strong.RequestID
+	bucket hashring.BucketID
+	hash   uint64 // of the key
+}
+
+type countedAs struct {
+	countedID
+	delta int64
+	dot   version.Dot
+}
+
+// idHeap has the lowest timestamp on top, so that one client's fast clock cannot expire the others' ids.
+type idHeap []*countedAs
+
+func (h idHeap) Len() int           { return len(h) }
+func (h idHeap) Less(i, j int) bool { return h[i].id.StampMS < h[j].id.StampMS }
+func (h idHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *idHeap) Push(x any)        { *h = append(*h, x.(*countedAs)) }
+func (h *idHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}
+
+func newClaims() claims {
+	return claims{grants: map[counterKey]grant{}, running: map[counterKey]*claimRun{}, ids: map[countedID]*countedAs{}}
+}
+
+// counted returns how this process has counted an increment before, or nil.
+func (m *claims) counted(pl *plan, r *Request) *countedAs {
+	return m.ids[countedID{r.StrongID, pl.bucket.ID, pl.hash}]
+}
+
+func (m *claims) remember(pl *plan, r *Request, dot version.Dot) {
+	if !r.identified() {
+		return
+	}
+	as := &countedAs{countedID{r.StrongID, pl.bucket.ID, pl.hash}, r.Delta, dot}
+	m.ids[as.countedID] = as
+	if heap.Push(&m.byStamp, as); len(m.byStamp) > maxIDs {
+		oldest := heap.Pop(&m.byStamp).(*countedAs)
+		delete(m.ids, oldest.countedID)
+		m.forgotten = max(m.forgotten, oldest.id.StampMS)
+	}
+}
+
+// beginIncrement starts a client's increment. Those with an id all go to the first owner that can be
+// reached, so that the owners do not take each other's claims.
+func (c *requests) beginIncrement(to origin, r *Request, pl plan) {
+	switch first := c.pickStore(pl.full); {
+	case c.ring.Feature < hashring.FeatureHot:
+		c.refuse(to, r, pl.partition, NotSupported, "counters require a strong bucket until all nodes are upgraded")
+	case !r.identified():
+		c.beginWrite(to, r, pl)
+	case pl.leads(c.cfg.Self) && pl.full[first] == c.cfg.Self:
+		c.countOnce(to, r, pl)
+	default:
+		c.startForward(to, r, pl)
+	}
+}
+
+// countOnce coordinates an increment with an id at a full owner.
+func (c *requests) countOnce(to origin, r *Request, pl plan) {
+	local, _, err := c.summary(pl.partition, pl.bucket.ID, r.Key)
+	if err != nil {
+		c.cannotMint(to, r, &pl)
+		return
+	}
+	m, stamp := &c.claims, r.StrongID.StampMS
+	for m.holder == 0 {
+		m.holder = c.cfg.Rand.Uint64()
+	}
+	before, g := m.counted(&pl, r), m.grants[counterKey{pl.bucket.ID, string(r.Key)}]
+	switch {
+	case before != nil && before.delta != r.Delta:
+		c.refuse(to, r, pl.partition, IdempotencyMismatch, "the request id was used for another request")
+	case before != nil && local != nil && local.Context.Covers(before.dot):
+		c.coordinateWrite(to, r, pl, true)
+	case before != nil, stamp <= max(m.forgotten, g.after):
+		c.cannotCount(to, r, pl)
+	case stamp <= g.upTo, plant.Is(plant.CounterUnclaimed):
+		c.coordinateWrite(to, r, pl, true)
+	case stamp <= local.Counter().ClaimedByOthers(m.holder):
+		c.cannotCount(to, r, pl)
+	case stamp > c.now.ClusterMS+idAhead.Milliseconds():
+		c.refuse(to, r, pl.partition, InvalidArgument, "the request id's time is more than "+idAhead.String()+" in the future")
+	default:
+		c.awaitClaim(to, r, pl, local)
+	}
+}
+
+// cannotCount passes on an increment that another process may have counted.
+func (c *requests) cannotCount(to origin, r *Request, pl plan) {
+	if to.from.IsZero() {
+		c.startForward(to, r, pl)
+		return
+	}
+	c.answer(to, &Reply{Code: IdempotencyExpired, Outcome: Unknown, Partition: pl.partition,
+		Detail: "no owner can tell whether this request id was counted: it is too old, or the process that may have counted it is gone"})
+}
+
+// claimRun is a claim in progress: its write, then its read.
+type claimRun struct {
+	c       *requests
+	plan    plan
+	req     *Request
+	waiting []*claimWaiter
+}
+
+// claimWaiter is an increment that waits for a claim.
+type claimWaiter struct {
+	c         *requests
+	id        uint64
+	origin    origin
+	req       *Request
+	partition uint32
+	deadline  time.Duration
+}
+
+// awaitClaim holds an increment until a claim has ended, and starts one if none is running.
+func (c *requests) awaitClaim(to origin, r *Request, pl plan, local *version.Object) {
+	if code, why := c.checkCounter(&pl, r, local); code != OK { // a refused increment leaves no claim behind
+		c.refuse(to, r, pl.partition, code, why)
+		return
+	}
+	w := &claimWaiter{c: c, origin: to, req: r, partition: pl.partition, deadline: c.deadlineOf(r)}
+	w.id = c.addOp(w)
+	c.timers.add(w.deadline, w.id, timerDeadline)
+	key := counterKey{pl.bucket.ID, string(r.Key)}
+	if run := c.claims.running[key]; run != nil {
+		run.waiting = append(run.waiting, w)
+		return
+	}
+	run := &claimRun{c: c, plan: pl, waiting: []*claimWaiter{w}}
+	run.req = &Request{Op: opClaim, Bucket: r.Bucket, Key: r.Key, W: Count(pl.write), Sloppy: No, Timeout: max(r.Timeout, DefaultDeadline)}
+	run.req.StrongID.StampMS = max(r.StrongID.StampMS, to.claimUpTo)
+	c.claims.running[key] = run
+	c.coordinateWrite(origin{done: run.written}, run.req, pl, true)
+}
+
+func (run *claimRun) written(reply *Reply) {
+	if reply.Code != OK || run.c.outdated(&run.plan) {
+		run.end(reply)
+		return
+	}
+	r, pl := run.req, run.plan
+	run.c.startGet(origin{done: run.end}, &Request{Op: OpGet, Bucket: r.Bucket, Key: r.Key, R: Count(max(pl.read, pl.write)), Sloppy: No, Timeout: r.Timeout}, pl)
+}
+
+// end records what the claim has won and resumes the increments. If the owners have changed meanwhile,
+// its quorums prove nothing, and the increments claim again.
+func (run *claimRun) end(reply *Reply) {
+	c, key := run.c, counterKey{run.plan.bucket.ID, string(run.req.Key)}
+	delete(c.claims.running, key)
+	failed := false
+	switch {
+	case c.outdated(&run.plan):
+	case reply.Code == OK || reply.Code == KeyNotFound:
+		if len(c.claims.grants) >= maxGrants {
+			clear(c.claims.grants)
+		}
+		after := max(reply.Object.Counter().ClaimedByOthers(c.claims.holder), c.claimsPurged(run.plan.partition))
+		c.claims.grants[key] = grant{after, run.req.StrongID.StampMS}
+	default:
+		failed = true
+	}
+	var upTo int64
+	for _, w := range run.waiting {
+		upTo = max(upTo, w.req.StrongID.StampMS+claimAhead.Milliseconds())
+	}
+	for _, w := range run.waiting {
+		if c.ops[w.id] == nil {
+			continue // its deadline has passed
+		}
+		if delete(c.ops, w.id); failed {
+			w.fail(reply)
+		} else {
+			w.origin.claimUpTo = upTo
+			w.resume(key.bucket)
+		}
+	}
+}
+
+func (w *claimWaiter) resume(id hashring.BucketID) {
+	c, r := w.c, *w.req
+	r.Timeout = max(w.deadline-c.now.Mono, time.Millisecond)
+	if bucket, ok := c.ring.BucketByID(id); ok {
+		if pl := c.plan(bucket, r.Key); pl.leads(c.cfg.Self) {
+			c.countOnce(w.origin, &r, pl)
+			return
+		}
+	}
+	if w.origin.from.IsZero() {
+		c.route(w.origin, &r)
+	} else {
+		c.decline(w.origin, w.partition, quorum.ReasonStaleEpoch)
+	}
+}
+
+// fail refuses the increment because its claim has failed with the given reply.
+func (w *claimWaiter) fail(claim *Reply) {
+	reply := refusal(w.req, w.partition, QuorumUnavailable, "an increment with an Idempotency-Key needs a majority of the key's owners")
+	if claim.Code == Overloaded || claim.Code == InsufficientStorage || claim.Code == ClockSkew {
+		reply = refusal(w.req, w.partition, claim.Code, claim.Detail)
+	}
+	reply.Failed = claim.Failed
+	w.c.stats.Refused++
+	w.c.answer(w.origin, reply)
+}
+
+func (w *claimWaiter) onTimer(timerKind) {
+	delete(w.c.ops, w.id)
+	w.fail(&Reply{})
+}
+
+func (w *claimWaiter) onMessage(*Message)  {}
+func (w *claimWaiter) onDurable()          {}
+func (w *claimWaiter) onDown(hashring.SID) {}
