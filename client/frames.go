@@ -253,7 +253,7 @@ func framesRequest(q *request) wire.ClientRequest {
 	case opPut:
 		m.Op, m.Value, m.ContentType, m.Context, m.IdempotencyKey = wire.ClientPut, q.value, q.contentType, string(q.context), q.idempotency
 	case opIncrement:
-		m.Op, m.Delta, m.IdempotencyKey = wire.ClientIncrement, q.delta, q.idempotency
+		m.Op, m.Delta, m.Stripes, m.IdempotencyKey = wire.ClientIncrement, q.delta, q.stripes, q.idempotency
 	case opDelete:
 		m.Op, m.Context, m.IdempotencyKey = wire.ClientDelete, string(q.context), q.idempotency
 	case opCount: // a value that was written concurrently does not hide the counter

@@ -9,7 +9,7 @@ import (
 func (c *httpConn) send(to *target, q *request) error {
 	c.out = appendRequest(c.out[:0], to, q)
 	if q.op == opIncrement {
-		c.out = append(strconv.AppendInt(append(c.out, deltaHead...), q.delta, 10), '}')
+		c.out = appendIncrement(c.out, q)
 	}
 	if q.op == opPut && len(q.value) > inlineValue {
 		both := net.Buffers{c.out, q.value}
@@ -63,7 +63,8 @@ func appendRequest(b []byte, to *target, q *request) []byte {
 	if q.op == opIncrement {
 		b = header(b, "Content-Type", "application/json")
 		b = append(b, "Content-Length: "...)
-		b = append(strconv.AppendInt(b, int64(deltaBody(q.delta)), 10), '\r', '\n')
+		var body [64]byte
+		b = append(strconv.AppendInt(b, int64(len(appendIncrement(body[:0], q))), 10), '\r', '\n')
 	}
 	return append(b, '\r', '\n')
 }

@@ -178,6 +178,20 @@ type Counter struct {
 	Applied  uint64
 }
 
+type stripesOption uint8
+
+func (n stripesOption) applyPut(c *call) {
+	if c.req.op == opIncrement && n > 1 {
+		c.req.stripes, c.keyed = uint8(n), false // any node will do, so that none gets all the load
+	}
+}
+func (stripesOption) applyDelete(*call) {}
+
+// Stripes makes Increment add to one of n stripes of the counter, at most 64, which lie in different
+// partitions. Give it with every increment of a counter that is too busy for one partition. Counter then
+// returns the sum, but Increment only the value of the stripe that it changed. Other writes ignore it.
+func Stripes(n int) WriteOption { return stripesOption(count(n)) }
+
 // Increment adds delta to a counter. A missing counter starts at 0. Retries share an idempotency key, so
 // delta is added at most once. Increment fails with ErrConflict if the key holds another kind of value or
 // the counter would overflow.
@@ -278,12 +292,13 @@ func (k *call) settled(f *Error) bool {
 	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && k.req.op == opIncrement && k.inStrongBucket()
 }
 
-const deltaHead = `{"delta":`
-
-// deltaBody returns the length of an increment's request body.
-func deltaBody(delta int64) int {
-	var buf [24]byte
-	return len(deltaHead) + len(strconv.AppendInt(buf[:0], delta, 10)) + 1
+// appendIncrement appends the body of an increment.
+func appendIncrement(b []byte, q *request) []byte {
+	b = strconv.AppendInt(append(b, `{"delta":`...), q.delta, 10)
+	if q.stripes != 0 {
+		b = strconv.AppendUint(append(b, `,"stripes":`...), uint64(q.stripes), 10)
+	}
+	return append(b, '}')
 }
 
 // parseCounter parses the body of a counter response.

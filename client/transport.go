@@ -105,6 +105,7 @@ type request struct {
 	noneMatch ETag          // If-None-Match; writes allow only *
 	match     ETag          // If-Match, for writes
 	delta     int64         // opIncrement
+	stripes   uint8         // opIncrement
 
 	// idempotency is <unix_ms>-<random>, the same in all attempts of one write.
 	idempotency string

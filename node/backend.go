@@ -22,6 +22,11 @@ type backend struct{ n *Node }
 var _ httpapi.Backend = backend{}
 
 func (b backend) Do(ctx context.Context, req *core.Request) *core.Reply {
+	return b.n.router.striped.Do(ctx, req)
+}
+
+// ask hands a request to its shard and waits for the reply.
+func (b backend) ask(ctx context.Context, req *core.Request) *core.Reply {
 	return b.n.router.do(ctx, b.n.ring.Load(), req)
 }
 

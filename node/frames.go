@@ -14,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/stripes"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -91,7 +92,10 @@ const submitMax = 64
 func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
 	var at [submitMax]int
 	for i, req := range reqs {
-		at[i] = r.shardOf(ring, req)
+		if at[i] = r.shardOf(ring, req); stripes.Spread(req) {
+			at[i] = -1
+			go func() { r.reply(req.Waiter, r.striped.Do(context.Background(), req)) }() // ends by the request's deadline
+		}
 	}
 	var buf [submitMax]core.Event
 	for i, s := range r.shards {

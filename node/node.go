@@ -128,6 +128,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.clients = shareFiles(files, ports.frames != nil)
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
+	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
 	n.buildShards()
 	n.membership = membership.New(n.membershipConfig(ports))
 	n.peers = peer.New(ports.peer, n.peerConfig())

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/stripes"
 )
 
 // router delivers messages to shards or peers, and replies to waiting clients.
@@ -16,6 +17,8 @@ type router struct {
 	shards []*shard
 	send   func(*core.Message) // to peers
 	idle   sync.Pool           // *waiting
+	// striped makes several requests of one for a striped counter. Frames give it a goroutine per request.
+	striped stripes.Counters
 }
 
 // message sends m: shards of this node talk to each other through their mailboxes.
@@ -68,6 +71,10 @@ func (r *router) reply(waiter any, reply *core.Reply) {
 	case *waiting:
 		w.ch <- reply // buffered, so it never blocks
 	case frames.Waiter:
+		if stripes.Unfinished(w.Request(), reply) {
+			go func() { w.Reply(r.striped.Finish(context.Background(), w.Request(), reply)) }() // ends by the request's deadline
+			return
+		}
 		w.Reply(reply)
 	}
 }

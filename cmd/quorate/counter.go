@@ -47,6 +47,7 @@ func newCounterGet(a *app) *cobra.Command {
 func newCounterAdd(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
+	var stripes int64
 	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print the new value", Args: cobra.RangeArgs(1, 2),
 		Long: `Add DELTA (default 1) to a counter and print the new value. A missing key
 counts as 0. Put "--" before a negative DELTA:
@@ -66,7 +67,11 @@ idempotency key, so DELTA is added at most once.`,
 					return usagef("DELTA: %q is not a 64-bit integer", args[1])
 				}
 			}
-			r, err := jsonRequest(http.MethodPost, path, map[string]int64{"delta": delta})
+			body := map[string]int64{"delta": delta}
+			if stripes != 1 {
+				body["stripes"] = stripes
+			}
+			r, err := jsonRequest(http.MethodPost, path, body)
 			if err != nil {
 				return err
 			}
@@ -79,6 +84,7 @@ idempotency key, so DELTA is added at most once.`,
 			return a.counter(c.Context(), args[0], r)
 		}}
 	counterKey(c, &f)
+	c.Flags().Int64Var(&stripes, "stripes", 1, "add to one of this many stripes, and print only that stripe's value")
 	cond.add(c)
 	a.clientFlags(c, asRaw)
 	return c

@@ -57,6 +57,7 @@ var table = []unit{
 	{dir: "node/core", level: 3, class: pure},
 	{dir: "node/wire", level: 4, class: pure},
 	{dir: "node/api", level: 4, class: pure},
+	{dir: "node/stripes", level: 4, class: adapter},
 	{dir: "internal/leveldisk", level: 3, class: adapter, only: []string{"node/store", "hashring/ringraft", "internal/logdb", "internal/leveldisk/crashfs"}},
 	{dir: "internal/logdb", level: 4, class: adapter, only: []string{"node/store"}},
 	{dir: "internal/leveldisk/crashfs", level: 4, class: forTest},

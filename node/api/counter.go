@@ -17,6 +17,17 @@ func EventualIncrement(req *core.Request, idempotencyKey string) *Fault {
 	return nil
 }
 
+// Stripes validates the stripes that an increment names. One stripe is the counter's own key, and gives 0.
+func Stripes(n int64) (uint8, *Fault) {
+	switch {
+	case n < 1 || n > core.MaxStripes:
+		return 0, Refuse(InvalidArgument, "stripes must be 1 to "+itoa(core.MaxStripes))
+	case n == 1:
+		return 0, nil
+	}
+	return uint8(n), nil
+}
+
 // CounterOf returns the value of the counter in the successful reply to a read or an increment, in either
 // mode. The fault is a conflict if a read found another kind of value, or a sum beyond 64 bits.
 func CounterOf(rep *core.Reply) (int64, *Fault) {

@@ -30,6 +30,7 @@ type Params struct {
 	Context        string // causal token: the versions a write replaces
 	ReadAfter      string // causal token: the versions a read must include
 	Delta          int64  // increment only
+	Stripes        uint8  // increment only
 	Consistency    string // one, quorum or all; in strong buckets leader, quorum, replica or stale
 	R, W, PW       uint32
 	Sloppy         core.Tri
@@ -65,6 +66,9 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 	}
 	if f == nil && p.Timeout != 0 {
 		req.Timeout, f = p.Timeout, CheckTimeout(p.Timeout)
+	}
+	if f == nil && p.Stripes != 0 {
+		req.Stripes, f = Stripes(int64(p.Stripes))
 	}
 	req.OwnerOnly, req.Delta = p.OwnerOnly, p.Delta
 	return f

@@ -18,12 +18,25 @@ const (
 	// MaxShares limits the actors that have incremented one counter, and with that its record and its
 	// context token.
 	MaxShares = maxSeenActors
-	// MaxStripes limits the keys over which a counter is spread. A read asks all of them.
-	MaxStripes = 64
+	// MaxStripes limits the stripes of a counter in either mode.
+	MaxStripes = version.MaxStripes
+	// StripePrefix begins the keys of stripes, which listings omit.
+	StripePrefix = "\xff\xffstripe"
 	// counterKeptFor is how long a deleted counter outlasts its claims. Request ids that are older than
 	// that are not counted once a purge round has passed.
 	counterKeptFor = time.Minute
 )
+
+// Stripes returns the number of stripes of the row's counter, or 0 if it is no striped counter.
+func (r ListRow) Stripes() uint8 {
+	if r.Strong.Live() {
+		return r.Strong.Stripes
+	}
+	if state := r.Object.Counter(); state.Exists() {
+		return state.Stripes
+	}
+	return 0
+}
 
 // onCounter reports whether a write changes the key's counter, given the local object.
 func (r *Request) onCounter(local *version.Object) bool {

@@ -234,6 +234,9 @@ func (o *listOp) merge() bool {
 		}
 		row := o.parts[least].rows[0]
 		o.parts[least].rows = o.parts[least].rows[1:]
+		if bytes.HasPrefix(row.Key, []byte(StripePrefix)) {
+			continue
+		}
 		o.rows = append(o.rows, ListRow{Key: row.Key, Object: row.Object, Strong: row.Strong})
 		o.bytes += row.size()
 	}

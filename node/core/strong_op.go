@@ -227,7 +227,7 @@ func (o *strongOp) submit() {
 	o.c.running++
 	if r := o.req; r.isWrite() {
 		o.shared = o.c.sharesStep(o.origin.queued)
-		o.sp.r.Submit(&strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta,
+		o.sp.r.Submit(&strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
 			If: r.If, ID: r.StrongID, Deadline: o.deadline, Waiter: o})
 		return
 	}

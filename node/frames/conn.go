@@ -95,6 +95,9 @@ type pending struct {
 	mode      modeName
 }
 
+// Request implements Waiter.
+func (p *pending) Request() *core.Request { return &p.req }
+
 // Reply implements Waiter. It queues the reply for the connection's writer.
 func (p *pending) Reply(r *core.Reply) {
 	size := r.Object.Size()

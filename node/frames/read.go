@@ -249,7 +249,7 @@ func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring
 func Params(q *wire.ClientRequest) api.Params {
 	p := api.Params{Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
 		Consistency: q.Consistency, R: q.R, W: q.W, PW: q.PW, Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
-		Newest: q.Newest, Delta: q.Delta, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
+		Newest: q.Newest, Delta: q.Delta, Stripes: q.Stripes, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
 	switch q.Op {
 	case wire.ClientGet, wire.ClientHead:
 		p.Op = core.OpGet

@@ -54,7 +54,10 @@ type Backend interface {
 }
 
 // Waiter receives the reply to one request. Reply must not block.
-type Waiter interface{ Reply(*core.Reply) }
+type Waiter interface {
+	Request() *core.Request
+	Reply(*core.Reply)
+}
 
 // Served is one answered request, for metrics.
 type Served struct {

@@ -13,7 +13,8 @@ const maxCounterBody = 4 << 10
 
 // counterBody is the body of an increment.
 type counterBody struct {
-	Delta *int64 `json:"delta"`
+	Delta   *int64 `json:"delta"`
+	Stripes *int64 `json:"stripes"`
 }
 
 // counterJSON is a counter as clients see it.
@@ -30,6 +31,9 @@ func (c *call) increment() {
 	}
 	if f == nil && body.Delta == nil {
 		f = api.Refuse(api.InvalidArgument, "delta is missing; it must be an integer and may be negative")
+	}
+	if f == nil && body.Stripes != nil {
+		req.Stripes, f = api.Stripes(*body.Stripes)
 	}
 	if f != nil {
 		c.fail(f)

@@ -426,6 +426,11 @@ paths:
               required: [delta]
               properties:
                 delta: {type: integer, format: int64, description: May be negative.}
+                stripes:
+                  type: integer
+                  minimum: 1
+                  maximum: 64
+                  description: Adds to one of this many stripes and returns only that stripe's value. Reads return the sum. A retry must name the same number.
       responses: {<<: *writeResponses, '200': *counterReply}
   /v1/counter/{bucket}/:
     description: The same operations, with the key given in key64.

@@ -79,6 +79,7 @@ type ClientRequest struct {
 	IdempotencyKey string
 	RingVersion    uint64
 	Delta          int64 // increment only
+	Stripes        uint8 // increment only
 }
 
 // ClientReply is the reply to a ClientRequest. Code and the other error fields are set if Status is 400 or

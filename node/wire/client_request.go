@@ -29,6 +29,9 @@ const (
 	crqDelta // increment only; since version 2
 )
 
+// opStriped is the operation byte of an increment with Stripes, since version 3. No flag was left for it.
+const opStriped = 0x80 | byte(ClientIncrement)
+
 // texts returns the optional text fields in the order of their flags.
 func (r *ClientRequest) texts() [7]*string {
 	return [7]*string{&r.ContentType, &r.Context, &r.ReadAfter, &r.Consistency, &r.IfMatch, &r.IfNoneMatch, &r.IdempotencyKey}
@@ -37,7 +40,7 @@ func (r *ClientRequest) texts() [7]*string {
 // AppendClientRequest appends r, which must pass Check:
 //
 //	op(1) flags(2) bucket length(1) key length(uvarint)
-//	[r w pw (uvarint each)] [ttl ns (uvarint)] [timeout ns (uvarint)] [ring version (uvarint)] [delta (varint)]
+//	[r w pw (uvarint each)] [ttl ns (uvarint)] [timeout ns (uvarint)] [ring version (uvarint)] [delta (varint)] [stripes(1)]
 //	[length of each text that is given (uvarint)]
 //	bucket, texts, key, value to the end
 func AppendClientRequest(dst []byte, r *ClientRequest) []byte {
@@ -60,7 +63,11 @@ func AppendClientRequest(dst []byte, r *ClientRequest) []byte {
 	for i, t := range texts {
 		set(*t != "", crqTexts<<i)
 	}
-	dst = append(dst, byte(r.Op), byte(f>>8), byte(f), byte(len(r.Bucket)))
+	op := byte(r.Op)
+	if r.Op == ClientIncrement && r.Stripes != 0 {
+		op = opStriped
+	}
+	dst = append(dst, op, byte(f>>8), byte(f), byte(len(r.Bucket)))
 	dst = binary.AppendUvarint(dst, uint64(len(r.Key)))
 	if f&crqCounts != 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, uint64(r.R)), uint64(r.W)), uint64(r.PW))
@@ -76,6 +83,9 @@ func AppendClientRequest(dst []byte, r *ClientRequest) []byte {
 	}
 	if f&crqDelta != 0 {
 		dst = binary.AppendVarint(dst, r.Delta)
+	}
+	if op == opStriped {
+		dst = append(dst, r.Stripes)
 	}
 	for _, t := range texts {
 		if *t != "" {
@@ -109,9 +119,11 @@ func DecodeClientRequest(b []byte, r *ClientRequest, cache *TextCache) error {
 }
 
 func (d *decoder) clientRequest(r *ClientRequest, cache *TextCache) {
-	r.Op = ClientOp(d.upTo(byte(clientOpEnd - 1)))
-	f := d.u16()
-	if r.Op == 0 || f&crqDelta != 0 && r.Op != ClientIncrement || f&crqSloppy != 0 && f&crqStrict != 0 {
+	op, f := d.u8(), d.u16()
+	if r.Op = ClientOp(op); op == opStriped {
+		r.Op = ClientIncrement
+	}
+	if r.Op == 0 || r.Op >= clientOpEnd || f&crqDelta != 0 && r.Op != ClientIncrement || f&crqSloppy != 0 && f&crqStrict != 0 {
 		d.fail()
 		return
 	}
@@ -139,6 +151,14 @@ func (d *decoder) clientRequest(r *ClientRequest, cache *TextCache) {
 	if f&crqDelta != 0 {
 		r.Delta = int64(d.nonZero(uint64(d.varint())))
 	}
+	if op == opStriped {
+		r.Stripes = uint8(d.nonZero(uint64(d.u8())))
+	}
+	d.requestTexts(r, f, bucket, key, cache)
+}
+
+// requestTexts reads the rest of a request with flags f, given the lengths of its bucket and key.
+func (d *decoder) requestTexts(r *ClientRequest, f uint16, bucket, key int, cache *TextCache) {
 	texts := r.texts()
 	var lengths [len(texts)]int
 	all := bucket

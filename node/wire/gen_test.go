@@ -74,7 +74,7 @@ func genCounter(t *rapid.T) (c *version.Counter) {
 		return nil
 	}
 	for _, dot := range genVector(t, 0) {
-		c = c.Join(c.Deletion()).Add(dot, rapid.Int64().Draw(t, "delta"), rapid.Uint8().Draw(t, "stripes"))
+		c = c.Join(c.Deletion()).Add(dot, rapid.Int64().Draw(t, "delta"), rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes"))
 	}
 	return c.Claim(version.Claim{Holder: rapid.Uint64().Draw(t, "holder"), UpToMS: rapid.Int64Min(1).Draw(t, "claim")})
 }

@@ -23,7 +23,8 @@ const (
 	valTombstone byte = 1 << iota // excludes all other flags
 	valCounter
 	valContentType
-	valKnown = valTombstone | valCounter | valContentType
+	valStripes // since hashring.FeatureHot
+	valKnown   = valTombstone | valCounter | valContentType | valStripes
 )
 
 // appendEntry appends e without its index. The version of an effect and of its completion record is the
@@ -108,8 +109,11 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	if v.Tombstone {
 		return append(dst, valTombstone)
 	}
-	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "", valContentType)
+	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "", valContentType) | bitIf(v.Stripes != 0, valStripes)
 	dst = append(dst, f)
+	if f&valStripes != 0 {
+		dst = append(dst, v.Stripes)
+	}
 	if f&valContentType != 0 {
 		dst = appendString(dst, v.ContentType)
 	}
@@ -125,6 +129,9 @@ func (d *decoder) valueBody(v *strong.Value) {
 		return
 	}
 	v.Counter = f&valCounter != 0
+	if f&valStripes != 0 {
+		v.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
+	}
 	if f&valContentType != 0 {
 		v.ContentType = contentType(d.nonEmpty(core.MaxContentType))
 	}

@@ -28,6 +28,7 @@ func genStrongVersion(t *rapid.T) strong.Version {
 func genStrongValue(t *rapid.T) *strong.Value {
 	v := &strong.Value{Version: genStrongVersion(t), Tombstone: rapid.Bool().Draw(t, "tombstone")}
 	if !v.Tombstone {
+		v.Stripes = rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes")
 		v.Counter, v.Data = rapid.Bool().Draw(t, "counter"), bytesOf(t, "data", 0, 40)
 		v.ContentType, v.Sum = rapid.StringN(0, 20, 80).Draw(t, "type"), rapid.Uint32().Draw(t, "sum")
 	}
@@ -326,7 +327,7 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 6}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
+		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 7}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
 		{core.Request{}, 27}, {core.Reply{}, 19}, {core.StrongReply{}, 7}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 31},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {

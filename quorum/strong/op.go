@@ -28,6 +28,9 @@ type Condition struct {
 	IfNoneMatch bool      // the key does not exist: If-None-Match: *
 }
 
+// IsZero reports whether there is no condition.
+func (c *Condition) IsZero() bool { return c.IfMatch.IsZero() && !c.IfPresent && !c.IfNoneMatch }
+
 // Holds reports whether a key with value old may be written. nil and tombstones count as absent.
 func (c *Condition) Holds(old *Value) bool {
 	if !old.Live() {
@@ -45,6 +48,7 @@ type Op struct {
 	ContentType string
 	Sum         uint32
 	Delta       int64 // OpIncrement
+	Stripes     uint8 // an increment raises the value's Stripes to it; other writes are refused if the value has more
 	If          Condition
 	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
 	// retried.
@@ -147,11 +151,12 @@ const (
 	PrimaryChanged          // the primary stepped down: unknown once sequenced, no before
 	Corrupt                 // no: a local record is damaged
 	Redirect                // no: this replica cannot show that it is current; ask the primary
+	Striped                 // no: the key holds a striped counter
 	CodeCount
 )
 
 var codeNames = [CodeCount]string{"done", "not_primary", "precondition_failed", "not_counter", "counter_range", "id_mismatch", "id_stamp",
-	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect"}
+	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect", "striped"}
 
 func (c Code) String() string {
 	if c < CodeCount {

@@ -144,6 +144,9 @@ func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
 	if !o.If.Holds(old) && !plant.Is(plant.StrongNoCondition) {
 		return nil, 0, PreconditionFailed
 	}
+	if o.Kind != OpIncrement && old.Live() && old.Stripes > o.Stripes {
+		return nil, 0, Striped
+	}
 	switch o.Kind {
 	case OpDelete:
 		return &Value{Tombstone: true}, 0, Done
@@ -157,7 +160,9 @@ func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
 // added twice.
 func (o *Op) increment(old *Value) (*Value, int64, Code) {
 	var n int64
+	stripes := o.Stripes
 	if old.Live() {
+		stripes = max(stripes, old.Stripes)
 		var err error
 		if n, err = strconv.ParseInt(string(old.Data), 10, 64); err != nil || !old.Counter {
 			return nil, 0, NotCounter
@@ -167,7 +172,7 @@ func (o *Op) increment(old *Value) (*Value, int64, Code) {
 		return nil, 0, CounterRange
 	}
 	n += o.Delta
-	return &Value{Counter: true, Data: strconv.AppendInt(nil, n, 10)}, n, Done
+	return &Value{Counter: true, Stripes: stripes, Data: strconv.AppendInt(nil, n, 10)}, n, Done
 }
 
 // await keeps a reply until its entry is applied.

@@ -56,7 +56,8 @@ func (r RequestID) IsZero() bool { return r == RequestID{} }
 type Value struct {
 	Version     Version
 	Tombstone   bool
-	Counter     bool // Data is a decimal number that increments may change
+	Counter     bool  // Data is a decimal number that increments may change
+	Stripes     uint8 // of a counter: the number of other keys that belong to it (E14c)
 	Data        []byte
 	ContentType string
 	Sum         uint32 // CRC-32C of Data, computed by the front end and checked by every reader

@@ -19,6 +19,9 @@ type Counter struct {
 	Stripes uint8
 }
 
+// MaxStripes limits the keys over which a counter is spread. A read asks all of them.
+const MaxStripes = 64
+
 // Share is what one actor has added to a counter.
 type Share struct {
 	First   Dot  // of its first increment; it names the share

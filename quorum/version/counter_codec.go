@@ -30,7 +30,7 @@ func AppendCounter(b []byte, c *Counter) []byte {
 // the counter is valid and encoded exactly as AppendCounter would.
 func DecodeCounter(b []byte) (c *Counter, rest []byte) {
 	d, c := decoder{b: b}, &Counter{}
-	c.Stripes = uint8(d.uvarint())
+	c.Stripes = uint8(min(d.uvarint(), MaxStripes))
 	for range c.Claims {
 		if upTo := int64(d.uvarint() & math.MaxInt64); upTo != 0 {
 			c.claim(Claim{d.fixed64(), upTo})

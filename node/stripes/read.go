@@ -1,0 +1,80 @@
+package stripes
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// read completes the read of a head. The shards' replies may be shared, so it changes only copies.
+func (c *Counters) read(ctx context.Context, req *core.Request, head *core.Reply) *core.Reply {
+	row, failed := c.begin(ctx, req).sum(rowOf(req, head))
+	if failed != nil {
+		return failed
+	}
+	rep := *head
+	if rep.Object = row.Object; head.Strong != nil {
+		s := *head.Strong
+		s.Value, s.Version, rep.Strong = row.Strong, row.Strong.Version, &s
+	}
+	return &rep
+}
+
+// sumRows completes a listing with values.
+func (c *Counters) sumRows(ctx context.Context, req *core.Request, listed *core.Reply) *core.Reply {
+	rep, page := *listed, *listed.List
+	rep.List, page.Rows = &page, slices.Clone(page.Rows)
+	call := c.begin(ctx, req)
+	for i, row := range page.Rows {
+		if row.Stripes() == 0 {
+			continue
+		}
+		call.req = &core.Request{Op: core.OpGet, Bucket: req.Bucket, Key: row.Key}
+		var failed *core.Reply
+		if page.Rows[i], failed = call.sum(row); failed != nil {
+			return failed
+		}
+	}
+	return &rep
+}
+
+// sum returns a head as if it held the whole counter, or a reply that says why it cannot. The version of
+// the result is derived from the sum, so that an ETag changes when the value does.
+func (c *call) sum(head core.ListRow) (core.ListRow, *core.Reply) {
+	all, failed := c.askAll(head.Stripes(), func(*core.Request, uint8) {})
+	if failed != nil {
+		return head, failure(failed, core.OutcomeNone)
+	}
+	sum := valueOf(head)
+	for _, rep := range all {
+		part := valueOf(rowOf(c.req, rep))
+		sum = sum.Add(part.Low)
+		sum.Wraps += part.Wraps
+	}
+	if !sum.Fits() {
+		return head, &core.Reply{Code: core.Conflict, Detail: "the sum of the counter's stripes exceeds 64 bits"}
+	}
+	if v := head.Strong; v != nil {
+		tag := strong.Version{Incarnation: v.Version.Incarnation, Epoch: 1, Index: uint64(sum.Low) ^ 1<<63}
+		head.Strong = &strong.Value{Version: tag, Counter: true, Stripes: v.Stripes, Data: strconv.AppendInt(nil, sum.Low, 10)}
+		return head, nil
+	}
+	dot := version.Dot{Actor: version.Actor(sum.Low), Counter: 1}
+	values := slices.DeleteFunc(slices.Clone(head.Object.Siblings), func(s version.Sibling) bool { return s.Counter != nil })
+	whole := version.Sibling{Dot: dot, HLC: head.Object.MaxHLC(), Counter: new(version.Counter).Add(dot, sum.Low, head.Stripes())}
+	head.Object = &version.Object{Siblings: append(values, whole)}
+	return head, nil
+}
+
+// valueOf returns the value of one key's counter, or 0 if it has none.
+func valueOf(row core.ListRow) version.Sum {
+	if v := row.Strong; v.Live() && v.Counter {
+		n, _ := strconv.ParseInt(string(v.Data), 10, 64) // the primary has formatted it
+		return version.Sum{Low: n}
+	}
+	return row.Object.Counter().Sum()
+}

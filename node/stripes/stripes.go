@@ -1,0 +1,150 @@
+// Package stripes spreads a counter over several keys, in buckets of either mode (E14c,
+// docs/design/2026-12-25-counters.md). It sits between the front ends and the shards, and makes only
+// ordinary requests.
+//
+// A stripe is a counter under a hidden key. The counter's own key, the head, records the number of
+// stripes. An increment goes to one stripe, a read sums the head and all stripes, and a delete removes
+// them all.
+package stripes
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// MaxKey is the longest key of a striped counter, in bytes.
+const MaxKey = core.MaxKey - len(core.StripePrefix) - 1
+
+// width is how many stripes one request asks at a time.
+const width = 16
+
+// Counters serves one node's requests for striped counters. It is safe for concurrent use.
+type Counters struct {
+	// Shards hands a request to its shard and waits for the reply, which is never nil.
+	Shards func(context.Context, *core.Request) *core.Reply
+	// Ring returns the node's newest ring, or nil.
+	Ring func() *hashring.Ring
+
+	mu     sync.Mutex
+	leases map[leaseKey]lease
+}
+
+// Do serves any request and waits for its reply.
+func (c *Counters) Do(ctx context.Context, req *core.Request) *core.Reply {
+	if Spread(req) {
+		return c.increment(ctx, req)
+	}
+	rep := c.Shards(ctx, req)
+	if Unfinished(req, rep) {
+		return c.Finish(ctx, req, rep)
+	}
+	return rep
+}
+
+// Spread reports whether a client's request is for a stripe. It must then go to Do, not to a shard.
+func Spread(req *core.Request) bool { return req.Stripes != 0 }
+
+// Unfinished reports whether a shard's reply has met a striped counter. It must then go to Finish, not to
+// the client.
+func Unfinished(req *core.Request, rep *core.Reply) bool {
+	switch req.Op {
+	case core.OpGet:
+		return rep.Code == core.OK && rowOf(req, rep).Stripes() != 0
+	case core.OpList:
+		return req.List.Values && rep.List != nil && slices.ContainsFunc(rep.List.Rows, func(r core.ListRow) bool { return r.Stripes() != 0 })
+	case core.OpDelete: // a context or a condition tells nothing about the stripes, so the refusal stands
+		return rep.Code == core.Conflict && !req.HasContext && req.If.IsZero()
+	}
+	return false
+}
+
+// Finish returns the client's reply, given a shard's reply that is Unfinished.
+func (c *Counters) Finish(ctx context.Context, req *core.Request, rep *core.Reply) *core.Reply {
+	switch req.Op {
+	case core.OpDelete:
+		return c.delete(ctx, req)
+	case core.OpList:
+		return c.sumRows(ctx, req, rep)
+	}
+	return c.read(ctx, req, rep)
+}
+
+// call is a client's request in progress.
+type call struct {
+	*Counters
+	ctx      context.Context
+	req      *core.Request
+	deadline time.Time
+}
+
+func (c *Counters) begin(ctx context.Context, req *core.Request) *call {
+	timeout := req.Timeout
+	if timeout == 0 {
+		timeout = core.DefaultDeadline
+	}
+	return &call{c, ctx, req, time.Now().Add(timeout)}
+}
+
+// ask sends the client's request for another key, with the time that is left. change may be nil.
+func (c *call) ask(key []byte, change func(*core.Request)) *core.Reply {
+	r := *c.req
+	r.Key, r.Stripes, r.OwnerOnly, r.HasAfter = key, 0, false, false
+	r.Timeout = max(time.Until(c.deadline), time.Millisecond)
+	if change != nil {
+		change(&r)
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, r.Timeout+core.DefaultDeadline) // a shard that has stopped never answers
+	defer cancel()
+	return c.Shards(ctx, &r)
+}
+
+// askAll asks the first n stripes and returns their replies, or else one that failed.
+func (c *call) askAll(n uint8, change func(r *core.Request, stripe uint8)) (all []*core.Reply, failed *core.Reply) {
+	all = make([]*core.Reply, n)
+	var wg sync.WaitGroup
+	for first := range min(n, width) {
+		wg.Go(func() {
+			for i := first; i < n; i += width {
+				all[i] = c.ask(stripeKey(c.req.Key, i), func(r *core.Request) { change(r, i) })
+			}
+		})
+	}
+	wg.Wait()
+	if i := slices.IndexFunc(all, func(r *core.Reply) bool { return !answered(r) }); i >= 0 {
+		return nil, all[i]
+	}
+	return all, nil
+}
+
+func answered(r *core.Reply) bool { return r.Code == core.OK || r.Code == core.KeyNotFound }
+
+func stripeKey(key []byte, stripe uint8) []byte {
+	return append(append([]byte(core.StripePrefix), stripe), key...)
+}
+
+// rowOf returns what a read has found.
+func rowOf(req *core.Request, rep *core.Reply) core.ListRow {
+	row := core.ListRow{Key: req.Key, Object: rep.Object}
+	if rep.Strong != nil {
+		row.Strong = rep.Strong.Value
+	}
+	return row
+}
+
+// failure returns the reply for a request of which one step has failed.
+func failure(step *core.Reply, outcome core.Outcome) *core.Reply {
+	r := &core.Reply{Code: step.Code, Outcome: outcome, Detail: step.Detail, Receipt: step.Receipt, Failed: step.Failed, RetryAfter: step.RetryAfter,
+		RingVersion: step.RingVersion, Epoch: step.Epoch, Partition: step.Partition, ServedBy: step.ServedBy}
+	switch {
+	case outcome == core.Unknown && step.Outcome != core.Unknown:
+		r.Code = core.ReplicaFailure
+	case outcome == core.NotApplied && (step.Outcome == core.Unknown || step.Code == core.ReadTimeout):
+		r.Code = core.QuorumUnavailable
+	}
+	return r
+}

@@ -1,0 +1,180 @@
+package stripes
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// bucket stands in for the shards of a strong bucket.
+type bucket struct {
+	mu         sync.Mutex
+	values     map[string]*strong.Value
+	done       map[string]bool // key and request id
+	headWrites int
+	before     func(*core.Request) *core.Reply // may delay a request, or answer it
+	feature    uint16
+}
+
+func newBucket() *bucket {
+	return &bucket{values: map[string]*strong.Value{}, done: map[string]bool{}, feature: hashring.FeatureHot}
+}
+
+func (b *bucket) node() *Counters {
+	ring := hashring.NewRing(&hashring.State{Feature: b.feature, Buckets: map[string]hashring.Bucket{"b": {ID: 2, Name: "b", Mode: hashring.Strong}}})
+	return &Counters{Shards: b.do, Ring: func() *hashring.Ring { return ring }}
+}
+
+func (b *bucket) do(_ context.Context, r *core.Request) *core.Reply {
+	if b.before != nil {
+		if rep := b.before(r); rep != nil {
+			return rep
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	key := string(r.Key)
+	old, id := core.ListRow{Strong: b.values[key]}, key+string(r.StrongID.Nonce[:])
+	switch {
+	case r.Op == core.OpGet && old.Strong == nil:
+		return &core.Reply{Code: core.KeyNotFound}
+	case r.Op == core.OpGet:
+		return &core.Reply{Strong: &core.StrongReply{Value: old.Strong}}
+	case !r.StrongID.IsZero() && b.done[id]:
+	case r.Op == core.OpIncrement:
+		b.values[key] = &strong.Value{Counter: true, Stripes: max(old.Stripes(), r.Stripes), Data: strconv.AppendInt(nil, valueOf(old).Low+r.Delta, 10)}
+		if key == "k" {
+			b.headWrites++
+		}
+	case old.Stripes() > r.Stripes:
+		return &core.Reply{Code: core.Conflict, Outcome: core.NotApplied}
+	default:
+		delete(b.values, key)
+	}
+	b.done[id] = true
+	return &core.Reply{Outcome: core.Applied}
+}
+
+func add(c *Counters, delta int64, stripes uint8, id byte) *core.Reply {
+	r := &core.Request{Op: core.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: delta, Stripes: stripes}
+	r.StrongID.Nonce[3] = id
+	return c.Do(context.Background(), r)
+}
+
+func remove(c *Counters) *core.Reply {
+	return c.Do(context.Background(), &core.Request{Op: core.OpDelete, Bucket: "b", Key: []byte("k")})
+}
+
+func wantSum(t *testing.T, c *Counters, want string) {
+	t.Helper()
+	rep := c.Do(context.Background(), &core.Request{Op: core.OpGet, Bucket: "b", Key: []byte("k")})
+	got := rep.Code.String()
+	if rep.Code == core.OK {
+		got = string(rep.Strong.Value.Data)
+	}
+	if got != want {
+		t.Errorf("the counter is %s, want %s", got, want)
+	}
+}
+
+func TestIncrementsRarelyWriteTheHead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBucket()
+		c := b.node()
+		for range 1000 {
+			add(c, 1, 8, 0)
+			time.Sleep(time.Millisecond)
+		}
+		if wantSum(t, b.node(), "1000"); b.headWrites != 5 || len(b.values) != 1+8 {
+			t.Errorf("%d writes of the head in a second, and %d keys", b.headWrites, len(b.values))
+		}
+	})
+}
+
+func TestRetriesReachTheirStripeWhateverOthersAskFor(t *testing.T) {
+	b := newBucket()
+	for id := range byte(20) {
+		add(b.node(), 1, 4, id+1)
+	}
+	add(b.node(), 100, core.MaxStripes, 63)
+	add(b.node(), 1000, 0, 0)
+	for id := range byte(20) {
+		add(b.node(), 1, 4, id+1)
+	}
+	wantSum(t, b.node(), "1120")
+}
+
+// An increment that races with a delete is either deleted or visible. It is never left in a stripe that no
+// head lists, from where it would return with the next counter of that name.
+func TestADeleteLeavesNothingBehind(t *testing.T) {
+	for start := time.Duration(0); start < time.Second; start += 50 * time.Millisecond {
+		for _, takes := range []time.Duration{0, 300 * time.Millisecond, time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBucket()
+				b.before = func(r *core.Request) *core.Reply {
+					if r.Delta == 10 {
+						time.Sleep(takes)
+					}
+					return nil
+				}
+				c := b.node()
+				add(c, 1, 2, 0)
+				var wg sync.WaitGroup
+				wg.Go(func() { time.Sleep(start); add(c, 10, 2, 0) })
+				time.Sleep(time.Millisecond)
+				if rep := remove(b.node()); rep.Outcome != core.Applied {
+					t.Error(rep.Code)
+				}
+				wg.Wait()
+				if b.values["k"] == nil && len(b.values) > 0 {
+					t.Errorf("begun at %v and %v long: a stripe without a head", start, takes)
+				}
+				if start+takes > leaseOver+time.Millisecond {
+					wantSum(t, c, "10")
+				}
+			})
+		}
+	}
+}
+
+func TestFailuresTellTheFate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBucket()
+		c := b.node()
+		failOn := func(key []byte, step core.Reply) {
+			b.before = func(r *core.Request) *core.Reply {
+				if string(r.Key) == string(key) {
+					return &step
+				}
+				return nil
+			}
+		}
+		failOn([]byte("k"), core.Reply{Code: core.WriteTimeout, Outcome: core.Unknown})
+		if rep := add(c, 1, 2, 1); rep.Outcome != core.NotApplied || len(b.values) > 0 {
+			t.Errorf("without a head: %v, %d keys", rep.Outcome, len(b.values))
+		}
+		b.before = nil
+		add(c, math.MaxInt64, 2, 1)
+		add(c, 1, 2, 2)
+		wantSum(t, c, "conflict")
+		failOn(stripeKey([]byte("k"), 1), core.Reply{Code: core.PrimaryUnavailable})
+		wantSum(t, c, "primary_unavailable")
+		if rep := remove(c); rep.Outcome != core.Unknown {
+			t.Errorf("half a delete: %v", rep.Outcome)
+		}
+		if b.before = nil; remove(c).Outcome != core.Applied || len(b.values) > 0 {
+			t.Errorf("its retry leaves %d keys", len(b.values))
+		}
+		if b.feature = hashring.FeatureLog; add(b.node(), 1, 2, 0).Code != core.NotSupported {
+			t.Error("stripes below their feature level")
+		}
+	})
+}

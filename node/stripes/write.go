@@ -1,0 +1,163 @@
+package stripes
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// An increment counts only if the head lists its stripe, and a delete removes the head. So a node writes
+// the head from time to time, which gives it a lease, and acknowledges increments only within the lease.
+// A delete removes the head, waits until all leases have ended, and then clears the stripes. An increment
+// is thus either before that and deleted, or has written the head again.
+const (
+	leaseFor  = 400 * time.Millisecond
+	leaseOver = 500 * time.Millisecond // leaseFor on a clock that is 20 % slower
+	// maxLeases limits the counters whose leases a node remembers. Forgetting one costs a write.
+	maxLeases = 4096
+)
+
+// leaseKey includes the quorum, because the head must be as durable as the increments that rely on it.
+type leaseKey struct {
+	bucket  hashring.BucketID
+	key     string
+	stripes uint8
+	w, pw   core.Count
+	sloppy  core.Tri
+}
+
+// lease holds when the newest write of a head was sent, and when the newest successful one was.
+type lease struct{ asked, granted time.Time }
+
+func (c *Counters) increment(ctx context.Context, req *core.Request) *core.Reply {
+	bucket, refused := c.check(req)
+	if refused != nil {
+		return refused
+	}
+	call, key := c.begin(ctx, req), leaseKey{bucket, string(req.Key), req.Stripes, req.W, req.PW, req.Sloppy}
+	if failed := call.keepLease(key, true); failed != nil {
+		return failure(failed, core.NotApplied)
+	}
+	rep := *call.ask(stripeKey(req.Key, stripeOf(req)), nil)
+	if rep.Code != core.OK {
+		return &rep
+	}
+	if failed := call.keepLease(key, false); failed != nil {
+		return failure(failed, core.Unknown)
+	}
+	if !rep.Context.IsZero() { // the stripe's context does not fit the client's key
+		rep.Context = version.Context{Bucket: uint64(bucket), KeyHash: hashring.Hash(req.Bucket, req.Key)}
+	}
+	return &rep
+}
+
+// check returns the id of the increment's bucket, or a refusal.
+func (c *Counters) check(req *core.Request) (hashring.BucketID, *core.Reply) {
+	refuse := func(code core.Code, detail string) (hashring.BucketID, *core.Reply) {
+		return 0, &core.Reply{Code: code, Outcome: core.NotApplied, Detail: detail}
+	}
+	ring := c.Ring()
+	if ring == nil {
+		return refuse(core.Starting, "the node does not know the ring yet")
+	}
+	bucket, ok := ring.Bucket(req.Bucket)
+	switch {
+	case !ok:
+		return refuse(core.BucketNotFound, "there is no such bucket")
+	case ring.Feature < hashring.FeatureHot:
+		return refuse(core.NotSupported, "stripes are not supported until all nodes are upgraded")
+	case len(req.Key) > MaxKey:
+		return refuse(core.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
+	case !req.If.IsZero():
+		return refuse(core.InvalidArgument, "a striped counter has no single version, so it takes no condition")
+	}
+	return bucket.ID, nil
+}
+
+// stripeOf picks an increment's stripe. With an id it depends on nothing but the request, so that a retry
+// reaches the same stripe through every node and at any time.
+func stripeOf(req *core.Request) uint8 {
+	if req.StrongID.IsZero() {
+		return rand.N(req.Stripes)
+	}
+	return uint8(binary.BigEndian.Uint32(req.StrongID.Nonce[:]) % uint32(req.Stripes))
+}
+
+// keepLease writes the head unless the node has a lease, and returns the reply if that fails. With early,
+// one of the callers renews a lease that is half over, so that the others need not wait.
+func (c *call) keepLease(key leaseKey, early bool) (failed *core.Reply) {
+	c.mu.Lock()
+	l, now := c.leases[key], time.Now()
+	if now.Sub(l.granted) < leaseFor && (!early || now.Sub(l.asked) < leaseFor/2) {
+		c.mu.Unlock()
+		return nil
+	}
+	c.setLease(key, lease{now, l.granted})
+	c.mu.Unlock()
+
+	rep := c.ask(c.req.Key, func(r *core.Request) { r.Delta, r.Stripes, r.StrongID = 0, key.stripes, strong.RequestID{} })
+	if rep.Code != core.OK {
+		return rep
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l = c.leases[key]; now.After(l.granted) {
+		c.setLease(key, lease{l.asked, now})
+	}
+	return nil
+}
+
+func (c *Counters) setLease(key leaseKey, l lease) {
+	if c.leases == nil || len(c.leases) >= maxLeases {
+		c.leases = map[leaseKey]lease{}
+	}
+	c.leases[key] = l
+}
+
+// delete removes a striped counter. It clears the stripes before the head too, so that the retry of a delete
+// that stopped halfway still finds them.
+func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
+	call := c.begin(context.WithoutCancel(ctx), req)
+	head := call.ask(req.Key, func(r *core.Request) {
+		*r = core.Request{Op: core.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
+	})
+	if !answered(head) {
+		return failure(head, core.NotApplied)
+	}
+	stripes, done := rowOf(req, head).Stripes(), *head
+	if stripes == 0 { // another delete, or an earlier attempt, has come as far as the head
+		stripes = core.MaxStripes
+		done.Code, done.Detail, done.Outcome, done.Object, done.Strong = core.OK, "", core.Applied, nil, nil
+		done.Context = version.Context{Bucket: head.Context.Bucket, KeyHash: head.Context.KeyHash}
+	} else {
+		if _, failed := call.askAll(stripes, asStep(1)); failed != nil {
+			return failure(failed, core.Unknown)
+		}
+		if done = *call.ask(req.Key, func(r *core.Request) { asStep(2)(r, stripes); r.Stripes = stripes }); done.Code != core.OK {
+			return failure(&done, core.Unknown)
+		}
+	}
+	time.Sleep(leaseOver)
+	// Stopping now would leave increments behind, so this step gets a deadline of its own.
+	if _, failed := c.begin(call.ctx, req).askAll(stripes, asStep(3)); failed != nil {
+		return failure(failed, core.Unknown)
+	}
+	return &done
+}
+
+// asStep gives each write of a strong delete an id of its own, which is the same in a retry.
+func asStep(step byte) func(*core.Request, uint8) {
+	return func(r *core.Request, stripe uint8) {
+		if !r.StrongID.IsZero() {
+			r.StrongID.Nonce[0] ^= step
+			r.StrongID.Nonce[1] ^= stripe
+		}
+	}
+}
