@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// counterIs reads a counter both ways. The tests' buckets are strict, so it need not wait.
+// counterIs reads a counter both ways. While all nodes are up, default quorums overlap.
 func counterIs(ctx context.Context, t *testing.T, b *Bucket, key string, want int64) *Counter {
 	t.Helper()
 	n, err := b.Counter(ctx, key)
@@ -23,7 +23,7 @@ func counterIs(ctx context.Context, t *testing.T, b *Bucket, key string, want in
 
 // Counters in an eventual bucket, at real nodes.
 func TestEventualCounter(t *testing.T) {
-	b := bucketOf(t, realClient(t), BucketConfig{Sloppy: new(bool)})
+	b := bucketOf(t, realClient(t), BucketConfig{})
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	once := IdempotencyKey(fmt.Sprintf("%d-a", time.Now().UnixMilli()))
@@ -51,7 +51,7 @@ func TestEventualCounter(t *testing.T) {
 
 // Striped counters in both modes, at real nodes.
 func TestStripedCounter(t *testing.T) {
-	for _, cfg := range []BucketConfig{{Sloppy: new(bool)}, {Mode: "strong"}} {
+	for _, cfg := range []BucketConfig{{}, {Mode: "strong"}} {
 		b := bucketOf(t, realClient(t), cfg)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()

@@ -143,7 +143,7 @@ type counters struct {
 func (cs *counters) current(w *World, bucket string, slot int) *counterTruth {
 	name := fmt.Sprint(bucket, slot)
 	if ct := cs.slots[name]; ct == nil || len(ct.adds) == maxIncrements {
-		cs.slots[name] = cs.of(w, bucket, fmt.Sprintf("n%d.%d", slot, len(cs.order)))
+		cs.slots[name] = cs.of(w, bucket, fmt.Sprintf("tally%d.%d", slot, len(cs.order)))
 	}
 	return cs.slots[name]
 }

@@ -108,9 +108,10 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 			t.Errorf("%+v: %s, want %s", c.p, got, want)
 		}
 	}
-	p := Params{Op: core.OpIncrement, Bucket: "b", Key: []byte("k")}
-	if f := p.For(&core.Request{}, &hashring.Bucket{Mode: hashring.Eventual}, nil); f == nil || f.Code != NotSupported {
-		t.Error(f)
+	p := Params{Op: core.OpIncrement, Bucket: "b", Key: []byte("k"), IdempotencyKey: "1700000000000-a"}
+	req := core.Request{Op: p.Op}
+	if f := p.For(&req, &hashring.Bucket{Mode: hashring.Eventual}, nil); f != nil || req.StrongID.StampMS != 1700000000000 {
+		t.Error(f, req.StrongID)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
@@ -34,6 +35,9 @@ func (c *call) increment() {
 	}
 	if f == nil && body.Stripes != nil {
 		req.Stripes, f = api.Stripes(*body.Stripes)
+	}
+	if f == nil && (!c.strong() || req.Stripes != 0) && c.a.b.Ring().Feature < hashring.FeatureHot {
+		f = c.awaitFeature(hashring.FeatureHot, "a striped or eventual counter")
 	}
 	if f != nil {
 		c.fail(f)

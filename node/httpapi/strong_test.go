@@ -293,7 +293,9 @@ func TestStrongFates(t *testing.T) {
 
 func TestCounters(t *testing.T) {
 	r := newStrongRig(t)
-	r.b.answer(strongReply(&core.StrongReply{Version: strongVersion(9), Count: -3}))
+	added := strongReply(&core.StrongReply{Version: strongVersion(9), Count: -3})
+	added.Outcome = core.Applied
+	r.b.answer(added)
 	a := r.want(200, "", "POST", "/v1/counter/s/a/b", `{"delta":-5}`, "Idempotency-Key: 1700000000000-abc", `If-Match: "1.7.8"`)
 	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
 		t.Errorf("%s %v", a.body, a.Header)
@@ -307,7 +309,7 @@ func TestCounters(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	before := len(r.b.requests())
-	for _, body := range []string{`{}`, `{"delta":1.5}`, `{"delta":"1"}`, `{"delta":9223372036854775808}`, `{"delta":1,"by":2}`, `[]`} {
+	for _, body := range []string{`{}`, `{"delta":1.5}`, `{"delta":"1"}`, `{"delta":9223372036854775808}`, `{"delta":1,"by":2}`, `{"delta":1,"stripes":0}`, `{"delta":1,"stripes":65}`, `[]`} {
 		r.want(400, "invalid_argument", "POST", "/v1/counter/s/k", body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/counter/s/k?w=2", `{"delta":1}`)

@@ -31,9 +31,6 @@ const (
 	maxGrants = 4096
 )
 
-// opClaim writes a claim up to the timestamp of the request's StrongID. It never leaves the shard.
-const opClaim Op = 0xff
-
 // identified reports whether r is an increment that can safely be sent more than once.
 func (r *Request) identified() bool { return r.Op == OpIncrement && !r.StrongID.IsZero() }
 

@@ -1,0 +1,87 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// MaxShares limits the actors that have incremented one counter, and with that its record and its context
+// token.
+const MaxShares = maxSeenActors
+
+// checkCounter returns why a write does not fit the kind of value that the key holds, or OK.
+func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Code, string) {
+	state := local.Counter().Join(r.Context.Counter)
+	exists := state.Exists()
+	switch {
+	case r.Context.Counter != nil && c.ring.Feature < hashring.FeatureHot:
+		return ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet"
+	case r.Op == OpPut && exists:
+		return Conflict, "the key holds a counter; delete it first"
+	case r.Op == OpDelete && exists && state.Stripes > r.Stripes:
+		return Conflict, stripedDetail
+	case r.Op != OpIncrement || c.claims.counted(pl, r) != nil:
+	case !exists && local.IsLive(c.now.ClusterMS):
+		return Conflict, notCounterDetail
+	case !exists && pl.bucket.TTL != 0:
+		return NotSupported, "counters do not expire, so a bucket with a ttl cannot hold them"
+	case !state.Sum().Add(r.Delta).Fits():
+		return Conflict, overflowDetail
+	case state != nil && len(state.Shares) >= MaxShares && state.ShareFor(c.part(pl.partition).nextDot(local), r.Delta) < 0:
+		return SiblingLimit, fmt.Sprintf("the counter was incremented by %d processes, which is the limit; continue with another key", MaxShares)
+	}
+	return OK, ""
+}
+
+// nextDot returns the dot that mint will give to a write that has seen all of local, or the zero Dot if
+// that takes a new actor.
+func (p *part) nextDot(local *version.Object) version.Dot {
+	for i := range p.actors {
+		if a := &p.actors[i]; a.free(local, nil) {
+			return version.Dot{Actor: a.name, Counter: a.minted + 1}
+		}
+	}
+	return version.Dot{}
+}
+
+// mintCounter is mintWrite for a write of the key's counter.
+func (c *requests) mintCounter(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+	if r.Op == OpIncrement && c.claims.counted(pl, r) != nil { // a retry replicates what the first attempt did
+		return local, counterContext(pl, r, local), OK
+	}
+	seen := seenOf(pl, local)
+	all := seen.Seen.Join(r.Context.Seen)
+	if len(all) > maxSeenActors && !seen.Seen.Dominates(r.Context.Seen) {
+		return nil, version.Context{}, ContextInvalid
+	}
+	s := version.Sibling{HLC: c.stamp(max(seen.HLC, r.Context.HLC)), Dot: c.mint(c.part(pl.partition), local, all)}
+	switch r.Op {
+	case OpIncrement:
+		s.Counter = seen.Counter.Add(s.Dot, r.Delta, r.Stripes)
+		c.claims.remember(pl, r, s.Dot)
+	case opClaim:
+		s.Counter = seen.Counter.Claim(version.Claim{Holder: c.claims.holder, UpToMS: r.StrongID.StampMS})
+	default:
+		if s.Counter = seen.Counter.Join(r.Context.Counter.Deletion()); plant.Is(plant.CounterDeletesUnseen) {
+			s.Counter = s.Counter.Join(s.Counter.Deletion())
+		}
+	}
+	object := version.WriteCounter(local, r.Context.Seen, s)
+	return object, counterContext(pl, r, object), OK
+}
+
+// counterContext returns the context for the reply to a counter's write. It covers the object only if the
+// reply shows all that is live in it.
+func counterContext(pl *plan, r *Request, o *version.Object) version.Context {
+	unseen := func(s version.Sibling) bool { return !s.Tombstone && (s.Counter == nil || r.Op == OpDelete) }
+	if !slices.ContainsFunc(o.Siblings, unseen) {
+		return seenOf(pl, o)
+	}
+	context := contextOf(pl, r.Context.HLC, r.Context.Seen)
+	context.Counter = r.Context.Counter.Deletion()
+	return context
+}
