@@ -163,7 +163,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 
 func TestVersions(t *testing.T) {
 	r := newRig(t, nil)
-	for _, v := range []struct{ min, max, code uint16 }{{1, 1, 0}, {1, 9, 0}, {2, 9, 0}, {3, 9, uint16(RefusedVersion)}, {0, 0, uint16(RefusedVersion)}, {3, 1, uint16(RefusedVersion)}} {
+	for _, v := range []struct{ min, max, code uint16 }{{1, 1, 0}, {1, 9, 0}, {2, 9, 0}, {wire.ClientMax + 1, 9, uint16(RefusedVersion)}, {0, 0, uint16(RefusedVersion)}, {3, 1, uint16(RefusedVersion)}} {
 		nc, err := net.Dial("tcp", r.s.Addr().String())
 		if err != nil {
 			t.Fatal(err)
