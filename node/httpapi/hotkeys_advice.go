@@ -19,6 +19,8 @@ const (
 	busyReplica = 5000
 	// busyReader is the reads per second of one key from which a cache is worth proposing.
 	busyReader = 1000
+	// busyCounter is the increments per second from which one partition's shard may become the limit.
+	busyCounter = 5000
 )
 
 // hotAdviceJSON is a change that would relieve a hot key.
@@ -35,7 +37,7 @@ func advise(list []hotAdviceJSON, ring *hashring.Ring, b *hashring.Bucket, k *ho
 	if k.State != keyHot {
 		return list
 	}
-	for _, propose := range []func(*hashring.Ring, *hashring.Bucket, *hotKeyJSON) (hotAdviceJSON, bool){cache, moreReplicas} {
+	for _, propose := range []func(*hashring.Ring, *hashring.Bucket, *hotKeyJSON) (hotAdviceJSON, bool){cache, moreReplicas, moreStripes} {
 		a, ok := propose(ring, b, k)
 		if ok && !slices.ContainsFunc(list, func(o hotAdviceJSON) bool { return o.Command == a.Command }) {
 			a.Bucket = b.Name
@@ -82,6 +84,18 @@ func moreReplicas(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAd
 		Gain: fmt.Sprintf("%d replicas instead of %d would share the %.0f reads a second that any one of them may answer.", n, b.N, reads),
 		Price: fmt.Sprintf("%d%% more disk and replica writes for %s, and a majority becomes %d instead of %d.",
 			100*(n-b.N)/b.N, affected, hashring.Majority(n), hashring.Majority(b.N))}, true
+}
+
+// moreStripes proposes stripes for a busy or throttled counter. The keys of stripes are not UTF-8, and so
+// get no such advice.
+func moreStripes(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
+	busy := k.Increments >= busyCounter || k.Increments > 0 && k.Relief[core.ReliefThrottle.String()] > 0
+	if !busy || k.Key == nil || ring.Feature < hashring.FeatureHot {
+		return hotAdviceJSON{}, false
+	}
+	return hotAdviceJSON{Change: "stripes", Command: fmt.Sprintf("quorate counter add -b %s --stripes 8 KEY", b.Name),
+		Gain:  fmt.Sprintf("Up to 8 partitions would share a counter's %.0f increments a second if each named 8 stripes, as this command does.", k.Increments),
+		Price: "A read asks every stripe and is no snapshot, and an increment returns only its stripe's value."}, true
 }
 
 func storesUp(ring *hashring.Ring) (n int) {

@@ -68,6 +68,11 @@ func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 	reads := func(all, anyReplica, writes float64) hotKeyJSON {
 		return hotKeyJSON{State: keyHot, Reads: rateJSON{Rate: all}, Writes: rateJSON{Rate: writes}, anyReplica: anyReplica}
 	}
+	counter := func(key string, increments, throttled float64) hotKeyJSON {
+		k := hotKeyJSON{State: keyHot, Increments: increments, Relief: map[string]float64{"throttled": throttled}}
+		k.Key, k.Key64 = keyJSON([]byte(key))
+		return k
+	}
 	for name, c := range map[string]struct {
 		bucket hashring.Bucket
 		key    hotKeyJSON
@@ -83,6 +88,11 @@ func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 		"often written":        {eventual(3, 0), reads(2000, 0, 500), "cache_ms", ""},
 		"cached already":       {hashring.Bucket{N: 3, Cache: 1e6}, reads(2000, 2000, 0), "cache_ms", ""},
 		"strong":               {hashring.Bucket{Mode: hashring.Strong, N: 3}, reads(2000, 2000, 0), "cache_ms", ""},
+		"a busy counter":       {eventual(3, 0), counter("k", 6000, 0), "stripes", "quorate counter add -b b --stripes 8 KEY"},
+		"a throttled counter":  {eventual(3, 0), counter("k", 600, 9), "stripes", "quorate counter add -b b --stripes 8 KEY"},
+		"a modest counter":     {eventual(3, 0), counter("k", 600, 0), "stripes", ""},
+		"throttled puts":       {eventual(3, 0), counter("k", 0, 9), "stripes", ""},
+		"a stripe":             {eventual(3, 0), counter("\xff\xffstripe", 6000, 0), "stripes", ""},
 		"many writes":          {eventual(1, 1), reads(6000, 0, 1000), "n", ""},
 		"no node to spare":     {eventual(4, 1), reads(90000, 0, 0), "n", ""},
 	} {
