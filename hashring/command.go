@@ -94,6 +94,9 @@ const FeatureLog uint16 = 9
 // FeatureHot adds counters in eventual buckets (E14), striped counters and the relief of hot keys.
 const FeatureHot uint16 = 10
 
+// FeatureTrust adds the trust mode, tokens, and what backups and restores need.
+const FeatureTrust uint16 = 11
+
 // FeatureNonce adds a per-boot nonce to registrations (Store.Nonce, Register.ExpectsNonce). Below this
 // level a nonce is refused, because older binaries cannot decode it and all nodes must reach the same
 // state.

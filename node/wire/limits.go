@@ -19,7 +19,7 @@ import (
 const (
 	// ProtocolMin and ProtocolMax are the message versions this binary supports. Peers exchange them in
 	// the handshake.
-	ProtocolMin, ProtocolMax uint16 = 2, 10
+	ProtocolMin, ProtocolMax uint16 = 2, 11
 	// protocolConvergence added exchanges, purge rounds and marks. Older messages are unchanged, so a
 	// cluster can be upgraded node by node.
 	protocolConvergence uint16 = 3
