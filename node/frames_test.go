@@ -42,6 +42,8 @@ func TestFramesPort(t *testing.T) {
 // answered collects the replies of requests that were handed over together.
 type answered []core.Code
 
+func (*answered) Request() *core.Request { return &core.Request{} }
+
 func (a *answered) Reply(r *core.Reply) { *a = append(*a, r.Code) }
 
 // Requests submitted together enter the mailbox together, as far as they fit. The rest are refused, as are

@@ -69,7 +69,7 @@ func (o *inspectOp) set(i int, obj *version.Object, why quorum.Reason) {
 		row.Hash, row.HLC = obj.Hash(), obj.MaxHLC()
 		for j := range obj.Siblings {
 			row.Dots = append(row.Dots, obj.Siblings[j].Dot)
-			row.Size += len(obj.Siblings[j].Value)
+			row.Size += len(obj.Siblings[j].Value) + obj.Siblings[j].Counter.Size()
 		}
 	}
 }

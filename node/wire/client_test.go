@@ -201,3 +201,12 @@ func BenchmarkClient(b *testing.B) {
 		})
 	}
 }
+
+func TestAnIncrementWithStripes(t *testing.T) {
+	want := ClientRequest{Op: ClientIncrement, Bucket: "b", Key: []byte("k"), Delta: 1, Stripes: 8}
+	b := AppendClientRequest(nil, &want)
+	var got ClientRequest
+	if err := DecodeClientRequest(b, &got, nil); err != nil || !reflect.DeepEqual(got, want) || b[0] != 134 {
+		t.Errorf("%x decodes as %+v (%v)", b, got, err)
+	}
+}
