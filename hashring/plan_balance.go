@@ -1,6 +1,10 @@
 package hashring
 
-import "github.com/quoratedb/quorate/internal/plant"
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
 
 // PlanBalance plans the next steps toward the target replica lists: State.Replicas places per list, none
 // on draining, retired or gone stores, as many zones per list as possible, and loads proportional to
@@ -21,7 +25,7 @@ func PlanBalance(s *State, aims Aims) Plan {
 	}
 	b.findGone(s, aims)
 	b.layout = newLayout(s, func(st *Store) (takes, now bool) {
-		return st.takesData() && !b.gone[st.SID], st.State == StoreUp && b.alive(st.SID) && b.room(st.SID)
+		return st.takesData() && !b.gone[st.SID] && !slices.Contains(b.replaced, st.SID), st.State == StoreUp && b.alive(st.SID) && b.room(st.SID)
 	})
 	for p := range s.Partitions {
 		b.lengthen(p, s.targetReplicas())
@@ -59,6 +63,9 @@ func (b *balance) findGone(s *State, aims Aims) {
 			owns = s.owning()
 		}
 		if !owns[i] { // its places have been rebuilt
+			if gone {
+				b.replaced = append(b.replaced, st.SID)
+			}
 			continue
 		}
 		away++

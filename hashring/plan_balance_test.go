@@ -250,6 +250,20 @@ func TestPlansEnd(t *testing.T) {
 	})
 }
 
+// A store that is gone and has no places must not be planned a share, which the others would never get.
+func TestAGoneStoreWithoutPlacesGetsNoShare(t *testing.T) {
+	stores := mixedStores(5, 1, false)
+	s, lost := roomyRing(t, 20, 3, 2, stores), stores[4].SID
+	aims := Aims{Alive: func(sid SID) bool { return sid != lost }, Gone: func(sid SID) bool { return sid == lost }}
+	plan := PlanBalance(s, aims)
+	for ; !plan.Empty(); plan = PlanBalance(s, aims) {
+		s = mustApply(t).drop(mustApply(t).carryOut(s, plan), aims.Alive)
+	}
+	if got := s.loads()[stores[3].SID]; got != 15 || plan.Later != 0 {
+		t.Fatalf("the store that joined has %d of 60 places, and %d moves wait\n%s", got, plan.Later, s.Picture())
+	}
+}
+
 // half begins some moves of a plan.
 func (l *life) half(t *rapid.T) {
 	for _, c := range l.plan(t).Changes {

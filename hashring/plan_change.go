@@ -13,6 +13,7 @@ type balance struct {
 	plan     *Plan
 	alive    func(SID) bool
 	gone     map[SID]bool // silent stores to be replaced
+	replaced []SID        // gone stores that have no places left, and get none
 	widths   uint32
 	room     func(SID) bool // whether the store has free disk space
 	resizeTo int            // the target n of the bucket being resized, or 0
