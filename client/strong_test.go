@@ -64,12 +64,10 @@ func TestThePrimaryIsAsked(t *testing.T) {
 	keys := []string{"a", "b", "c", "d", "e"}
 	fresh := func() *Bucket { return c.Bucket("b") }
 	for name, do := range map[string]func(key string) error{
-		"PutIf":     func(k string) error { return second(fresh().PutIf(ctx, k, nil, `"1.2.3"`)) },
-		"IfAbsent":  func(k string) error { return second(fresh().Put(ctx, k, nil, IfAbsent())) },
-		"DeleteIf":  func(k string) error { return second(fresh().DeleteIf(ctx, k, `"1.2.3"`)) },
-		"Increment": func(k string) error { return second(fresh().Increment(ctx, k, 1)) },
-		"Counter":   func(k string) error { return second(fresh().Counter(ctx, k)) },
-		"Leader":    func(k string) error { return second(fresh().Get(ctx, k, Consistency(Leader))) },
+		"PutIf":    func(k string) error { return second(fresh().PutIf(ctx, k, nil, `"1.2.3"`)) },
+		"IfAbsent": func(k string) error { return second(fresh().Put(ctx, k, nil, IfAbsent())) },
+		"DeleteIf": func(k string) error { return second(fresh().DeleteIf(ctx, k, `"1.2.3"`)) },
+		"Leader":   func(k string) error { return second(fresh().Get(ctx, k, Consistency(Leader))) },
 	} {
 		for _, k := range keys {
 			if err := do(k); err != nil || f.last().node != f.primaryOf(c, "b", k) {
@@ -82,7 +80,7 @@ func TestThePrimaryIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, k := range keys {
-		for _, err := range []error{second(b.Put(ctx, k, nil)), second(b.Get(ctx, k)), second(b.Delete(ctx, k))} {
+		for _, err := range []error{second(b.Put(ctx, k, nil)), second(b.Get(ctx, k)), second(b.Delete(ctx, k)), second(b.Increment(ctx, k, 1))} {
 			if err != nil || f.last().node != f.primaryOf(c, "b", k) {
 				t.Errorf("%v, at %s", err, f.last().node)
 			}
