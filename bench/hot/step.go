@@ -63,9 +63,11 @@ func abreast(systems []string) (groups [][]string) {
 	return groups
 }
 
-// findRate sets the open loops to a part of what a uniform mix of reads and writes reaches without relief.
+// findRate sets the open loops to a part of what a uniform mix of reads and writes reaches without relief. It
+// loads both clusters, so that they have the same history.
 func (tb *testbed) findRate(ctx context.Context) error {
-	r, err := tb.run(ctx, []job{{figures.HTTP + figures.Off, "mix:256:80:uniform", tb.keys, ""}}, 0)
+	const mix = "mix:256:80:uniform"
+	r, err := tb.run(ctx, []job{{figures.HTTP + figures.Off, mix, tb.keys, ""}, {figures.HTTP, mix, tb.keys, ""}}, 0)
 	if err == nil {
 		tb.rate = r[0].Good * tb.load
 	}

@@ -131,6 +131,8 @@ func opKind(o op) string {
 		return "requests to strong buckets"
 	case *putOp:
 		return "writes"
+	case *sharedPut:
+		return "shared writes"
 	case *readRound:
 		return "shared reads"
 	case *getOp:
