@@ -13,6 +13,8 @@ type Config struct {
 	Peer            string        `koanf:"peer" doc:"Listen address for peer RPC and Raft." default:"127.0.0.1:7402"`
 	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless frames-token-file is set."`
 	FramesTokenFile string        `koanf:"frames-token-file" doc:"File containing the shared secret for frames clients, 16 to 4096 bytes."`
+	Trust           string        `koanf:"trust" doc:"Directory with this node's ca.crt, node.crt, node.key and gossip.keys, made by quorate trust create. It is read again every 30 s and on SIGHUP."`
+	TrustMode       string        `koanf:"trust-mode" doc:"With trust: require refuses plain connections; accept also serves them, while a running cluster changes over. It applies until the node knows its cluster, whose mode it then follows." default:"require"`
 	AllowedHosts    []string      `koanf:"allowed-hosts" doc:"Host names accepted in HTTP requests, in addition to localhost and IP addresses. Others get 403, which prevents DNS rebinding. * accepts any name. If unset, any name is accepted unless the API listens on loopback."`
 	Join            []string      `koanf:"join" doc:"Gossip addresses of other nodes; use the same list on all nodes. A node ignores its own address and retries unreachable ones indefinitely."`
 	BootstrapExpect int           `koanf:"bootstrap-expect" doc:"Form a new cluster once this many nodes, including more than half of those in --join, report that they have none. 0 means 1 without --join, and join only with it. If the --join lists differ, it must be more than half of all nodes." default:"0"`
@@ -44,6 +46,9 @@ type Config struct {
 
 	// Origin maps each key to the source of its value. A missing entry means "default".
 	Origin map[string]string `koanf:"-"`
+
+	// Reload, if set, makes the node read its trust directory again with each value received.
+	Reload <-chan struct{} `koanf:"-"`
 
 	// Settings for tests; see testing.go.
 	TestingPeerVia     []string      `koanf:"testing.peer-via" hidden:"true" doc:"Peer addresses and what to dial instead: ADDR=VIA."`

@@ -19,6 +19,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/limitlog"
+	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
@@ -40,6 +41,7 @@ type Node struct {
 	self    hashring.SID
 	began   time.Time
 
+	trust      *trust.Dir // nil without --trust
 	store      *store.Store
 	peers      *peer.Transport
 	gossip     *gossip.Gossip
@@ -113,6 +115,9 @@ func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Nod
 
 // start builds the components in dependency order, the client ports last.
 func (n *Node) start(ctx context.Context) (err error) {
+	if err = n.openTrust(); err != nil {
+		return err
+	}
 	var ports ports
 	if ports, err = openPorts(n.cfg, n.seams, n.log); err != nil {
 		return err
@@ -148,6 +153,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.watch(ctx) })
 	n.rest.Go(func() { n.proposer.run(ctx) })
 	n.followTesting(ctx)
+	n.followTrust(ctx)
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}

@@ -73,7 +73,7 @@ func (a *app) root() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: false},
 	}
 	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newList(a), newInspect(a),
-		newCounter(a), newBucket(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
+		newCounter(a), newBucket(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
 	return root
 }
 

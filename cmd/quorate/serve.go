@@ -25,7 +25,7 @@ For three nodes, give each its own --name, addresses and --data, and give all of
   --join host1:7401,host2:7401,host3:7401 --bootstrap-expect 3
 
 SIGTERM and SIGINT stop the node after the requests in flight finish. A second signal stops
-it immediately. SIGHUP reloads the configuration and applies the log level.`,
+it immediately. SIGHUP reloads the log level and the files in --trust.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s := conf.Sources{File: file, Env: a.environ, Flags: c.Flags()}
 			l, err := conf.Load(s)
@@ -57,6 +57,7 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	}
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()
+	cfg.Reload = stop.reload
 	for recoveries := 0; ; {
 		err := a.runNode(stop, &cfg, log)
 		if errors.Is(err, membership.ErrRemoved) { // removal is intentional: exit with 0 so that no supervisor restarts the node
@@ -123,6 +124,7 @@ type stopper struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	quit   chan struct{}
+	reload chan struct{} // receives a value after each SIGHUP
 }
 
 func (s *stopper) reason() string { return context.Cause(s.ctx).Error() }
@@ -133,7 +135,7 @@ var hardExit = func() { os.Exit(exitOther) }
 
 func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, log *slog.Logger, withStdin bool) *stopper {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	s := &stopper{ctx: ctx, cancel: cancel, quit: make(chan struct{})}
+	s := &stopper{ctx: ctx, cancel: cancel, quit: make(chan struct{}), reload: make(chan struct{}, 1)}
 	end, hup := make(chan os.Signal, 2), make(chan os.Signal, 1)
 	signal.Notify(end, stopSignals...)
 	if len(reloadSignals) > 0 {
@@ -159,6 +161,10 @@ func (a *app) signals(src conf.Sources, l *conf.Loaded, level *slog.LevelVar, lo
 				cancel(fmt.Errorf("signal %v", sig))
 			case <-hup:
 				reload(src, l, level, log)
+				select {
+				case s.reload <- struct{}{}:
+				default:
+				}
 			case <-s.quit:
 				return
 			}

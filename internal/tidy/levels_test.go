@@ -36,6 +36,7 @@ var table = []unit{
 	{dir: "internal/capacity", level: 0, class: pure},
 	{dir: "internal/process", level: 0, class: adapter},
 	{dir: "internal/topk", level: 0, class: pure},
+	{dir: "internal/trust", level: 0, class: adapter},
 	{dir: "internal/workload", level: 0, class: adapter},
 	{dir: "internal/freeport", level: 0, class: adapter},
 	{dir: "internal/httpsent", level: 0, class: adapter},

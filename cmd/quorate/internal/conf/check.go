@@ -103,6 +103,7 @@ func check(l *Loaded) error {
 	fault("strong-lease", checkLease(c.StrongLease, node.BootTime()))
 	fault("capacity", checkCapacity(c.Capacity))
 	fault("hot-keys", oneOf(c.HotKeys, "relieve", "watch", "off"))
+	fault("trust-mode", oneOf(c.TrustMode, "accept", "require"))
 	fault("rebalance", oneOf(c.Rebalance, "auto", "manual"))
 	if c.ReplaceAfter != 0 && c.ReplaceAfter < replaceAfterMin {
 		fault("replace-after", fmt.Errorf("%v is neither 0s nor at least %v: a restart must not move data", c.ReplaceAfter, replaceAfterMin))

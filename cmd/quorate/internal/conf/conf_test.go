@@ -40,7 +40,7 @@ func TestEveryFieldIsAKeyWithMeaning(t *testing.T) {
 		}
 		seen[k.Name], seen[k.Env] = true, true
 	}
-	if want := reflect.TypeFor[node.Config]().NumField() - 1; len(Keys()) != want { // all but Origin
+	if want := reflect.TypeFor[node.Config]().NumField() - 2; len(Keys()) != want { // Origin and Reload are no keys
 		t.Errorf("%d keys for %d fields", len(Keys()), want)
 	}
 }

@@ -1,0 +1,101 @@
+package trust
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+const (
+	keyBytes = 32
+	keysMax  = 8 // a forged packet is tried with each
+
+	// Sealed is the first byte of a sealed packet. memberlist has no message of this type.
+	Sealed    = 0xe5
+	saltBytes = 16
+	tagBytes  = 16
+	// SealOverhead is how many bytes Seal adds.
+	SealOverhead = 1 + saltBytes + tagBytes
+)
+
+// Keyring holds the keys of gossip packets. The first key seals, and all of them open.
+type Keyring [][keyBytes]byte
+
+// ParseKeyring parses gossip.keys: one key of 32 bytes on each line, in base64.
+func ParseKeyring(text []byte) (k Keyring, err error) {
+	for i, line := range strings.Fields(string(text)) {
+		key, err := base64.StdEncoding.DecodeString(line)
+		if err != nil || len(key) != keyBytes {
+			return nil, fmt.Errorf("key %d is not %d bytes in base64", i+1, keyBytes)
+		}
+		k = append(k, [keyBytes]byte(key))
+	}
+	if len(k) == 0 || len(k) > keysMax {
+		return nil, fmt.Errorf("%d keys, want 1 to %d", len(k), keysMax)
+	}
+	return k, nil
+}
+
+func newKeyring() Keyring {
+	k := make(Keyring, 1)
+	rand.Read(k[0][:])
+	return k
+}
+
+func (k Keyring) text() (b []byte) {
+	for _, key := range k {
+		b = append(base64.StdEncoding.AppendEncode(b, key[:]), '\n')
+	}
+	return b
+}
+
+// Fingerprints returns a short name for each key, which does not reveal it.
+func (k Keyring) Fingerprints() (names []string) {
+	for _, key := range k {
+		names = append(names, fingerprint(key[:]))
+	}
+	return names
+}
+
+// Seal encrypts and authenticates a packet: Sealed, a random salt, then AES-256-GCM under a key derived
+// from the salt. With one key for all packets, random nonces would be safe for only 2^32 of them, which a
+// large cluster sends in weeks.
+func (k Keyring) Seal(packet []byte) []byte {
+	out := make([]byte, 1+saltBytes, SealOverhead+len(packet))
+	out[0] = Sealed
+	rand.Read(out[1:])
+	return packetCipher(k[0], out[1:]).Seal(out, zeroNonce[:], packet, nil)
+}
+
+// ErrNotSealed is returned for a packet that none of the keys has sealed.
+var ErrNotSealed = errors.New("the packet was not sealed with a known gossip key")
+
+// Open is the inverse of Seal.
+func (k Keyring) Open(sealed []byte) ([]byte, error) {
+	if len(sealed) < SealOverhead || sealed[0] != Sealed {
+		return nil, ErrNotSealed
+	}
+	for _, key := range k {
+		if packet, err := packetCipher(key, sealed[1:1+saltBytes]).Open(nil, zeroNonce[:], sealed[1+saltBytes:], nil); err == nil {
+			return packet, nil
+		}
+	}
+	return nil, ErrNotSealed
+}
+
+// zeroNonce is safe because each derived key seals one packet.
+var zeroNonce [12]byte
+
+func packetCipher(key [keyBytes]byte, salt []byte) cipher.AEAD {
+	// None of these fails with the fixed sizes given here.
+	derived, _ := hkdf.Expand(sha256.New, key[:], "quorate gossip packet "+string(salt), keyBytes)
+	block, _ := aes.NewCipher(derived)
+	aead, _ := cipher.NewGCM(block)
+	return aead
+}
