@@ -34,7 +34,8 @@ func TestBubbleOneKeyIsThrottled(t *testing.T) {
 			})
 		}
 		const stood = 200 * time.Millisecond
-		time.Sleep(stood) // virtual time
+		began := time.Now()
+		w.within(time.Second, "the queue has stood for a while", func() bool { return time.Since(began) >= stood })
 		for _, do := range []way{w.byFrames, w.byHTTP} {
 			if r := do(n, add); r.Status != 429 || r.Code != "hot_key_throttled" || r.Outcome != core.NotApplied || r.RetryAfter < stood/2 || r.RetryAfter > 2*stood {
 				t.Errorf("one write too many: %+v", r)
