@@ -61,6 +61,10 @@ func (s *State) apply(c Command) error {
 		return s.updateBucket(c.UpdateBucket)
 	case KindDeleteBucket:
 		return s.deleteBucket(c.DeleteBucket.Name)
+	case KindCreateToken:
+		return s.createToken(c.CreateToken)
+	case KindRevokeToken:
+		return s.revokeToken(c.RevokeToken.Name)
 	case KindSetStoreState:
 		return s.setStoreState(c.SetStoreState)
 	case KindSetFeature:

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/internal/access"
 )
 
 func ptr[T any](v T) *T { return &v }
@@ -270,6 +272,11 @@ func largest(replicas int) *State {
 		name := fmt.Sprintf("%063d", i)
 		s.Stores = append(s.Stores, Store{SID: sidOf(name[len(name)-8:]), Node: name, API: long, Gossip: long, Peer: long, Frames: long,
 			Zone: name, Boot: 1 << 60, Nonce: 1<<64 - 1, State: StoreDraining, FeatureMax: 65000})
+	}
+	for i := range access.MaxTokens {
+		rule := access.Rule{Verbs: access.Read, Bucket: "b", Prefix: strings.Repeat("p", access.MaxRuleBytes/access.MaxRules-len("read:b/"))}
+		s.Tokens = append(s.Tokens, access.Token{Name: fmt.Sprintf("%063d", i), Hash: access.Hash{1}, Rules: slices.Repeat(access.Rules{rule}, access.MaxRules),
+			Limits: access.Limits{Requests: access.MaxLimit, Bytes: access.MaxLimit, Connections: access.MaxLimit}, CreatedMS: 1 << 62, ExpiresMS: 1 << 62})
 	}
 	var k Clock // the encoding is the longer the longer the counters
 	for actor := uint64(1); k.Bytes()+18 <= clockLimit(MaxPartitions); actor++ {

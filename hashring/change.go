@@ -26,6 +26,8 @@ type change struct {
 	Dropped []string `json:"dropped,omitempty"` // names of deleted buckets
 	// Terms lists further changed partitions in a compact form.
 	Terms []termChange `json:"terms,omitempty"`
+	// SameTokens means that there are tokens, which have not changed. Otherwise State has all of them.
+	SameTokens bool `json:"same_tokens,omitempty"`
 }
 
 // ErrNotFollowed means that a change does not apply to the known ring, so the caller needs the full state.
@@ -39,6 +41,9 @@ func (r *Ring) Change(old *Ring) ([]byte, error) {
 	}
 	c := change{From: old.Version, Sum: r.Sum(), State: *r.State}
 	c.State.Stores, c.State.Partitions, c.State.Buckets = nil, nil, nil
+	if len(r.Tokens) > 0 && r.KeptTokens(old) {
+		c.State.Tokens, c.SameTokens = nil, true
+	}
 	if !r.KeptStores(old) {
 		for i := range r.Stores {
 			if was, ok := old.Store(r.Stores[i].SID); !ok || *was != r.Stores[i] {
@@ -117,6 +122,9 @@ func (s *State) take(c *change) error {
 	}
 	next := c.State
 	next.Stores, next.Partitions, next.Buckets = s.Stores, s.Partitions, s.Buckets
+	if c.SameTokens {
+		next.Tokens = s.Tokens
+	}
 	*s = next
 	for _, st := range c.State.Stores {
 		if i, ok := s.find(st.SID); ok {
@@ -165,6 +173,7 @@ func (c *change) check(outcome *State) error {
 // sums caches the parts of Ring.Sum, so that the next ring rehashes only what changed.
 type sums struct {
 	stores, buckets uint64
+	tokens          uint64 // 0 if there are none, as in builds that know no tokens
 	partitions      []uint64
 }
 
@@ -175,12 +184,12 @@ func (r *Ring) Sum() uint64 {
 		s = r.sumsAfter(nil)
 	}
 	top := *r.State
-	top.Stores, top.Partitions, top.Buckets = nil, nil, nil
+	top.Stores, top.Partitions, top.Buckets, top.Tokens = nil, nil, nil, nil
 	var partitions uint64
 	for _, one := range s.partitions {
 		partitions += one
 	}
-	return sumOf(0, []any{top, s.stores, s.buckets, partitions})
+	return sumOf(0, []any{top, s.stores, s.buckets + s.tokens, partitions})
 }
 
 // sumsAfter computes r's sums, reusing those of old for unchanged parts.
@@ -198,6 +207,11 @@ func (r *Ring) sumsAfter(old *Ring) *sums {
 		s.buckets = old.sums.buckets
 	} else {
 		s.buckets = sumOf(0, r.Buckets)
+	}
+	if r.KeptTokens(old) {
+		s.tokens = old.sums.tokens
+	} else if len(r.Tokens) > 0 {
+		s.tokens = sumOf(0, r.Tokens)
 	}
 	for p := range r.Partitions {
 		if r.Kept(uint32(p), old) {

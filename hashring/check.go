@@ -45,7 +45,8 @@ func (c *Command) check() error {
 	for _, member := range []bool{c.Init != nil, c.Register != nil, c.FirstRing != nil, c.CreateBucket != nil,
 		c.UpdateBucket != nil, c.DeleteBucket != nil, c.SetStoreState != nil, c.SetFeature != nil,
 		c.ReplaceStore != nil, c.Grow != nil, c.Filled != nil, c.Purge != nil, c.Strong != nil, c.Force != nil,
-		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.Silence != nil} {
+		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.Silence != nil,
+		c.CreateToken != nil, c.RevokeToken != nil} {
 		if member {
 			set++
 		}
@@ -87,7 +88,9 @@ func (c *Command) check() error {
 		return c.Places.check()
 	case c.Kind == KindSetReplicas && c.SetReplicas != nil:
 		return checkReplicas(c.SetReplicas.Replicas)
-	case c.Kind == KindRebalance && c.Rebalance != nil:
+	case c.Kind == KindCreateToken && c.CreateToken != nil:
+		return CheckToken(c.CreateToken)
+	case c.Kind == KindRebalance && c.Rebalance != nil, c.Kind == KindRevokeToken && c.RevokeToken != nil:
 		return nil
 	case c.Kind == KindSilence && c.Silence != nil:
 		if c.Silence.SinceMS < 0 {
@@ -237,7 +240,7 @@ func (s *State) Check() error {
 		return refuse(ErrInvalid, "no state")
 	}
 	if s.Cluster.IsZero() {
-		if s.Version != 0 || s.Feature != 0 || s.Replicas != 0 || len(s.Stores)+len(s.Partitions)+len(s.Buckets) > 0 {
+		if s.Version != 0 || s.Feature != 0 || s.Replicas != 0 || len(s.Stores)+len(s.Partitions)+len(s.Buckets)+len(s.Tokens) > 0 {
 			return refuse(ErrInvalid, "a state without a cluster")
 		}
 		return nil
@@ -267,6 +270,9 @@ func (s *State) Check() error {
 		return err
 	}
 	if err := s.checkStrong(); err != nil {
+		return err
+	}
+	if err := s.checkTokens(); err != nil {
 		return err
 	}
 	return s.checkBuckets()

@@ -21,7 +21,7 @@ const (
 	MaxCommandBytes = 64 << 10
 	// MaxStateBytes fits the largest valid state. In base64 it still fits a control call between nodes (16
 	// MiB).
-	MaxStateBytes = 11<<20 + 256<<10
+	MaxStateBytes = 11<<20 + 640<<10
 )
 
 // EncodeCommand encodes a command for the Raft log and peer RPCs.

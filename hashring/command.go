@@ -1,6 +1,10 @@
 package hashring
 
-import "time"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/internal/access"
+)
 
 // Limits of the ring state. It must stay small, because every node holds it in memory and every Raft
 // snapshot contains it.
@@ -64,6 +68,10 @@ const (
 	KindSetReplicas CommandKind = "set_replicas"
 	KindRebalance   CommandKind = "rebalance"
 	KindSilence     CommandKind = "silence"
+
+	// From FeatureTrust on.
+	KindCreateToken CommandKind = "create_token"
+	KindRevokeToken CommandKind = "revoke_token"
 )
 
 // FeatureBuilding adds building replicas and purge clocks. Below this level their commands are refused and
@@ -123,6 +131,8 @@ type Command struct {
 	SetReplicas   *SetReplicas   `json:"set_replicas,omitempty"`
 	Rebalance     *Rebalance     `json:"rebalance,omitempty"`
 	Silence       *Silence       `json:"silence,omitempty"`
+	CreateToken   *access.Token  `json:"create_token,omitempty"`
+	RevokeToken   *RevokeToken   `json:"revoke_token,omitempty"`
 }
 
 // Init creates the cluster with its id, replica count and feature level.

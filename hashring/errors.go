@@ -41,6 +41,8 @@ var (
 	ErrSame error = &Refusal{Code: "same"}
 	// ErrUnknownBucket: no bucket of that name.
 	ErrUnknownBucket error = &Refusal{Code: "unknown_bucket"}
+	// ErrUnknownToken: no token of that name.
+	ErrUnknownToken error = &Refusal{Code: "unknown_token"}
 	// ErrUnknownStore: no store of that id.
 	ErrUnknownStore error = &Refusal{Code: "unknown_store"}
 	// ErrBootNotNewer: the store was rolled back or cloned (D6).

@@ -3,6 +3,8 @@ package hashring
 import (
 	"maps"
 	"slices"
+
+	"github.com/quoratedb/quorate/internal/access"
 )
 
 // Ring is a State with precomputed lookup tables. It is immutable and safe for concurrent use. Its lookups
@@ -24,8 +26,8 @@ type Ring struct {
 
 // since holds the ring version at which this node last saw each part change.
 type since struct {
-	stores, buckets uint64
-	partitions      []uint64
+	stores, buckets, tokens uint64
+	partitions              []uint64
 }
 
 // NewRing builds the lookup tables of s. A nil s is the empty state.
@@ -40,13 +42,16 @@ func (r *Ring) Next(s *State) *Ring {
 	if r == nil {
 		r = &Ring{State: &State{}}
 	}
-	next := &Ring{State: s, since: since{stores: r.since.stores, buckets: r.since.buckets}}
+	next := &Ring{State: s, since: since{stores: r.since.stores, buckets: r.since.buckets, tokens: r.since.tokens}}
 	if next.stores, next.nodes = r.stores, r.nodes; r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
 		next.findStores()
 	}
 	next.buckets, next.ids, next.fixedWidths = r.buckets, r.ids, r.fixedWidths
 	if r.buckets == nil || r.Resizing != s.Resizing || !maps.Equal(r.Buckets, s.Buckets) {
 		next.findBuckets()
+	}
+	if !slices.EqualFunc(r.Tokens, s.Tokens, access.Token.Equal) {
+		next.since.tokens = s.Version
 	}
 	next.findPartitions(r)
 	if s.Feature >= FeatureMoves {

@@ -9,6 +9,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/access"
 )
 
 // SID identifies a store, which is one data directory. It is chosen at random when the directory is
@@ -228,4 +230,6 @@ type State struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Resizing is the bucket whose n is being changed (V15); 0: none. From FeatureMoves on.
 	Resizing BucketID `json:"resizing,omitempty"`
+	// Tokens say what clients may do. Sorted by name. From FeatureTrust on.
+	Tokens []access.Token `json:"tokens,omitempty"`
 }

@@ -44,15 +44,15 @@ func (b backend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.S
 // election, which takes longer.
 const proposeAgainAfter = 100 * time.Millisecond
 
-// proposeAgain retries the creation or update of a bucket until the outcome is known, since both are
-// idempotent. It does not retry a deletion: the name may belong to a new bucket by then.
+// proposeAgain retries the creation or update of a bucket, or the creation of a token, until the outcome is
+// known, since they are idempotent. It does not retry a deletion: the name may belong to a new bucket by then.
 func proposeAgain(ctx context.Context, cmd hashring.Command, propose func(context.Context, hashring.Command) (*hashring.State, error)) (*hashring.State, error) {
 	for {
 		st, err := propose(ctx, cmd)
 		if !errors.Is(err, ringraft.ErrUnknown) {
 			return st, err
 		}
-		if cmd.Kind == hashring.KindCreateBucket || cmd.Kind == hashring.KindUpdateBucket {
+		if cmd.Kind == hashring.KindCreateBucket || cmd.Kind == hashring.KindUpdateBucket || cmd.Kind == hashring.KindCreateToken {
 			select {
 			case <-time.After(proposeAgainAfter):
 				continue

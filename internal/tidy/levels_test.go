@@ -31,6 +31,7 @@ const (
 // docs/ARCHITECTURE.md.
 var table = []unit{
 	{dir: "internal/assert", level: 0, class: pure},
+	{dir: "internal/access", level: 0, class: pure},
 	{dir: "internal/plant", level: 0, class: pure},
 	{dir: "internal/buildinfo", level: 0, class: plain},
 	{dir: "internal/capacity", level: 0, class: pure},
@@ -55,6 +56,7 @@ var table = []unit{
 	{dir: "quorum/strong", level: 2, class: pure},
 	{dir: "antientropy", level: 2, class: pure},
 	{dir: "quorum/failover", level: 3, class: pure},
+	{dir: "node/guard", level: 3, class: adapter},
 	{dir: "node/core", level: 3, class: pure},
 	{dir: "node/wire", level: 4, class: pure},
 	{dir: "node/api", level: 4, class: pure},

@@ -24,6 +24,7 @@ type Fault struct {
 	ETag   string      // the current version, quotes included
 	// Siblings are the values of a read that found several, newest first.
 	Siblings []*version.Sibling
+	Wait     time.Duration // when to try again; 0 means the default
 	// Damaged is set if this node is at fault and should log the error.
 	Damaged bool
 }
@@ -66,6 +67,8 @@ func (f *Fault) RetryAfter() time.Duration {
 		return 0
 	case f.Reply != nil && f.Reply.RetryAfter > 0:
 		return max(f.Reply.RetryAfter, time.Millisecond)
+	case f.Wait > 0:
+		return max(f.Wait, time.Millisecond)
 	case f.Code == Overloaded:
 		return ShedRetryAfter
 	}

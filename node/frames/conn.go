@@ -36,10 +36,11 @@ var (
 
 // conn is one client's connection.
 type conn struct {
-	s      *Server
-	nc     net.Conn
-	name   string
-	client *core.Client
+	s       *Server
+	nc      net.Conn
+	name    string
+	client  *core.Client
+	visitor visitor
 	// version is the message version negotiated in the handshake.
 	version uint16
 	self    api.Self
@@ -276,7 +277,7 @@ func (c *conn) inspect() {
 	}
 	away := c.isAway()
 	switch {
-	case !away && w.quiet > int(c.s.Idle/tick):
+	case !away && (w.quiet > int(c.s.Idle/tick) || c.visitor.outlived(time.Now())):
 		c.goAway()
 	case away && !busy:
 		if w.away++; w.away > awayTicks {

@@ -3,6 +3,7 @@ package frames
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -21,8 +22,10 @@ type DialConfig struct {
 	Name    string // for the server's logs, at most 255 bytes
 	// Dial opens the connection. The default is TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Wrap, if set, secures a new connection (TLS) before any bytes are sent.
-	Wrap func(c net.Conn, dialled bool) (net.Conn, error)
+	// TLS, if set, secures the connection. It must verify the server.
+	TLS *tls.Config
+	// Bearer is the secret of a token. It is sent only with TLS.
+	Bearer string
 	// MaxInFlight limits the requests in flight. The server's limit applies if it is lower or this is 0.
 	MaxInFlight int
 }
@@ -74,14 +77,10 @@ func (cfg *DialConfig) handshake(ctx context.Context, raw net.Conn) (net.Conn, I
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline)
 	nc := raw
-	if cfg.Wrap != nil {
-		secure, err := cfg.Wrap(raw, true)
-		if err != nil {
-			return nil, Info{}, err
-		}
-		nc = secure
-	}
 	h := hello{min: wire.ClientMin, max: wire.ClientMax, cluster: cfg.Cluster, name: cfg.Name}
+	if cfg.TLS != nil {
+		nc, h.bearer = abrupt{tls.Client(raw, cfg.TLS)}, cfg.Bearer
+	}
 	if _, err := rand.Read(h.nonce[:]); err != nil {
 		return nil, Info{}, err
 	}
@@ -110,8 +109,13 @@ func (cfg *DialConfig) handshake(ctx context.Context, raw net.Conn) (net.Conn, I
 		MaxInFlight: int(min(max(c.maxInFlight, 1), maxSlots)), MaxValue: int(min(c.maxValue, wire.MaxClientValue))}, nil
 }
 
+// abrupt closes without a TLS alert, whose write could block for seconds. Frames delimit themselves.
+type abrupt struct{ *tls.Conn }
+
+func (c abrupt) Close() error { return c.NetConn().Close() }
+
 // checkChallenge validates the server's challenge. A client with a token rejects a server that requires none,
-// because it cannot authenticate that server.
+// because it cannot authenticate that server, unless TLS has.
 func (cfg *DialConfig) checkChallenge(c *challenge) *RefusedError {
 	no := func(code Refusal, reason string) *RefusedError {
 		return &RefusedError{Code: code, Reason: reason, Node: c.node}
@@ -125,7 +129,7 @@ func (cfg *DialConfig) checkChallenge(c *challenge) *RefusedError {
 		return no(RefusedCluster, fmt.Sprintf("%s is in cluster %s, expected %s", c.node, c.cluster, cfg.Cluster))
 	case c.needsProof && len(cfg.Token) == 0:
 		return no(RefusedToken, c.node+" requires a token, but none is configured")
-	case !c.needsProof && len(cfg.Token) > 0:
+	case !c.needsProof && len(cfg.Token) > 0 && cfg.TLS == nil:
 		return no(RefusedToken, c.node+" has no token configured, so it cannot be authenticated")
 	}
 	return nil

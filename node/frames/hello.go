@@ -65,6 +65,7 @@ type hello struct {
 	cluster  hashring.ClusterID // zero: any
 	nonce    [nonceSize]byte
 	name     string // client name, for logs
+	bearer   string // the secret of a token; optional, and only over TLS
 }
 
 // challenge is the server's reply to hello: its identity, its limits, and whether it requires a proof.
@@ -104,6 +105,9 @@ func (h *hello) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(dst, h.min), h.max)
 	dst = append(append(dst, h.cluster[:]...), h.nonce[:]...)
 	dst = appendName(dst, h.name)
+	if h.bearer != "" {
+		dst = appendName(dst, h.bearer)
+	}
 	return end(dst, at)
 }
 
@@ -207,7 +211,9 @@ func parseHello(code byte, body []byte) (h hello, err error) {
 	h.min, h.max = r.u16(), r.u16()
 	copy(h.cluster[:], r.take(16))
 	copy(h.nonce[:], r.take(nonceSize))
-	h.name = r.name()
+	if h.name = r.name(); len(r.b) > 0 {
+		h.bearer = r.name()
+	}
 	return h, r.err()
 }
 

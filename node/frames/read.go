@@ -172,6 +172,12 @@ func (r *reader) request(id uint32, b []byte, held *intake.Account) {
 	}
 	q := &r.in
 	p.op, p.newest, p.noneMatch, p.in = q.Op, q.Newest, q.IfNoneMatch, len(q.Value)
+	if c.visitor.who != nil {
+		if f := c.authorize(q, len(b), r.now); f != nil {
+			c.refuse(p, f)
+			return
+		}
+	}
 	if r.behind(q.RingVersion) { // the client has seen a newer ring
 		c.s.fetch.add(p, q)
 		return
@@ -247,20 +253,24 @@ func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring
 
 // Params converts a client request to the form that node/api validates.
 func Params(q *wire.ClientRequest) api.Params {
-	p := api.Params{Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
+	return api.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
 		Consistency: q.Consistency, R: q.R, W: q.W, PW: q.PW, Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
 		Newest: q.Newest, Delta: q.Delta, Stripes: q.Stripes, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
-	switch q.Op {
+}
+
+// coreOp returns the core's operation for a client's, or 0 if there is none.
+func coreOp(op wire.ClientOp) core.Op {
+	switch op {
 	case wire.ClientGet, wire.ClientHead:
-		p.Op = core.OpGet
+		return core.OpGet
 	case wire.ClientPut:
-		p.Op = core.OpPut
+		return core.OpPut
 	case wire.ClientDelete:
-		p.Op = core.OpDelete
+		return core.OpDelete
 	case wire.ClientIncrement:
-		p.Op = core.OpIncrement
+		return core.OpIncrement
 	}
-	return p
+	return 0
 }
 
 // randomID returns a request id. It must be unique but need not be secret.

@@ -74,12 +74,11 @@ type Config struct {
 	Backend Backend
 	// Self identifies this node. The cluster id may become known after the server starts.
 	Self func() api.Self
-	// Token is the secret that clients must know. Nil disables authentication and requires a loopback
-	// address.
+	// Guarded means that the listener is a guard's, which then checks every connection and request.
+	Guarded bool
+	// Token is the shared secret that clients must know, unless a guard has identified them. Without it or a
+	// guard, the address must be on loopback.
 	Token Token
-	// Wrap, if set, secures a new connection (TLS) before any bytes are sent. It runs under the handshake
-	// deadline.
-	Wrap func(c net.Conn, dialled bool) (net.Conn, error)
 	// Observe is called for every answered request, from many goroutines.
 	Observe func(*Served)
 
@@ -149,7 +148,7 @@ type Server struct {
 
 // Serve starts a server on ln and closes ln when the server stops. It fails only with ErrNeedsToken.
 func Serve(ln net.Listener, cfg Config) (*Server, error) {
-	if err := CheckListen(ln.Addr(), cfg.Token); err != nil {
+	if err := CheckListen(ln.Addr(), cfg.Token); err != nil && !cfg.Guarded {
 		return nil, err
 	}
 	cfg.fill()
@@ -216,25 +215,26 @@ func (s *Server) removePending(nc net.Conn) bool {
 }
 
 // serveConn performs the handshake and serves the connection.
-func (s *Server) serveConn(raw net.Conn) {
-	_ = raw.SetDeadline(time.Now().Add(helloTimeout))
-	nc, h, err := s.handshake(raw)
-	if !s.removePending(raw) {
+func (s *Server) serveConn(nc net.Conn) {
+	_ = nc.SetDeadline(time.Now().Add(helloTimeout))
+	h, v, err := s.handshake(nc)
+	if !s.removePending(nc) {
 		_ = nc.Close()
 		return
 	}
 	if err != nil {
-		s.refused(raw, err)
+		s.refused(nc, err)
 		_ = nc.Close()
 		return
 	}
 	_ = nc.SetDeadline(time.Time{})
 	c := newConn(s, nc, &h)
+	c.visitor = v
 	if !s.add(c) {
 		_ = nc.Close()
 		return
 	}
-	s.Log.Debug("frames client connected", "from", raw.RemoteAddr().String(), "client", h.name)
+	s.Log.Debug("frames client connected", "from", nc.RemoteAddr().String(), "client", h.name)
 	s.wg.Go(c.write)
 	c.read()
 }
@@ -302,39 +302,34 @@ func (s *Server) closeEmpty() {
 	}
 }
 
-// handshake is the server side of the handshake. The caller must close the returned connection, even on error.
-func (s *Server) handshake(raw net.Conn) (net.Conn, hello, error) {
-	nc := raw
-	if s.Wrap != nil {
-		secure, err := s.Wrap(raw, false)
-		if err != nil {
-			return raw, hello{}, err
-		}
-		nc = secure
-	}
+// handshake is the server side of the handshake.
+func (s *Server) handshake(nc net.Conn) (h hello, v visitor, err error) {
 	code, body, sent, err := readPreface(nc)
 	if err != nil {
-		return nc, hello{}, err
+		return h, v, err
 	}
-	h, err := parseHello(code, body)
-	if err != nil {
-		return nc, h, err
+	if h, err = parseHello(code, body); err != nil {
+		return h, v, err
 	}
-	mine, no := s.checkHello(&h)
+	var mine challenge
+	v, no := s.identify(nc, &h)
+	if no != nil {
+		mine = challenge{code: no.Code, reason: no.Reason} // a stranger learns nothing about the node
+	} else {
+		mine, no = s.checkHello(&h)
+		mine.needsProof = mine.needsProof && !v.known()
+	}
 	if _, err := rand.Read(mine.nonce[:]); err != nil {
-		return nc, h, err
+		return h, v, err
 	}
 	answer := mine.append(nil)
-	if _, err := nc.Write(answer); err != nil || no != nil {
-		if no != nil {
-			return nc, h, no
-		}
-		return nc, h, err
-	}
-	if mine.needsProof {
+	switch _, err = nc.Write(answer); {
+	case no != nil:
+		return h, v, no
+	case err == nil && mine.needsProof:
 		err = s.authenticate(nc, sent, answer)
 	}
-	return nc, h, err
+	return h, v, err
 }
 
 // checkHello validates a hello and returns the challenge to send. The token is checked later.

@@ -140,6 +140,9 @@ func (w *writer) add(a *answer) {
 		w.out = wire.AppendClientReply(codec.Begin(w.out, p.id), rep)
 		codec.Seal(w.out[at:], frameMessage, nil)
 	}
+	if who := w.c.visitor.who; who != nil && code != api.RateLimited {
+		who.Charge(0, wire.ClientReplySize(rep))
+	}
 	w.c.s.Observe(&Served{Op: p.op, Code: code, Mode: p.mode, Took: w.now.Sub(p.began), In: p.in, Out: len(rep.Value)})
 }
 

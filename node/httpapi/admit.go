@@ -94,6 +94,9 @@ func (c *call) deliver(n int, write func()) {
 // resume releases the delivered part and readmits the request for the next one.
 func (c *call) resume() *api.Fault {
 	c.openAnswer()
+	if f := c.pace(); f != nil {
+		return f
+	}
 	return c.admit()
 }
 
@@ -107,6 +110,7 @@ func (c *call) Write(p []byte) (written int, err error) {
 		}
 		p = p[n:]
 	}
+	c.moved += written
 	return written, err
 }
 

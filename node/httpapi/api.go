@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/guard"
 )
 
 const (
@@ -44,6 +45,8 @@ type Options struct {
 	// AllowedHosts lists the accepted Host names besides localhost and IP addresses. If it is empty or
 	// contains "*", any name is accepted.
 	AllowedHosts []string
+	// Guard checks every request, and its listener must supply the connections. Nil allows everything.
+	Guard *guard.Guard
 }
 
 func (o *Options) fill() {

@@ -168,7 +168,7 @@ func (b *batchRun) request(key *string, key64 string) (*core.Request, *api.Fault
 	if req.Key, f = jsonKey(key, key64); f != nil {
 		return nil, f
 	}
-	return &req, nil
+	return &req, b.c.permitOne(&req)
 }
 
 func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *api.Fault) {

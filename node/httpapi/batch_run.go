@@ -44,6 +44,7 @@ type maker func(i int) (*core.Request, *api.Fault)
 // begin allocates the results of n operations and sets their deadline.
 func (b *batchRun) begin(n int) {
 	b.results = make([]batchResult, n)
+	b.c.chargeKeys(n)
 	budget := b.base.Timeout
 	if budget == 0 {
 		budget = core.DefaultDeadline
@@ -217,9 +218,10 @@ func (b *batchRun) answer(build maker) {
 		if !b.deliver(from, next, held) {
 			return // the client is gone
 		}
+		if from = next; from < len(b.results) {
+			b.refused = c.resume()
+		}
 		b.deadline = b.deadline.Add(c.a.Now().Sub(began))
-		from = next
-		b.refused = c.resume()
 	}
 }
 

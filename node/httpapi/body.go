@@ -31,6 +31,7 @@ func (c *call) body(limit int) ([]byte, *api.Fault) {
 			return nil, f
 		}
 	}
+	c.moved += len(b)
 	return b, c.admit()
 }
 

@@ -76,7 +76,9 @@ func (c *call) listBuckets() {
 		Buckets []bucketJSON `json:"buckets"`
 	}{[]bucketJSON{}}
 	for _, b := range ring.Buckets {
-		out.Buckets = append(out.Buckets, showBucketIn(ring.State, &b))
+		if c.mayUse(b.Name) {
+			out.Buckets = append(out.Buckets, showBucketIn(ring.State, &b))
+		}
 	}
 	slices.SortFunc(out.Buckets, func(x, y bucketJSON) int { return strings.Compare(x.Name, y.Name) })
 	c.json(http.StatusOK, out)
@@ -135,6 +137,12 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	if body.Name == nil {
 		return b, api.Refuse(api.InvalidArgument, "name is missing")
 	}
+	if f = api.CheckBucket(*body.Name); f == nil {
+		f = c.permitBucket(*body.Name)
+	}
+	if f != nil {
+		return b, f
+	}
 	if body.Mode != nil && *body.Mode == hashring.Strong {
 		return c.newStrong(ring, body)
 	}
@@ -145,9 +153,6 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	setIf(&b.R, body.R)
 	setIf(&b.W, body.W)
 	setIf(&b.Sloppy, body.Sloppy)
-	if f = api.CheckBucket(b.Name); f != nil {
-		return b, f
-	}
 	switch {
 	case b.Mode != hashring.Eventual:
 		return b, api.Refuse(api.InvalidArgument, "mode must be eventual or strong")

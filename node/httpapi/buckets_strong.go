@@ -15,9 +15,6 @@ import (
 // siblings, n the list's length) are accepted, so that the output of GET can be posted again.
 func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	b = hashring.Bucket{Name: *body.Name, Mode: hashring.Strong, Conflict: hashring.Siblings, N: ring.Replicas}
-	if f = api.CheckBucket(b.Name); f != nil {
-		return b, f
-	}
 	switch {
 	case body.N != nil && *body.N < 1:
 		return b, api.Refuse(api.InvalidArgument, "n must be at least 1")

@@ -18,6 +18,8 @@ import (
 // operation is one method of one route.
 type operation struct {
 	name   op
+	needs  need
+	route  string // its path, for the audit log
 	params params
 	run    func(*call)
 	// anyQuery skips query parsing, because the response does not depend on it.
@@ -49,6 +51,8 @@ type callState struct {
 	src      io.Reader
 	ctx      context.Context
 	client   *core.Client
+
+	visit
 
 	op    *operation
 	q     query
@@ -83,11 +87,14 @@ func isWrite(method string) bool {
 	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
 }
 
-// serve runs the operation: request id, origin, query, then the handler.
+// serve runs the operation: request id, credentials, origin, query, then the handler.
 func (c *call) serve() {
 	defer c.finish()
 	id, f := requestID(c.h, c.write)
 	c.id = id
+	if refused := c.authorize(); refused != nil {
+		f = refused
+	}
 	if f == nil && c.write {
 		f = c.checkOrigin()
 	}
@@ -121,6 +128,7 @@ func (c *call) finish() {
 		c.answerAccount.Close()
 	}
 	c.leave()
+	c.endVisit()
 	c.a.metrics.observe(c, c.a.Now().Sub(c.start))
 	c.callState = callState{} // drop references to the request
 	calls.Put(c)
@@ -128,6 +136,9 @@ func (c *call) finish() {
 
 // do hands a request to the node on behalf of the call's client.
 func (c *call) do(ctx context.Context, req *core.Request) *core.Reply {
+	if c.who != nil && api.Permit(c.who.Rules(), req) != nil { // the handler should have refused it
+		return &core.Reply{Code: core.Internal, Outcome: core.NotApplied, Detail: "the request was not checked against the caller's rules"}
+	}
 	req.Client = c.client
 	return c.a.b.Do(ctx, req)
 }
@@ -135,6 +146,9 @@ func (c *call) do(ctx context.Context, req *core.Request) *core.Reply {
 // find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just
 // have been created through another node.
 func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *api.Fault) {
+	if f := c.permitBucket(name); f != nil {
+		return nil, nil, f
+	}
 	ring := c.a.b.Ring()
 	if ring != nil {
 		if b, ok := ring.Bucket(name); ok {

@@ -10,7 +10,7 @@ import (
 )
 
 // fastHeaders are the headers that affect a single-key request.
-var fastHeaders = []string{hdrContentDigest, hdrContentCoding, hdrContentRange, hdrContentType, hdrIdempotencyKey, hdrIfMatch, hdrIfNoneMatch,
+var fastHeaders = []string{hdrAuthorization, hdrContentDigest, hdrContentCoding, hdrContentRange, hdrContentType, hdrIdempotencyKey, hdrIfMatch, hdrIfNoneMatch,
 	hdrConsistency, hdrContext, hdrReadAfter, hdrRing, hdrRoute, hdrTimeout, hdrOrigin, hdrFetchSite}
 
 // fastPath serves single-key operations without net/http and the router. It runs the same handlers.

@@ -14,6 +14,8 @@ import (
 const (
 	hdrAccept         = "Accept"
 	hdrAllow          = "Allow"
+	hdrAuthenticate   = "Www-Authenticate"
+	hdrAuthorization  = "Authorization"
 	hdrCacheControl   = "Cache-Control"
 	hdrContentDigest  = "Content-Digest"
 	hdrContentCoding  = "Content-Encoding"

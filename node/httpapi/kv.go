@@ -25,6 +25,9 @@ func (c *call) data(kind core.Op) (*core.Request, *api.Fault) {
 	if req.Key, f = parseKey(key, &c.q); f != nil {
 		return nil, f
 	}
+	if f = c.permit(req); f != nil {
+		return nil, f
+	}
 	if f = parseCommon(c.h, req, &c.p); f != nil {
 		return nil, f
 	}

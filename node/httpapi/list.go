@@ -130,7 +130,10 @@ func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
 		return nil, false, f
 	}
 	c.openAnswer()
-	return l, stream, l.parse(stream)
+	if f = l.parse(stream); f == nil {
+		f = c.permit(&l.req)
+	}
+	return l, stream, f
 }
 
 // oneReplicaOnly rejects consistency guarantees that a listing cannot give.

@@ -17,6 +17,10 @@ info:
     **Bodies.** JSON bodies are `application/json`. A missing Content-Type and the form type that `curl -d` sends by default are
     also treated as JSON. Unknown members are rejected. Cross-origin writes from a browser return 403.
 
+    **Credentials.** A node with `--trust` serves HTTPS and requires `Authorization: Bearer SECRET` or a client certificate on every
+    route except `/livez` and `/readyz`. It returns 401 without valid credentials, 403 if no rule allows the request, and 429 beyond
+    a token's limits. In a batch, each key is allowed or refused on its own. A node without `--trust` ignores credentials.
+
     **Hosts.** To prevent DNS rebinding, a node on loopback or with `--allowed-hosts` returns 403 unless the Host is an IP
     address, localhost or an allowed name. `/livez` and `/readyz` are exempt.
 
@@ -74,9 +78,13 @@ info:
     HTTP's more specific status if there is one: 417, 431, 501 or 505.
 servers:
   - url: /
+security:
+  - bearer: []
+  - {}
 tags:
   - {name: data, description: Keys and values.}
   - {name: buckets, description: Named sets of keys with one mode and its defaults.}
+  - {name: tokens, description: What clients may do.}
   - {name: cluster, description: Data placement and cluster health.}
   - {name: node, description: Probes and metrics of one node.}
   - {name: reserved, description: Routes reserved for future features. They return 422 not_supported.}
@@ -128,6 +136,7 @@ paths:
           description: The version is one of those in If-None-Match.
           headers: *replyHeaders
         '400': &e400 {$ref: '#/components/responses/BadRequest'}
+        '401': &e401 {$ref: '#/components/responses/Unauthorized'}
         '403': &e403 {$ref: '#/components/responses/Forbidden'}
         '404': &e404 {$ref: '#/components/responses/NotFound'}
         '405': &e405 {$ref: '#/components/responses/MethodNotAllowed'}
@@ -177,7 +186,7 @@ paths:
         '201': {description: 'Created under If-None-Match: *, in a strong bucket.', headers: *replyHeaders}
         '204': {description: Written and synced as the receipt says., headers: *replyHeaders}
         '400': *e400
-        '401': &e401 {$ref: '#/components/responses/Unauthorized'}
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
@@ -283,6 +292,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/ListPage'}}
             application/x-ndjson: {schema: {type: array, items: {oneOf: [{$ref: '#/components/schemas/ListRow'}, {$ref: '#/components/schemas/ListEnd'}]}}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
@@ -388,6 +398,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Counter'}}
         '304': {description: The version is one of those in If-None-Match., headers: *replyHeaders}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
@@ -462,11 +473,13 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Inspect'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '414': *e414
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -498,8 +511,10 @@ paths:
                 properties:
                   buckets: {type: array, items: {$ref: '#/components/schemas/Bucket'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *buckets, operationId: headBuckets}
     post:
@@ -526,6 +541,7 @@ paths:
         '413': *e413
         '415': *e415
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -539,10 +555,12 @@ paths:
       responses:
         '200': {description: The bucket., headers: *localHeaders, content: *bucketContent}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '422': *e422
+        '429': *e429
         '503': *e503
     head: {<<: *bucket, operationId: headBucket}
     patch:
@@ -570,6 +588,7 @@ paths:
         '413': *e413
         '415': *e415
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -588,6 +607,79 @@ paths:
         '405': *e405
         '409': *e409
         '422': *e422
+        '429': *e429
+        '500': *e500
+        '503': *e503
+        '504': *e504
+
+  /v1/tokens:
+    get: &tokens
+      tags: [tokens]
+      operationId: listTokens
+      summary: List the tokens, without their secrets
+      responses:
+        '200':
+          description: The tokens by name, including expired ones.
+          headers: *localHeaders
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TokenList'}}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '422': *e422
+        '429': *e429
+        '503': *e503
+    head: {<<: *tokens, operationId: headTokens}
+    post:
+      tags: [tokens]
+      operationId: createToken
+      summary: Create a token
+      description: |
+        Only this response contains the secret. If it is lost, revoke the token and create it again. Returns 409 conflict if the name
+        is taken, and 422 not_supported on a node without `--trust`.
+      parameters: [*timeout]
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/NewToken'}}
+      responses:
+        '201':
+          description: Created.
+          headers: *localHeaders
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AccessToken'}}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '429': *e429
+        '500': *e500
+        '503': *e503
+        '504': *e504
+
+  /v1/tokens/{id}:
+    delete:
+      tags: [tokens]
+      operationId: revokeToken
+      summary: Revoke a token
+      description: Every node that can be reached refuses the token once this returns, also on open connections.
+      parameters:
+        - {name: id, in: path, required: true, description: The token's name., schema: {type: string}}
+        - *timeout
+      responses:
+        '204': {description: Revoked., headers: *localHeaders}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -604,8 +696,10 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Cluster'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *cluster, operationId: headCluster}
   /v1/cluster/ring:
@@ -624,8 +718,10 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Ring'}}
         '304': {description: The client has this ring version., headers: *localHeaders}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *ring, operationId: headRing}
   /v1/cluster/locate:
@@ -644,11 +740,13 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Locate'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '414': *e414
         '422': *e422
+        '429': *e429
         '503': *e503
     head: {<<: *locate, operationId: headLocate}
   /v1/hints:
@@ -666,8 +764,10 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Hints'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *hints, operationId: headHints}
   /v1/cluster/primaries:
@@ -709,6 +809,7 @@ paths:
         '405': *e405
         '413': *e413
         '415': *e415
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -820,6 +921,7 @@ paths:
         '409': *e409
         '413': *e413
         '415': *e415
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -855,9 +957,11 @@ paths:
                   why: {type: array, items: {type: string}, description: Other reasons not to stop the nodes.}
                   until: {type: array, items: {type: string}, description: 'Nodes that must be fully serving first. If this is empty and safe is false, the cluster has too few nodes.'}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *safeToStop, operationId: headSafeToStop}
   /v1/cluster/replicas:
@@ -891,12 +995,14 @@ paths:
                   replicas: {type: integer}
                   becomes: {type: integer, description: 'The target, while replica lists are still shrinking.'}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
         '409': *e409
         '413': *e413
         '415': *e415
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -956,12 +1062,14 @@ paths:
                   exposed: {type: integer, description: Partitions that end up one node failure away from losing their quorum. The moves expose no others.}
                   refused: {type: string, nullable: true, description: Why it cannot be carried out.}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '413': *e413
         '415': *e415
         '422': *e422
+        '429': *e429
         '503': *e503
   /v1/cluster/plans/{id}:
     description: The action is appended to the id, as in `plans/ID:apply`.
@@ -981,12 +1089,14 @@ paths:
           content: &operationsContent
             application/json: {schema: {$ref: '#/components/schemas/Operations'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '409': *e409
         '412': *e412
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -1001,8 +1111,10 @@ paths:
           headers: *localHeaders
           content: *operationsContent
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *operations, operationId: headOperations}
   /v1/operations/{id}:
@@ -1019,9 +1131,11 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Operation'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *operation, operationId: headOperation}
     post:
@@ -1039,11 +1153,13 @@ paths:
           headers: *localHeaders
           content: *operationsContent
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
         '409': *e409
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -1084,6 +1200,7 @@ paths:
                   operation: {type: string, description: The operation that tracks its progress.}
         '202': {<<: *nodeChanged, description: Started.}
         '400': *e400
+        '401': *e401
         '403': *e403
         '404': *e404
         '405': *e405
@@ -1091,6 +1208,7 @@ paths:
         '413': *e413
         '415': *e415
         '422': *e422
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -1107,8 +1225,10 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/HotKeys'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *hotkeys, operationId: headHotkeys}
 
@@ -1124,8 +1244,10 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Repair'}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *repair, operationId: headRepair}
     post:
@@ -1207,6 +1329,7 @@ paths:
         '409': *e409
         '413': *e413
         '415': *e415
+        '429': *e429
         '500': *e500
         '503': *e503
         '504': *e504
@@ -1215,6 +1338,7 @@ paths:
     get: &livez
       tags: [node]
       operationId: livez
+      security: []
       summary: Liveness probe
       parameters: [&verbose {$ref: '#/components/parameters/verbose'}]
       responses:
@@ -1230,6 +1354,7 @@ paths:
     get: &readyz
       tags: [node]
       operationId: readyz
+      security: []
       summary: Readiness probe
       parameters:
         - *verbose
@@ -1261,8 +1386,10 @@ paths:
           headers: *localHeaders
           content: {text/plain: {schema: {type: string}}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '500': {description: A collector failed., content: {text/plain: {schema: {type: string}}}}
     head: {<<: *metrics, operationId: headMetrics}
   /openapi.json:
@@ -1277,8 +1404,10 @@ paths:
           content:
             application/json: {schema: {type: object}}
         '400': *e400
+        '401': *e401
         '403': *e403
         '405': *e405
+        '429': *e429
         '503': *e503
     head: {<<: *openapi, operationId: headOpenapi}
 
@@ -1289,10 +1418,12 @@ paths:
       operationId: watch
       summary: Reserved
       responses: &reservedResponses
+        '401': *e401
         '403': *e403
         '400': *e400
         '405': *e405
         '422': *e422
+        '429': *e429
         '503': *e503
     head: {<<: *reserved, operationId: headWatch}
   /v1/snapshots:
@@ -1307,6 +1438,8 @@ paths:
     head: {<<: *reserved, operationId: headConsole}
 
 components:
+  securitySchemes:
+    bearer: {type: http, scheme: bearer, description: 'The secret of a token, over HTTPS only. A client certificate, which OpenAPI 3.0 cannot describe, may replace it.'}
   parameters:
     bucketPath: {name: bucket, in: path, required: true, schema: {$ref: '#/components/schemas/BucketName'}}
     key: {name: key, in: path, required: true, description: '1 to 1,024 bytes, percent-encoded once. Slashes need no escaping.', schema: {type: string, minLength: 1}}
@@ -1361,8 +1494,8 @@ components:
         Quorate-Context: {$ref: '#/components/headers/Context'}
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
-    Unauthorized: {<<: *problemResponse, description: 'unauthenticated (reserved)'}
-    Forbidden: {<<: *problemResponse, description: 'permission_denied: a browser sent a write from a foreign origin, or the request names a host that is not allowed'}
+    Unauthorized: {<<: *problemResponse, description: 'unauthenticated: the credentials are missing, unknown, revoked or expired, or were sent without TLS'}
+    Forbidden: {<<: *problemResponse, description: 'permission_denied: no rule allows the request, a browser sent a write from a foreign origin, or the request names a host that is not allowed'}
     NotFound: {<<: *problemResponse, description: 'key_not_found (with a Quorate-Context in an eventual bucket), bucket_not_found, not_found'}
     MethodNotAllowed: {<<: *problemResponse, description: method_not_allowed, headers: {<<: *problemHeaders, Allow: {$ref: '#/components/headers/Allow'}}}
     Conflict: {<<: *problemResponse, description: 'conflict, sibling_limit, limit_reached, idempotency_in_flight, idempotency_expired'}
@@ -1372,13 +1505,45 @@ components:
     UnsupportedMedia: {<<: *problemResponse, description: unsupported_media}
     NotOwner: {<<: *problemResponse, description: 'not_owner, only with Quorate-Route: owner'}
     Unprocessable: {<<: *problemResponse, description: 'conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported'}
-    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting; rate_limited (reserved)', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
+    TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting; rate_limited: the token is over a limit', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
     Internal: {<<: *problemResponse, description: internal}
     Unavailable: {<<: *problemResponse, description: 'overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, replica_failure, primary_changed, clock_skew', headers: *retryHeaders}
     TimedOut: {<<: *problemResponse, description: 'read_quorum_timeout, write_quorum_timeout'}
     NoSpace: {<<: *problemResponse, description: insufficient_storage}
 
   schemas:
+    TokenLimits:
+      type: object
+      description: What a token may use of each node. Absent or 0 means no limit.
+      properties:
+        requests_per_s: {type: integer, format: int64, minimum: 0, description: Each key of a batch counts.}
+        bytes_per_s: {type: integer, format: int64, minimum: 0, description: Request and response bodies.}
+        connections: {type: integer, format: int64, minimum: 0}
+    NewToken:
+      type: object
+      required: [name, allow]
+      properties:
+        name: {type: string, pattern: '^[a-z0-9][a-z0-9._-]{0,62}$'}
+        allow: {type: array, minItems: 1, maxItems: 16, items: {type: string}, description: 'Rules such as read,write:invoices/2026/ or list:* or metrics.'}
+        limits: {$ref: '#/components/schemas/TokenLimits'}
+        certificate: {type: boolean, description: Make no secret; the token applies to client certificates of its name.}
+        ttl_ms: {type: integer, format: int64, minimum: 0, description: Time until it expires; absent or 0 means never.}
+    AccessToken:
+      type: object
+      required: [name, allow, limits, certificate, created_ms]
+      properties:
+        name: {type: string}
+        allow: {type: array, items: {type: string}}
+        limits: {$ref: '#/components/schemas/TokenLimits'}
+        certificate: {type: boolean}
+        created_ms: {type: integer, format: int64, description: Unix time.}
+        expires_ms: {type: integer, format: int64, description: Unix time; absent if it never expires.}
+        secret: {type: string, description: Only in the response that creates the token.}
+    TokenList:
+      type: object
+      required: [tokens]
+      properties:
+        tokens: {type: array, items: {$ref: '#/components/schemas/AccessToken'}}
     BucketName: {type: string, pattern: '^[a-z0-9][a-z0-9._-]{0,62}$'}
     Consistency: {type: string, pattern: '^(one|quorum|all|[1-9][0-9]{0,8}|leader|lease|replica|stale)$'}
     Token: {type: string, pattern: '^[A-Za-z0-9_-]+$'}

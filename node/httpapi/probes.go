@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -41,6 +42,9 @@ func (c *call) readyz() {
 	if r := c.a.b.Ring(); sync && r != nil {
 		building, owned := r.Owned(c.a.self.SID)
 		checks = append(checks, Check{Name: "sync", OK: building == 0, Detail: fmt.Sprintf("%d of its %d partitions are not full yet", building, owned)})
+	}
+	if !c.seesDetails() {
+		checks = []Check{{Name: "node", OK: !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK }), Detail: "the details need credentials that allow metrics"}}
 	}
 	c.w.Header()[hdrCacheControl] = valNoStore
 	for _, check := range checks {

@@ -121,6 +121,9 @@ func (c *call) failWith(f *api.Fault, p *problem) {
 	if p.RetryAfterMS >= 1000 { // the header is in whole seconds, and HTTP libraries sleep that long automatically
 		h.number(hdrRetryAfter, uint64((p.RetryAfterMS+999)/1000))
 	}
+	if f.Code == api.Unauthenticated {
+		h.text(hdrAuthenticate, "Bearer")
+	}
 	if f.ETag != "" {
 		h.text(hdrETag, f.ETag)
 	}
@@ -156,6 +159,7 @@ func (c *call) send(status int, h *headerList, body []byte) {
 		taken = c.answerAccount.Moved
 	}
 	if c.x != nil {
+		c.moved += len(body)
 		c.x.End(h.render(c.x.Begin(status)), body, taken)
 		return
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 // ring serves this node's ring state. Its ETag is the ring version.
@@ -58,6 +59,9 @@ func (c *call) locate() {
 	var key []byte
 	if f == nil {
 		key, f = c.queryKey()
+	}
+	if f == nil {
+		f = c.permit(&core.Request{Op: core.OpInspect, Bucket: name, Key: key})
 	}
 	var b *hashring.Bucket
 	var r *hashring.Ring

@@ -1,13 +1,16 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/pprof"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/gorilla/mux"
 
+	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/node/api"
 )
 
@@ -51,10 +54,8 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		o = e.delete
 	}
 	if o == nil {
-		c := e.a.newCall(w, r, &operation{name: opOther})
 		w.Header()[hdrAllow] = []string{e.allow}
-		c.fail(api.Refuse(api.MethodNotAllowed, "this route allows "+e.allow))
-		c.finish()
+		e.a.turnAway(w, r, api.Refuse(api.MethodNotAllowed, "this route allows "+e.allow))
 		return
 	}
 	e.a.newCall(w, r, o).serve()
@@ -71,9 +72,9 @@ var (
 func (a *apiHandler) routes() *mux.Router {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	kv := a.endpoint(endpoint{
-		get:    &operation{name: opGet, params: readParams, run: (*call).get},
-		put:    &operation{name: opPut, params: writeParams, run: (*call).put, hasBody: true},
-		delete: &operation{name: opDelete, params: writeParams &^ paramSet(paramTTL), run: (*call).del},
+		get:    &operation{name: opGet, params: readParams, needs: needRead, run: (*call).get},
+		put:    &operation{name: opPut, params: writeParams, needs: needWrite, run: (*call).put, hasBody: true},
+		delete: &operation{name: opDelete, params: writeParams &^ paramSet(paramTTL), needs: needWrite, run: (*call).del},
 	})
 	a.fast = fastPath{a, map[string]*operation{http.MethodGet: kv.get, http.MethodHead: kv.get, http.MethodPut: kv.put, http.MethodDelete: kv.delete}}
 	m.Handle("/v1/kv/{bucket:[^/]*}/{key:.*}", kv)
@@ -81,77 +82,87 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/keys", kv)
 	m.Handle("/v1/kv/{bucket:[^/]*}", a.bucketRoute(kv))
 
-	m.Handle("/v1/inspect/{bucket:[^/]*}/{key:.*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), run: (*call).inspect}}))
-	m.Handle("/v1/inspect/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), run: (*call).inspect}}))
+	m.Handle("/v1/inspect/{bucket:[^/]*}/{key:.*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), needs: needRead, run: (*call).inspect}}))
+	m.Handle("/v1/inspect/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), needs: needRead, run: (*call).inspect}}))
 	counter := a.endpoint(endpoint{
-		get:  &operation{name: opCounter, params: readParams &^ paramSet(paramResolve), run: (*call).counter},
-		post: &operation{name: opCounter, params: writeParams &^ paramSet(paramTTL), run: (*call).increment, hasBody: true},
+		get:  &operation{name: opCounter, params: readParams &^ paramSet(paramResolve), needs: needRead, run: (*call).counter},
+		post: &operation{name: opCounter, params: writeParams &^ paramSet(paramTTL), needs: needWrite, run: (*call).increment, hasBody: true},
 	})
 	m.Handle("/v1/counter/{bucket:[^/]*}/{key:.*}", counter)
 	m.Handle("/v1/counter/{bucket:[^/]*}", counter)
 	m.Handle("/v1/buckets", a.endpoint(endpoint{
-		get:  &operation{name: opBuckets, run: (*call).listBuckets},
-		post: &operation{name: opBuckets, run: (*call).createBucket, hasBody: true},
+		get:  &operation{name: opBuckets, needs: needAnyVerb, run: (*call).listBuckets},
+		post: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).createBucket, hasBody: true},
 	}))
 	m.Handle("/v1/buckets/{bucket:[^/]*}", a.endpoint(endpoint{
-		get:    &operation{name: opBuckets, run: (*call).getBucket},
-		patch:  &operation{name: opBuckets, run: (*call).patchBucket, hasBody: true},
-		delete: &operation{name: opBuckets, run: (*call).deleteBucket},
+		get:    &operation{name: opBuckets, needs: needAnyVerb, run: (*call).getBucket},
+		patch:  &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).patchBucket, hasBody: true},
+		delete: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).deleteBucket},
 	}))
-	m.Handle("/v1/cluster", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).cluster}}))
-	m.Handle("/v1/cluster/ring", a.endpoint(endpoint{get: &operation{name: opRing, run: (*call).ring}}))
-	m.Handle("/v1/cluster/primaries", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).movePrimary, hasBody: true}}))
-	m.Handle("/v1/cluster/recover", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).recoverStrong, hasBody: true}}))
-	m.Handle("/v1/cluster/locate", a.endpoint(endpoint{get: &operation{name: opLocate, params: paramSet(paramBucket, paramKey, paramKey64), run: (*call).locate}}))
-	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), run: (*call).safeToStop}}))
-	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).setReplicas, hasBody: true}}))
-	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).makePlan, hasBody: true}}))
-	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).applyPlan, hasBody: true}}))
-	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).operations}}))
+	m.Handle("/v1/tokens", a.endpoint(endpoint{
+		get:  &operation{name: opCluster, needs: needAdmin, run: (*call).listTokens},
+		post: &operation{name: opCluster, needs: needAdmin, run: (*call).createToken, hasBody: true},
+	}))
+	m.Handle("/v1/tokens/{id:[^/]+}", a.endpoint(endpoint{delete: &operation{name: opCluster, needs: needAdmin, run: (*call).revokeToken}}))
+	m.Handle("/v1/cluster", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).cluster}}))
+	m.Handle("/v1/cluster/ring", a.endpoint(endpoint{get: &operation{name: opRing, needs: needCredentials, run: (*call).ring}}))
+	m.Handle("/v1/cluster/primaries", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).movePrimary, hasBody: true}}))
+	m.Handle("/v1/cluster/recover", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).recoverStrong, hasBody: true}}))
+	m.Handle("/v1/cluster/locate", a.endpoint(endpoint{get: &operation{name: opLocate, params: paramSet(paramBucket, paramKey, paramKey64), needs: needRead, run: (*call).locate}}))
+	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), needs: needMetrics, run: (*call).safeToStop}}))
+	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).setReplicas, hasBody: true}}))
+	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).makePlan, hasBody: true}}))
+	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).applyPlan, hasBody: true}}))
+	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).operations}}))
 	m.Handle("/v1/operations/{id:[^/]+}", a.endpoint(endpoint{
-		get:  &operation{name: opCluster, run: (*call).operation},
-		post: &operation{name: opCluster, run: (*call).changeOperation, hasBody: true},
+		get:  &operation{name: opCluster, needs: needMetrics, run: (*call).operation},
+		post: &operation{name: opCluster, needs: needAdmin, run: (*call).changeOperation, hasBody: true},
 	}))
-	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, run: (*call).changeNode, hasBody: true}}))
-	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), run: (*call).hints}}))
-	m.Handle("/v1/hotkeys", a.endpoint(endpoint{get: &operation{name: opCluster, run: (*call).hotKeys}}))
+	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).changeNode, hasBody: true}}))
+	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), needs: needMetrics, run: (*call).hints}}))
+	m.Handle("/v1/hotkeys", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needAdmin, run: (*call).hotKeys}}))
 	m.Handle("/v1/repair", a.endpoint(endpoint{
-		get:  &operation{name: opRepair, run: (*call).repair},
-		post: &operation{name: opRepair, run: (*call).startRepair, hasBody: true},
+		get:  &operation{name: opRepair, needs: needMetrics, run: (*call).repair},
+		post: &operation{name: opRepair, needs: needAdmin, run: (*call).startRepair, hasBody: true},
 	}))
 
-	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), run: (*call).livez, exempt: true}}))
-	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), run: (*call).readyz, exempt: true}}))
-	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, run: a.metricsPage(), exempt: true}}))
-	m.Handle("/openapi.json", a.endpoint(endpoint{get: &operation{name: opOther, run: (*call).openAPI}}))
+	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), needs: needNothing, run: (*call).livez, exempt: true}}))
+	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), needs: needNothing, run: (*call).readyz, exempt: true}}))
+	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, needs: needMetrics, run: a.metricsPage(), exempt: true}}))
+	m.Handle("/openapi.json", a.endpoint(endpoint{get: &operation{name: opOther, needs: needCredentials, run: (*call).openAPI}}))
 	a.reserve(m)
 	if a.Profile {
-		profiles(m)
+		a.profiles(m)
 	}
+	nameRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(a.notFound)
 	return m
 }
 
-// bucketRoute serves /v1/kv/{bucket}: the list, :get, :batch, and a single key given in key64.
-func (a *apiHandler) bucketRoute(kv http.Handler) http.Handler {
-	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramLimit, paramCursor, paramValues), run: (*call).list}})
-	multiGet := a.endpoint(endpoint{post: &operation{name: opMultiGet, params: paramSet(paramR, paramConsistency, paramResolve, paramSloppy), run: (*call).multiGet, hasBody: true}})
-	batch := a.endpoint(endpoint{post: &operation{name: opBatch, params: paramSet(paramW, paramPW, paramSloppy, paramConsistency), run: (*call).batch, hasBody: true}})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, action := bucketAction(mux.Vars(r)["bucket"])
-		switch {
-		case action == "get":
-			multiGet.ServeHTTP(w, r)
-		case action == "batch":
-			batch.ServeHTTP(w, r)
-		case action != "":
-			a.notFound(w, r)
-		case hasKey64(r.URL.RawQuery):
-			kv.ServeHTTP(w, r)
-		default:
-			list.ServeHTTP(w, r)
-		}
-	})
+// bucketEndpoints serves /v1/kv/{bucket}: the list, :get, :batch, and a single key given in key64.
+type bucketEndpoints struct{ kv, list, multiGet, batch *endpoint }
+
+func (a *apiHandler) bucketRoute(kv *endpoint) *bucketEndpoints {
+	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramLimit, paramCursor, paramValues), needs: needList, run: (*call).list}})
+	multiGet := a.endpoint(endpoint{post: &operation{name: opMultiGet, params: paramSet(paramR, paramConsistency, paramResolve, paramSloppy), needs: needRead, run: (*call).multiGet, hasBody: true}})
+	batch := a.endpoint(endpoint{post: &operation{name: opBatch, params: paramSet(paramW, paramPW, paramSloppy, paramConsistency), needs: needWrite, run: (*call).batch, hasBody: true}})
+	return &bucketEndpoints{kv, list, multiGet, batch}
+}
+
+func (b *bucketEndpoints) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, action := bucketAction(mux.Vars(r)["bucket"])
+	switch {
+	case action == "get":
+		b.multiGet.ServeHTTP(w, r)
+	case action == "batch":
+		b.batch.ServeHTTP(w, r)
+	case action != "":
+		b.kv.a.notFound(w, r)
+	case hasKey64(r.URL.RawQuery):
+		b.kv.ServeHTTP(w, r)
+	default:
+		b.list.ServeHTTP(w, r)
+	}
 }
 
 // bucketAction splits "bucket:action", even if the client escaped the colon.
@@ -169,8 +180,13 @@ func hasKey64(raw string) bool {
 }
 
 func (a *apiHandler) notFound(w http.ResponseWriter, r *http.Request) {
-	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(api.Refuse(api.NotFound, "no such route; /openapi.json lists them all"))
+	a.turnAway(w, r, api.Refuse(api.NotFound, "no such route; /openapi.json lists them all"))
+}
+
+// turnAway answers a request that matches no operation.
+func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *api.Fault) {
+	c := a.newCall(w, r, &operation{name: opOther, needs: needCredentials})
+	c.fail(cmp.Or(c.authorize(), f))
 	c.finish()
 }
 
@@ -184,7 +200,7 @@ var reserved = []struct{ path, methods, what string }{
 
 func (a *apiHandler) reserve(m *mux.Router) {
 	for _, route := range reserved {
-		answer := &operation{name: opReserved, anyQuery: true, run: func(c *call) {
+		answer := &operation{name: opReserved, needs: needCredentials, anyQuery: true, run: func(c *call) {
 			c.fail(api.Refuse(api.NotSupported, route.what+": the route is reserved and not supported yet"))
 		}}
 		e := endpoint{}
@@ -199,10 +215,52 @@ func (a *apiHandler) reserve(m *mux.Router) {
 }
 
 // profiles serves runtime profiles under the usual paths.
-func profiles(m *mux.Router) {
-	m.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-	m.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	m.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	m.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	m.PathPrefix("/debug/pprof/").HandlerFunc(pprof.Index)
+func (a *apiHandler) profiles(m *mux.Router) {
+	page := func(h http.HandlerFunc) *operation {
+		return &operation{name: opOther, needs: needAdmin, anyQuery: true, exempt: true, run: func(c *call) { h(c.w, c.r) }}
+	}
+	m.Handle("/debug/pprof/cmdline", a.endpoint(endpoint{get: page(pprof.Cmdline)}))
+	m.Handle("/debug/pprof/profile", a.endpoint(endpoint{get: page(pprof.Profile)}))
+	m.Handle("/debug/pprof/symbol", a.endpoint(endpoint{get: page(pprof.Symbol), post: page(pprof.Symbol)}))
+	m.Handle("/debug/pprof/trace", a.endpoint(endpoint{get: page(pprof.Trace)}))
+	m.Handle("/debug/pprof/{name:.*}", a.endpoint(endpoint{get: page(pprof.Index)}))
+}
+
+// patterns matches the regular expressions in a route's path.
+var patterns = regexp.MustCompile(`:[^}]*}`)
+
+// eachOperation calls f for every operation of every route, in the router's order.
+func eachOperation(m *mux.Router, f func(method, path string, o *operation)) {
+	_ = m.Walk(func(route *mux.Route, _ *mux.Router, _ []*mux.Route) error { // the walk only returns this function's errors
+		path, _ := route.GetPathTemplate()
+		path = patterns.ReplaceAllString(path, "}")
+		switch h := route.GetHandler().(type) {
+		case *endpoint:
+			h.each(path, f)
+		case *bucketEndpoints:
+			h.list.each(path, f)
+			h.multiGet.each(path+":get", f)
+			h.batch.each(path+":batch", f)
+		default:
+			assert.Fail("routes", "%s is not an endpoint, so nothing would check its callers", path)
+		}
+		return nil
+	})
+}
+
+func (e *endpoint) each(path string, f func(method, path string, o *operation)) {
+	methods := []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
+	for i, o := range []*operation{e.get, e.put, e.post, e.patch, e.delete} {
+		if o != nil {
+			f(methods[i], path, o)
+		}
+	}
+}
+
+// nameRoutes gives each operation the path of its first route, and checks that it declares its need.
+func nameRoutes(m *mux.Router) {
+	eachOperation(m, func(method, path string, o *operation) {
+		assert.That(o.needs.scope != undeclared, "routes", "%s %s must declare who may call it, such as needs: needAdmin", method, path)
+		o.route = cmp.Or(o.route, path)
+	})
 }

@@ -159,6 +159,7 @@ var remoteKinds = map[hashring.CommandKind]bool{
 	hashring.KindDeleteBucket: true, hashring.KindSetStoreState: true, hashring.KindSetFeature: true,
 	hashring.KindReplaceStore: true, hashring.KindFilled: true, hashring.KindPurge: true, hashring.KindStrong: true, hashring.KindForce: true,
 	hashring.KindPlaces: true, hashring.KindRebalance: true, hashring.KindSetReplicas: true,
+	hashring.KindCreateToken: true, hashring.KindRevokeToken: true,
 }
 
 func (l *Lifecycle) onPropose(ctx context.Context, parts *components, from peer.Hello, payload []byte) (versioned, error) {

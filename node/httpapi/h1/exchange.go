@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/bits"
+	"net"
 	"strconv"
 	"time"
 )
@@ -59,6 +60,12 @@ func (x *Exchange) Host() string { return x.cut(x.head.host) }
 
 // RemoteAddr returns the client's network address.
 func (x *Exchange) RemoteAddr() string { return x.c.nc.RemoteAddr().String() }
+
+// Conn returns the connection as the listener accepted it. The handler must not read or write it.
+func (x *Exchange) Conn() net.Conn { return x.c.nc }
+
+// CloseAfter makes this the connection's last request. It must be called before Begin.
+func (x *Exchange) CloseAfter() { x.head.close = true }
 
 // Query returns the raw query, without the question mark.
 func (x *Exchange) Query() string { return x.cut(x.head.query) }

@@ -194,6 +194,15 @@ func firstError(a, b error) error {
 
 type lentKey struct{}
 
+// ConnOf is like Exchange.Conn for the context of a request that Config.Other serves. It returns nil for any
+// other context.
+func ConnOf(ctx context.Context) net.Conn {
+	if l, ok := ctx.Value(lentKey{}).(*lent); ok {
+		return l.Conn
+	}
+	return nil
+}
+
 // innerServer adds hooks to o that report when a request is answered and that send "Connection: close" if
 // the connection will not be reused.
 func innerServer(o *http.Server) *http.Server {

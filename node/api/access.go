@@ -1,0 +1,37 @@
+package api
+
+import (
+	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// Permit returns nil if the rules allow a request. Every request for keys passes here with its decoded key,
+// whichever route or front end it came by.
+func Permit(rules access.Rules, req *core.Request) *access.Refusal {
+	verb, key := access.Admin, req.Key // an operation that is not listed is for administrators
+	switch req.Op {
+	case core.OpGet, core.OpInspect:
+		verb = access.Read
+	case core.OpPut, core.OpDelete, core.OpIncrement:
+		verb = access.Write
+	case core.OpList: // its start and cursor can only narrow the prefix
+		verb, key = access.List, req.List.Prefix
+		if req.List.Values && !rules.Allow(access.Read, req.Bucket, key) {
+			return access.Deny(access.Read)
+		}
+	}
+	if !rules.Allow(verb, req.Bucket, key) {
+		return access.Deny(verb)
+	}
+	return nil
+}
+
+var refusalCodes = [...]Code{access.Unauthenticated: Unauthenticated, access.Denied: PermissionDenied, access.Limited: RateLimited, access.Undecided: Starting}
+
+// FromRefusal returns the fault for a refusal, or nil if there is none.
+func FromRefusal(no *access.Refusal) *Fault {
+	if no == nil {
+		return nil
+	}
+	return &Fault{Code: refusalCodes[no.Reason], Detail: no.Detail, Wait: no.Wait}
+}
