@@ -76,6 +76,8 @@ func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 	switch {
 	case r.HasContext && !fits(r.Context.Bucket, r.Context.KeyHash, &pl), r.HasAfter && !fits(r.After.Bucket, r.After.KeyHash, &pl):
 		c.refuse(to, r, pl.partition, ContextInvalid, "the context belongs to another bucket or key")
+	case r.Context.Counter != nil && c.ring.Feature < hashring.FeatureHot: // older owners could not decode it
+		c.refuse(to, r, pl.partition, ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet")
 	case r.OwnerOnly && !owner:
 		reply := refusal(r, pl.partition, NotOwner, "this node does not own the key's partition")
 		reply.Owners = pl.full

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -20,6 +21,23 @@ const (
 	// that are not counted once a purge round has passed.
 	counterKeptFor = time.Minute
 )
+
+// StripeKey returns the key that holds one stripe of a counter.
+func StripeKey(counter []byte, stripe uint8) []byte {
+	return append(append([]byte(StripePrefix), stripe), counter...)
+}
+
+// IsStripe reports whether a key is in the range that is reserved for stripes.
+func IsStripe(key []byte) bool { return bytes.HasPrefix(key, []byte(StripePrefix)) }
+
+// SplitStripeKey undoes StripeKey. ok is false for a key that StripeKey cannot have made.
+func SplitStripeKey(key []byte) (counter []byte, stripe uint8, ok bool) {
+	const n = len(StripePrefix)
+	if !IsStripe(key) || len(key) < n+2 || key[n] >= MaxStripes {
+		return nil, 0, false
+	}
+	return key[n+1:], key[n], true
+}
 
 // Stripes returns the number of stripes of the row's counter, or 0 if it is no striped counter.
 func (r ListRow) Stripes() uint8 {

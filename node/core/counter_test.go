@@ -177,3 +177,48 @@ func TestCountersWaitForTheFeatureLevel(t *testing.T) {
 		t.Error("a store of the older format took a counter")
 	}
 }
+
+// An older owner cannot decode a counter's context, and would drop the connection.
+func TestACountersContextIsNotForwardedBeforeTheFeatureLevel(t *testing.T) {
+	w := counterWorld(t, hashring.FeatureLog)
+	seen, dot := *w.put("a", "strict", "n", "v"), version.Dot{Actor: 1, Counter: 1}
+	seen.Context.Counter = new(version.Counter).Add(dot, 1, 0)
+	w.fate = func(_, _ *wnode, m *Message) fate {
+		if m.Kind == MsgForward {
+			t.Error("it was forwarded")
+		}
+		return deliver
+	}
+	for _, at := range []string{"a", "x"} {
+		w.expect("put", w.put(at, "strict", "n", "v", having(&seen)).Code.String(), "context_invalid")
+		w.expect("delete", w.del(at, "strict", "n", having(&seen)).Code.String(), "context_invalid")
+	}
+}
+
+// Anybody can make a context token, and a delete stores the counter in it.
+func TestAForgedContextCannotRuinACounter(t *testing.T) {
+	w := counterWorld(t, hashring.FeatureHot)
+	w.add("a", "strict", 1)
+	seen := *w.get("a", "strict", "n")
+	remove := func(forged *version.Counter) string {
+		seen.Context.Counter = forged
+		return w.del("a", "strict", "n", having(&seen)).Code.String()
+	}
+	shares := func(first version.Actor) (c *version.Counter) {
+		for i := range version.Actor(MaxShares) {
+			c = c.Add(version.Dot{Actor: first + i, Counter: 1}, 1, 0)
+		}
+		return c
+	}
+	w.expect("a claim for ever", remove(new(version.Counter).Claim(version.Claim{Holder: 1, UpToMS: math.MaxInt64})), "context_invalid")
+	w.expect("an increment with an id", w.add("a", "strict", 1, stamped(w.wall(), 1)), "2")
+	w.expect("as many shares as a counter may have", remove(shares(1)), "ok")
+	w.expect("as many again", remove(shares(1000)), "context_invalid")
+}
+
+// The head admits a striped counter. Its stripes come into being later, perhaps after the bucket got a ttl.
+func TestAStripeMayBeNewInABucketWithATTL(t *testing.T) {
+	w := counterWorld(t, hashring.FeatureHot)
+	r := w.do(w.node("a"), w.request(OpIncrement, "ttl", StripePrefix+"\x00n", "", []opt{by(1)}))
+	w.expect("increment", r.Code.String(), "ok")
+}

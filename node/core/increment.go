@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -18,8 +17,8 @@ func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Co
 	state := local.Counter().Join(r.Context.Counter)
 	exists := state.Exists()
 	switch {
-	case r.Context.Counter != nil && c.ring.Feature < hashring.FeatureHot:
-		return ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet"
+	case r.Context.Counter != nil && c.forged(state, local.Counter()):
+		return ContextInvalid, "the context describes a counter that this cluster cannot have written"
 	case r.Op == OpPut && exists:
 		return Conflict, "the key holds a counter; delete it first"
 	case r.Op == OpDelete && exists && state.Stripes > r.Stripes:
@@ -27,7 +26,7 @@ func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Co
 	case r.Op != OpIncrement || c.claims.counted(pl, r) != nil:
 	case !exists && local.IsLive(c.now.ClusterMS):
 		return Conflict, notCounterDetail
-	case !exists && pl.bucket.TTL != 0:
+	case !exists && pl.bucket.TTL != 0 && !IsStripe(r.Key): // a stripe belongs to a counter that exists
 		return NotSupported, "counters do not expire, so a bucket with a ttl cannot hold them"
 	case !state.Sum().Add(r.Delta).Fits():
 		return Conflict, overflowDetail
@@ -35,6 +34,18 @@ func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Co
 		return SiblingLimit, fmt.Sprintf("the counter was incremented by %d processes, which is the limit; continue with another key", MaxShares)
 	}
 	return OK, ""
+}
+
+// forged reports whether a client's context has taken a counter from its local state to one that increments
+// cannot reach. A delete would store it: more shares each time, until the record cannot be decoded, or a
+// claim that keeps every request id from being counted. The margins allow for concurrent increments and
+// for clocks that differ.
+func (c *requests) forged(state, local *version.Counter) bool {
+	if local == nil {
+		local = new(version.Counter)
+	}
+	return len(state.Shares) > max(2*MaxShares, len(local.Shares)) ||
+		state.Claims[0].UpToMS > max(c.now.ClusterMS+counterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
 }
 
 // nextDot returns the dot that mint will give to a write that has seen all of local, or the zero Dot if

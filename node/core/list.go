@@ -168,6 +168,9 @@ func (o *listOp) onMessage(m *Message) {
 	if len(m.Cursor) > 0 {
 		p.cursor = m.Cursor
 	}
+	if _, _, ok := SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
+		p.cursor = StripeKey(nil, MaxStripes)
+	}
 	o.settle()
 }
 
@@ -234,7 +237,7 @@ func (o *listOp) merge() bool {
 		}
 		row := o.parts[least].rows[0]
 		o.parts[least].rows = o.parts[least].rows[1:]
-		if bytes.HasPrefix(row.Key, []byte(StripePrefix)) {
+		if IsStripe(row.Key) {
 			continue
 		}
 		o.rows = append(o.rows, ListRow{Key: row.Key, Object: row.Object, Strong: row.Strong})

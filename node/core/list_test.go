@@ -261,3 +261,25 @@ func TestInspect(t *testing.T) {
 		t.Errorf("lww: %+v", r.Inspect)
 	}
 }
+
+// Stripes sort after nearly all keys. A list that read through them would miss its deadline on the last page.
+func TestListsJumpOverStripes(t *testing.T) {
+	w := newWorld(t, "abcx", 1)
+	keys := []string{"k", "\xff\xfft"}
+	for _, key := range keys {
+		w.put("a", "strict", key, "v", wOf(All))
+	}
+	for i := range 200 {
+		w.put("a", "strict", fmt.Sprint(StripePrefix, "\x01", i), "v", wOf(All))
+	}
+	scans := 0
+	w.fate = func(_, _ *wnode, m *Message) fate {
+		if m.Kind == MsgScan {
+			scans++
+		}
+		return deliver
+	}
+	if got, _ := w.pages("x", ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
+		t.Errorf("%q in %d scans", got, scans)
+	}
+}

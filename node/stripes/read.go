@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -12,11 +13,13 @@ import (
 
 // read completes the read of a head. The shards' replies may be shared, so it changes only copies.
 func (c *Counters) read(ctx context.Context, req *core.Request, head *core.Reply) *core.Reply {
-	row, failed := c.begin(ctx, req).sum(rowOf(req, head))
+	call := c.begin(ctx, req)
+	row, failed := call.sum(rowOf(req, head))
 	if failed != nil {
 		return failed
 	}
 	rep := *head
+	rep.Receipt.AgeMS = max(rep.Receipt.AgeMS, call.ageMS)
 	if rep.Object = row.Object; head.Strong != nil {
 		s := *head.Strong
 		s.Value, s.Version, rep.Strong = row.Strong, row.Strong.Version, &s
@@ -24,14 +27,19 @@ func (c *Counters) read(ctx context.Context, req *core.Request, head *core.Reply
 	return &rep
 }
 
-// sumRows completes a listing with values.
+// sumRows completes a listing with values. It ends the page early when half of its time has passed.
 func (c *Counters) sumRows(ctx context.Context, req *core.Request, listed *core.Reply) *core.Reply {
 	rep, page := *listed, *listed.List
 	rep.List, page.Rows = &page, slices.Clone(page.Rows)
 	call := c.begin(ctx, req)
+	half := time.Until(call.deadline) / 2
 	for i, row := range page.Rows {
 		if row.Stripes() == 0 {
 			continue
+		}
+		if i > 0 && time.Until(call.deadline) <= half {
+			page.Rows, page.Next = page.Rows[:i], page.Rows[i-1].Key
+			break
 		}
 		call.req = &core.Request{Op: core.OpGet, Bucket: req.Bucket, Key: row.Key}
 		var failed *core.Reply
@@ -54,6 +62,7 @@ func (c *call) sum(head core.ListRow) (core.ListRow, *core.Reply) {
 		part := valueOf(rowOf(c.req, rep))
 		sum = sum.Add(part.Low)
 		sum.Wraps += part.Wraps
+		c.ageMS = max(c.ageMS, rep.Receipt.AgeMS)
 	}
 	if !sum.Fits() {
 		return head, &core.Reply{Code: core.Conflict, Detail: "the sum of the counter's stripes exceeds 64 bits"}

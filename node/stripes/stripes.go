@@ -15,6 +15,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // MaxKey is the longest key of a striped counter, in bytes.
@@ -36,7 +37,10 @@ type Counters struct {
 
 // Do serves any request and waits for its reply.
 func (c *Counters) Do(ctx context.Context, req *core.Request) *core.Reply {
-	if Spread(req) {
+	switch {
+	case forges(req):
+		return &core.Reply{Code: core.InvalidArgument, Outcome: core.NotApplied, Detail: `keys that begin with the bytes FF FF and "stripe" are reserved for the stripes of counters`}
+	case Spread(req):
 		return c.increment(ctx, req)
 	}
 	rep := c.Shards(ctx, req)
@@ -47,7 +51,13 @@ func (c *Counters) Do(ctx context.Context, req *core.Request) *core.Reply {
 }
 
 // Spread reports whether a client's request is for a stripe. It must then go to Do, not to a shard.
-func Spread(req *core.Request) bool { return req.Stripes != 0 }
+func Spread(req *core.Request) bool { return req.Stripes != 0 || forges(req) }
+
+// forges reports whether a client's request would store something under a stripe's key. Reads and deletes
+// may name such a key: it may be from before stripes existed.
+func forges(req *core.Request) bool {
+	return (req.Op == core.OpPut || req.Op == core.OpIncrement) && core.IsStripe(req.Key)
+}
 
 // Unfinished reports whether a shard's reply has met a striped counter. It must then go to Finish, not to
 // the client.
@@ -80,6 +90,7 @@ type call struct {
 	ctx      context.Context
 	req      *core.Request
 	deadline time.Time
+	ageMS    int // of the oldest cached stripe in a sum
 }
 
 func (c *Counters) begin(ctx context.Context, req *core.Request) *call {
@@ -87,13 +98,16 @@ func (c *Counters) begin(ctx context.Context, req *core.Request) *call {
 	if timeout == 0 {
 		timeout = core.DefaultDeadline
 	}
-	return &call{c, ctx, req, time.Now().Add(timeout)}
+	return &call{Counters: c, ctx: ctx, req: req, deadline: time.Now().Add(timeout)}
 }
 
 // ask sends the client's request for another key, with the time that is left. change may be nil.
 func (c *call) ask(key []byte, change func(*core.Request)) *core.Reply {
 	r := *c.req
-	r.Key, r.Stripes, r.OwnerOnly, r.HasAfter = key, 0, false, false
+	r.Key, r.Stripes, r.OwnerOnly = key, 0, false
+	if r.HasAfter { // the token says nothing about this key, but such a read must not come from the cache (H3)
+		r.After = version.Context{Bucket: r.After.Bucket, KeyHash: hashring.Hash(r.Bucket, key)}
+	}
 	r.Timeout = max(time.Until(c.deadline), time.Millisecond)
 	if change != nil {
 		change(&r)
@@ -110,7 +124,7 @@ func (c *call) askAll(n uint8, change func(r *core.Request, stripe uint8)) (all 
 	for first := range min(n, width) {
 		wg.Go(func() {
 			for i := first; i < n; i += width {
-				all[i] = c.ask(stripeKey(c.req.Key, i), func(r *core.Request) { change(r, i) })
+				all[i] = c.ask(core.StripeKey(c.req.Key, i), func(r *core.Request) { change(r, i) })
 			}
 		})
 	}
@@ -122,10 +136,6 @@ func (c *call) askAll(n uint8, change func(r *core.Request, stripe uint8)) (all 
 }
 
 func answered(r *core.Reply) bool { return r.Code == core.OK || r.Code == core.KeyNotFound }
-
-func stripeKey(key []byte, stripe uint8) []byte {
-	return append(append([]byte(core.StripePrefix), stripe), key...)
-}
 
 // rowOf returns what a read has found.
 func rowOf(req *core.Request, rep *core.Reply) core.ListRow {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -165,7 +166,7 @@ func TestFailuresTellTheFate(t *testing.T) {
 		add(c, math.MaxInt64, 2, 1)
 		add(c, 1, 2, 2)
 		wantSum(t, c, "conflict")
-		failOn(stripeKey([]byte("k"), 1), core.Reply{Code: core.PrimaryUnavailable})
+		failOn(core.StripeKey([]byte("k"), 1), core.Reply{Code: core.PrimaryUnavailable})
 		wantSum(t, c, "primary_unavailable")
 		if rep := remove(c); rep.Outcome != core.Unknown {
 			t.Errorf("half a delete: %v", rep.Outcome)
@@ -175,6 +176,69 @@ func TestFailuresTellTheFate(t *testing.T) {
 		}
 		if b.feature = hashring.FeatureLog; add(b.node(), 1, 2, 0).Code != core.NotSupported {
 			t.Error("stripes below their feature level")
+		}
+	})
+}
+
+func TestClientsCannotWriteAStripe(t *testing.T) {
+	b := newBucket()
+	c := b.node()
+	add(c, 1, 2, 2)
+	for _, r := range []core.Request{{Op: core.OpPut}, {Op: core.OpIncrement, Delta: 1}, {Op: core.OpIncrement, Delta: 1, Stripes: 2}} {
+		r.Bucket, r.Key = "b", core.StripeKey([]byte("k"), 0)
+		if rep := c.Do(context.Background(), &r); !Spread(&r) || rep.Code != core.InvalidArgument || rep.Outcome != core.NotApplied {
+			t.Errorf("operation %d: %v, %v", r.Op, rep.Code, rep.Outcome)
+		}
+	}
+	wantSum(t, c, "1")
+}
+
+// H3: a stripe may be answered from the cache although the head is not.
+func TestASumTellsOfCachedStripes(t *testing.T) {
+	b := newBucket()
+	c := b.node()
+	add(c, 1, 2, 0)
+	b.before = func(r *core.Request) *core.Reply {
+		if r.HasAfter && r.After.KeyHash != hashring.Hash(r.Bucket, r.Key) {
+			return &core.Reply{Code: core.ContextInvalid}
+		}
+		if !r.HasAfter && string(r.Key) == string(core.StripeKey([]byte("k"), 1)) {
+			return &core.Reply{Code: core.KeyNotFound, Receipt: quorum.Receipt{AgeMS: 70}}
+		}
+		return nil
+	}
+	for after, want := range map[bool]int{false: 70, true: 0} {
+		r := &core.Request{Op: core.OpGet, Bucket: "b", Key: []byte("k"), HasAfter: after}
+		r.After.KeyHash = hashring.Hash(r.Bucket, r.Key)
+		if rep := c.Do(context.Background(), r); rep.Code != core.OK || rep.Receipt.AgeMS != want {
+			t.Errorf("with Quorate-Read-After %v: %v, %d ms old", after, rep.Code, rep.Receipt.AgeMS)
+		}
+	}
+}
+
+func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, page := newBucket(), &core.ListPage{Complete: true}
+		for i := range byte(100) {
+			page.Rows = append(page.Rows, core.ListRow{Key: []byte{i}, Strong: &strong.Value{Counter: true, Stripes: 2, Data: []byte("0")}})
+		}
+		b.before = func(r *core.Request) *core.Reply {
+			const takes = 50 * time.Millisecond
+			switch {
+			case r.Op == core.OpList:
+				return &core.Reply{List: page}
+			case r.Timeout < takes:
+				return &core.Reply{Code: core.ReadTimeout}
+			}
+			time.Sleep(takes)
+			return nil
+		}
+		rep := b.node().Do(context.Background(), &core.Request{Op: core.OpList, Bucket: "b", List: core.ListRequest{Values: true}})
+		if rep.Code != core.OK {
+			t.Fatal(rep.Code)
+		}
+		if rows := rep.List.Rows; len(rows) != 20 || string(rep.List.Next) != string(rows[19].Key) {
+			t.Errorf("%d rows, then %q", len(rows), rep.List.Next)
 		}
 	})
 }

@@ -45,7 +45,7 @@ func (c *Counters) increment(ctx context.Context, req *core.Request) *core.Reply
 	if failed := call.keepLease(key, true); failed != nil {
 		return failure(failed, core.NotApplied)
 	}
-	rep := *call.ask(stripeKey(req.Key, stripeOf(req)), nil)
+	rep := *call.ask(core.StripeKey(req.Key, stripeOf(req)), nil)
 	if rep.Code != core.OK {
 		return &rep
 	}
