@@ -49,6 +49,7 @@ type hotKeyRow struct {
 	Bucket string `json:"bucket"`
 	Key    string `json:"key"`
 	Key64  string `json:"key64"`
+	Stripe *int   `json:"stripe"`
 	hotRate
 	Share     float64            `json:"share"`
 	Reads     hotRate            `json:"reads"`
@@ -106,10 +107,14 @@ func keysTable(keys []hotKeyRow) string {
 }
 
 func (k *hotKeyRow) name() string {
+	name := k.Key
 	if key, err := base64.RawURLEncoding.DecodeString(k.Key64); err == nil && len(key) > 0 {
-		return string(key)
+		name = string(key)
 	}
-	return k.Key
+	if k.Stripe != nil {
+		name += fmt.Sprintf(" (stripe %d)", *k.Stripe)
+	}
+	return name
 }
 
 func (k *hotKeyRow) status() string {

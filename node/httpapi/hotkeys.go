@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/topk"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 // Limits on the lists of /v1/hotkeys.
@@ -71,6 +72,7 @@ type hotKeyJSON struct {
 	Bucket    string             `json:"bucket"`
 	Key       *string            `json:"key,omitempty"`
 	Key64     string             `json:"key64,omitempty"`
+	Stripe    *uint8             `json:"stripe,omitempty"` // the row is this stripe of the key's counter
 	rateJSON                     // reads and writes
 	Share     float64            `json:"share"`
 	Reads     rateJSON           `json:"reads"`
@@ -190,6 +192,9 @@ func (l *keyLoad) row(hash uint64, bucket string, key []byte) *hotKeyJSON {
 	k := &hotKeyJSON{Bucket: bucket, rateJSON: rateOf(both), Share: share(both.Least(), l.requests()),
 		Reads: rateOf(reads), Writes: rateOf(writes), Bytes: rateOf(l.bytes.Find(hash)),
 		State: keyNormal, HotAt: []string{}, Relief: map[string]float64{}, hash: hash}
+	if counter, stripe, ok := core.SplitStripeKey(key); ok {
+		key, k.Stripe = counter, &stripe
+	}
 	k.Key, k.Key64 = keyJSON(key)
 	return k
 }

@@ -86,11 +86,10 @@ func moreReplicas(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAd
 			100*(n-b.N)/b.N, affected, hashring.Majority(n), hashring.Majority(b.N))}, true
 }
 
-// moreStripes proposes stripes for a busy or throttled counter. The keys of stripes are not UTF-8, and so
-// get no such advice.
+// moreStripes proposes stripes for a busy or throttled counter that has none.
 func moreStripes(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
 	busy := k.Increments >= busyCounter || k.Increments > 0 && k.Relief[core.ReliefThrottle.String()] > 0
-	if !busy || k.Key == nil || ring.Feature < hashring.FeatureHot {
+	if !busy || k.Stripe != nil || ring.Feature < hashring.FeatureHot {
 		return hotAdviceJSON{}, false
 	}
 	return hotAdviceJSON{Change: "stripes", Command: fmt.Sprintf("quorate counter add -b %s --stripes 8 KEY", b.Name),

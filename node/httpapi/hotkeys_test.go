@@ -60,6 +60,15 @@ _w {100 15} 0.05 normal 0 [] map[]
 	}
 }
 
+func TestAHotStripeIsShownUnderItsCountersKey(t *testing.T) {
+	r := newRig(t)
+	r.b.hot = []NodeHotKeys{{Node: "n1", Answered: true, Keys: []HotKeyState{stateOf("\xff\xffstripe\x03views", false, 1, nil)}}}
+	k := decodeInto[hotKeysJSON](t, r.want(200, "", "GET", "/v1/hotkeys", "")).Keys[0]
+	if k.Key == nil || *k.Key != "views" || k.Stripe == nil || *k.Stripe != 3 {
+		t.Errorf("%+v", k)
+	}
+}
+
 func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 	state := *testState(t) // four stores, three replicas
 	state.Feature = hashring.FeatureHot
@@ -69,9 +78,9 @@ func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 		return hotKeyJSON{State: keyHot, Reads: rateJSON{Rate: all}, Writes: rateJSON{Rate: writes}, anyReplica: anyReplica}
 	}
 	counter := func(key string, increments, throttled float64) hotKeyJSON {
-		k := hotKeyJSON{State: keyHot, Increments: increments, Relief: map[string]float64{"throttled": throttled}}
-		k.Key, k.Key64 = keyJSON([]byte(key))
-		return k
+		k := new(keyLoad).row(0, "b", []byte(key))
+		k.State, k.Increments, k.Relief["throttled"] = keyHot, increments, throttled
+		return *k
 	}
 	for name, c := range map[string]struct {
 		bucket hashring.Bucket
@@ -92,7 +101,7 @@ func TestAdviceComesOnlyWhereItHelps(t *testing.T) {
 		"a throttled counter":  {eventual(3, 0), counter("k", 600, 9), "stripes", "quorate counter add -b b --stripes 8 KEY"},
 		"a modest counter":     {eventual(3, 0), counter("k", 600, 0), "stripes", ""},
 		"throttled puts":       {eventual(3, 0), counter("k", 0, 9), "stripes", ""},
-		"a stripe":             {eventual(3, 0), counter("\xff\xffstripe", 6000, 0), "stripes", ""},
+		"a stripe":             {eventual(3, 0), counter("\xff\xffstripe\x00k", 6000, 0), "stripes", ""},
 		"many writes":          {eventual(1, 1), reads(6000, 0, 1000), "n", ""},
 		"no node to spare":     {eventual(4, 1), reads(90000, 0, 0), "n", ""},
 	} {

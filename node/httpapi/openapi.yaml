@@ -1792,6 +1792,7 @@ components:
               bucket: {type: string}
               key: {type: string, description: The key if it is UTF-8.}
               key64: {type: string, description: Otherwise the key as base64url.}
+              stripe: {type: integer, description: Present if the row is one stripe of this key's counter. Stripes are numbered from 0.}
               share: {type: number, description: 'Its share of all requests, from 0 to 1.'}
               reads: {$ref: '#/components/schemas/BoundedRate'}
               writes: {$ref: '#/components/schemas/BoundedRate'}
