@@ -17,7 +17,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/measure"
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/capacity"
+	"github.com/quoratedb/quorate/node/core"
 )
 
 const capacityHelp = `quorate plan --data 1TB --ops 20k --nodes 5 --n 3
@@ -143,6 +145,10 @@ func (o *capacityOptions) check() error {
 		return usagef("--days needs --growth")
 	case o.given("data") && o.given("keys") && o.given("value-size"):
 		return usagef("give two of --data, --keys and --value-size: the third follows from them")
+	case o.w.Replicas > hashring.MaxReplicas:
+		return usagef("--n: a cluster has at most %d replicas", hashring.MaxReplicas)
+	case o.c.Partitions > hashring.MaxPartitions:
+		return usagef("--partitions: a cluster has at most %d partitions", hashring.MaxPartitions)
 	case !o.cluster && !(sized && rated) && (!o.measure || sized || rated):
 		return usagef("give --data or --keys, and --ops; or use --cluster")
 	}
@@ -157,6 +163,9 @@ func (o *capacityOptions) make(k capacity.Costs) (*capacity.Plan, error) {
 	case o.given("data") && o.given("keys"):
 		if w.ValueBytes = o.data/w.Keys - w.KeyBytes; w.Keys == 0 || w.ValueBytes < 0 {
 			return nil, usagef("--data: %s cannot be %s keys of %s and their values", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.KeyBytes))
+		}
+		if w.ValueBytes > core.MaxValue {
+			return nil, usagef("--data: %s in %s keys means values of %s, and the limit is 4 MiB", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.ValueBytes))
 		}
 	case o.given("data"):
 		w.Keys = o.data / max(1, w.KeyBytes+w.ValueBytes)
