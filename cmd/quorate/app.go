@@ -73,6 +73,7 @@ func (a *app) root() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: false},
 	}
 	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newList(a), newInspect(a),
+		newExport(a), newImport(a),
 		newCounter(a), newBucket(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
 	return root
 }

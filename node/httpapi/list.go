@@ -32,8 +32,11 @@ type listRow struct {
 	HLC         string        `json:"hlc,omitempty"`      // eventual buckets only
 	Siblings    int           `json:"siblings,omitempty"` // when above 1
 	ContentType string        `json:"content_type,omitempty"`
-	Value       []byte        `json:"value,omitzero"`   // when there is one
-	Values      []siblingJSON `json:"values,omitempty"` // when there are several
+	Value       []byte        `json:"value,omitzero"`       // when there is one
+	Values      []siblingJSON `json:"values,omitempty"`     // when there are several
+	ExpiresMS   int64         `json:"expires_ms,omitempty"` // of Value, in Unix milliseconds
+	Counter     bool          `json:"counter,omitempty"`    // Value is a counter in decimal
+	Stripes     uint8         `json:"stripes,omitempty"`    // of a striped counter
 	// Context covers the values shown, so a write with it replaces only those. Eventual buckets only.
 	Context string `json:"context,omitempty"`
 }
@@ -47,6 +50,9 @@ type listPage struct {
 	Complete bool `json:"complete"`
 	// R is always 1: one replica of each partition was read.
 	R int `json:"r"`
+	// NowMS is the cluster time by which expired values were omitted, in Unix milliseconds. Only pages with
+	// values have it. Nodes that do not send it do not show expiry and counters either.
+	NowMS int64 `json:"now_ms,omitempty"`
 }
 
 // listEnd is the last line of a stream. A stream without it was truncated.
@@ -65,6 +71,7 @@ type lister struct {
 	left     int // rows still wanted; below zero: all
 	complete bool
 	next     []byte // last key, nil at the end
+	nowMS    int64  // of the last reply
 }
 
 func (c *call) list() {
@@ -93,6 +100,9 @@ func (c *call) list() {
 		}
 	}
 	page.Complete = l.complete
+	if l.req.List.Values {
+		page.NowMS = l.nowMS
+	}
 	if l.next != nil {
 		page.Cursor = cursorText(l.bucket.ID, l.next)
 	}
@@ -198,7 +208,7 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 		return nil, api.Refuse(api.Internal, "the listing returned no page")
 	}
 	l.complete = l.complete && rep.List.Complete
-	l.next = rep.List.Next
+	l.next, l.nowMS = rep.List.Next, rep.AtMS
 	l.req.List.After = l.next
 	rows, held := make([]listRow, 0, len(rep.List.Rows)), 0
 	for i := range rep.List.Rows {
@@ -245,7 +255,10 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 	}
 	row.Context = l.context(from)
 	if len(seen) == 1 {
-		row.Value = seen[0].Value
+		row.Value, row.ExpiresMS = seen[0].Value, seen[0].ExpiryMS
+		if c := seen[0].Counter; c != nil {
+			row.Counter, row.Stripes = true, c.Stripes
+		}
 		if row.Value == nil {
 			row.Value = []byte{}
 		}
@@ -274,6 +287,7 @@ func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *api.F
 	if !api.Intact(v) {
 		return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
 	}
+	row.Counter, row.Stripes = v.Counter, v.Stripes
 	if row.Value = v.Data; row.Value == nil {
 		row.Value = []byte{}
 	}

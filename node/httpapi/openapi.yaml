@@ -1587,6 +1587,7 @@ components:
         content_type: {type: string}
         value: &base64 {type: string, format: byte, description: base64}
         hlc: &hlc {type: string, pattern: '^\d+$', description: 'Hybrid logical clock, 48 bits of unix milliseconds and 16 of counter, as a decimal number.'}
+        expires_ms: &expires {type: integer, format: int64, description: 'When the value expires, in unix milliseconds of cluster time. Absent if it never does.'}
     ListRow:
       type: object
       required: [etag]
@@ -1599,6 +1600,9 @@ components:
         content_type: {type: string}
         value: *base64
         values: {type: array, items: {$ref: '#/components/schemas/Sibling'}, description: 'All siblings, if there are several.'}
+        expires_ms: *expires
+        counter: {type: boolean, description: 'With values: the value is a counter in decimal.'}
+        stripes: {type: integer, minimum: 1, description: 'With values: the stripes of a striped counter.'}
         context: {$ref: '#/components/schemas/Token'}
     ListPage:
       type: object
@@ -1608,6 +1612,7 @@ components:
         cursor: {type: string, description: Continues after this page. Absent on the last page.}
         complete: {type: boolean}
         r: {type: integer, enum: [1]}
+        now_ms: {type: integer, format: int64, description: 'With values: the cluster time of the page, in unix milliseconds.'}
     ListEnd:
       type: object
       required: [end, complete]

@@ -69,8 +69,9 @@ func activeContent(kind string) bool {
 type siblingJSON struct {
 	ETag        string `json:"etag"`
 	ContentType string `json:"content_type"`
-	Value       []byte `json:"value"` // base64
-	HLC         string `json:"hlc"`   // decimal; as a number it would not fit a double
+	Value       []byte `json:"value"`                // base64
+	HLC         string `json:"hlc"`                  // decimal; as a number it would not fit a double
+	ExpiresMS   int64  `json:"expires_ms,omitempty"` // Unix milliseconds
 }
 
 func siblingList(seen []*version.Sibling) []siblingJSON {
@@ -79,7 +80,7 @@ func siblingList(seen []*version.Sibling) []siblingJSON {
 	}
 	out := make([]siblingJSON, len(seen))
 	for i, s := range seen {
-		out[i] = siblingJSON{api.SiblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC)}
+		out[i] = siblingJSON{api.SiblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC), s.ExpiryMS}
 	}
 	return out
 }

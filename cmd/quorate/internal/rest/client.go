@@ -54,6 +54,9 @@ func Siblings(status int, header http.Header) bool {
 	return status == http.StatusMultipleChoices || status == http.StatusConflict && header.Get("Quorate-Siblings") != ""
 }
 
+// ErrTooLong means that a reply was not read because of its size.
+var ErrTooLong = fmt.Errorf("the reply is longer than %d bytes", bodyMax)
+
 // Unreachable means that no node received the request, so nothing was applied.
 type Unreachable struct{ Err error }
 
@@ -188,7 +191,7 @@ func (c *Client) attempt(ctx context.Context, addr string, r Request) (*Reply, e
 		return nil, &Lost{Write: r.Write, Err: err}
 	}
 	if len(body) > bodyMax {
-		return nil, fmt.Errorf("the reply from %s is longer than %d bytes", addr, bodyMax)
+		return nil, fmt.Errorf("%s: %w", addr, ErrTooLong)
 	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified && !Siblings(resp.StatusCode, resp.Header) {
 		return nil, DecodeProblem(resp.StatusCode, resp.Header, body, addr)

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/internal/testcluster"
+)
+
+// TestImportAndExport takes a Valkey dump into one cluster, and from there into another.
+func TestImportAndExport(t *testing.T) {
+	t.Parallel()
+	first, second, dir := testcluster.Single(t), testcluster.Single(t), t.TempDir()
+	run := func(code int, addr, stdin string, args ...string) result {
+		t.Helper()
+		r := invoke(t, stdin, nil, append(args, "--addrs", addr, "--timeout", "30s")...)
+		if r.code != code {
+			t.Fatalf("%v: %+v", args, r)
+		}
+		return r
+	}
+	const dump = "internal/dump/testdata/valkey-9.1.rdb"
+	if r := run(exitNotFound, first, "", "import", dump); !strings.Contains(r.err, `"db3"`) || !strings.Contains(r.err, "nothing was written") {
+		t.Errorf("%+v", r)
+	}
+	run(exitUsage, first, "", "import", dump, "-b", "default")
+	run(exitOK, first, "", "bucket", "create", "db3")
+	dry := run(exitConflict, first, "", "import", dump, "--dry-run")
+	run(exitNotFound, first, "", "get", "text")
+
+	leftOut := filepath.Join(dir, "left-out")
+	r := run(exitConflict, first, "", "import", dump, "--counters", "int", "--left-out", leftOut)
+	golden(t, "import.txt", r.out+r.err)
+	if list, _ := os.ReadFile(leftOut); dry.out != r.out || strings.Count(string(list), "\n") != 11 ||
+		!strings.Contains(string(list), `{"bucket":"default","key":"list","reason":"Redis list"}`) {
+		t.Errorf("the dry run gave %s, and the list is %s", dry.out, list)
+	}
+
+	file := filepath.Join(dir, "export")
+	run(exitOK, first, "", "export", file)
+	if r := run(exitOK, second, "", "import", file, "--dry-run", "-o", "ndjson"); !strings.Contains(r.out, `"created_buckets":["db3"],"keys":[{"result":"written","count":12,`) {
+		t.Errorf("%+v", r)
+	}
+	run(exitNotFound, second, "", "export", "-b", "db3")
+	run(exitOK, second, run(exitOK, first, "", "export", "--prefix", "int").out, "import")
+	run(exitNotFound, second, "", "get", "text")
+	if r := run(exitOK, second, "", "counter", "add", "int8"); r.out != "-6\n" {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestAnIncompleteExportLeavesNoFile(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(jsonReply(`{"name":"b","mode":"eventual","keys":[],"complete":false,"now_ms":1}`)))
+	defer node.Close()
+	dir := t.TempDir()
+	r := invoke(t, "", nil, "export", filepath.Join(dir, "export"), "-b", "b", "--addrs", node.URL, "--timeout", "20ms")
+	if files, _ := os.ReadDir(dir); r.code != exitUnavailable || len(files) > 0 {
+		t.Fatalf("%+v, files %v", r, files)
+	}
+}
