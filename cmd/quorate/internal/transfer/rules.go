@@ -23,6 +23,7 @@ const (
 	Exists      Fate = "exists with another value (--replace)"
 	HasExpiry   Fate = "expiry on a counter or in a strong bucket (--drop-expiry)"
 	HasSiblings Fate = "siblings in a strong or lww bucket (--newest)"
+	IsCounter   Fate = "counter in a bucket with a ttl"
 
 	undecided Fate = ""
 )
@@ -46,12 +47,18 @@ func (r *Rules) selects(rec *dump.Record) bool {
 
 // adapt changes rec to what b is to hold at time nowMS. It returns undecided unless nothing is to be written.
 func (r *Rules) adapt(rec *dump.Record, b *bucket, nowMS int64) Fate {
-	if rec.Unsupported != "" {
-		return Fate(rec.Unsupported)
+	fate := Fate(rec.Unsupported)
+	if rec.Values != nil {
+		fate = r.adaptValues(rec, b, nowMS)
 	}
-	if rec.Counter != nil {
-		return undecided
+	// The node would refuse it too, but only after --replace has deleted the key's value.
+	if rec.Counter != nil && b.TTLMS != 0 {
+		return IsCounter
 	}
+	return fate
+}
+
+func (r *Rules) adaptValues(rec *dump.Record, b *bucket, nowMS int64) Fate {
 	rec.Values = slices.DeleteFunc(rec.Values, func(v dump.Value) bool { return v.ExpiresMS != 0 && v.ExpiresMS <= nowMS })
 	switch {
 	case len(rec.Values) == 0:

@@ -343,7 +343,9 @@ func TestTheBucketsTTLDoesNotApply(t *testing.T) {
 	mustImport(t, r, `{"properties":{"mode":"eventual","conflict":"lww","ttl_ms":3600000}}
 {"key":"k","value":"eA=="}
 {"key":"s","values":[{"value":"eQ=="},{"value":"eA=="}]}
-{"key":"n","counter":"1"}`, fates{"k": Written, "s": HasSiblings, "n": "not_supported"})
+{"key":"n","counter":"1"}`, fates{"k": Written, "s": HasSiblings, "n": IsCounter})
+	r.Replace = true
+	mustImport(t, r, `{"key":"k","counter":"1"}`, fates{"k": IsCounter})
 	holds(t, r.Bucket, map[string]string{"k": "[x]"})
 }
 
