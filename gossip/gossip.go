@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/limitlog"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // Config configures Start. Meta and Log are required.
@@ -35,6 +36,9 @@ type Config struct {
 	// Foreign, if set, is called with each refused member of another cluster and its gossip address. It
 	// must be quick and must not call into this package.
 	Foreign func(m Meta, addr string)
+
+	// Gate secures streams with mutual TLS and seals packets. The zero value leaves both plain.
+	Gate trust.Gate
 
 	Transport memberlist.Transport // tests; nil: TCP and UDP at Bind
 	// Via, if set, rewrites destination addresses. For tests.
@@ -152,7 +156,7 @@ func (g *Gossip) open() error {
 	c.Transport = g.cfg.Transport
 	own := false
 	if c.Transport == nil {
-		t, bound, err := listen(g.ctx, g.cfg.Bind, g.cfg.Via, c.Logger)
+		t, bound, err := listen(g.ctx, g.cfg.Bind, g.cfg.Via, g.cfg.Gate, c.Logger)
 		if err != nil {
 			return err
 		}

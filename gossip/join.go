@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // join retries the --join addresses forever. It skips an address that belongs to a live member, or that
@@ -57,12 +59,24 @@ func (g *Gossip) joinRound() (tried int, failed []string) {
 			}
 			if err != nil {
 				failed = append(failed, s.addr+": "+err.Error())
-				g.log.Debug("gossip: join address unreachable, will retry", "address", s.addr, "error", err)
+				g.logJoinError(s.addr, err)
 			}
 		})
 	}
 	wg.Wait()
 	return tried, failed
+}
+
+// logJoinError logs a failed join. Most only mean that the other node has not started yet, but a
+// disagreement about trust does not pass by itself. memberlist keeps only the text of an error.
+func (g *Gossip) logJoinError(addr string, err error) {
+	for _, sign := range []string{trust.ErrPlain.Error(), trust.ErrNoTLS.Error(), "tls: ", "x509: "} {
+		if strings.Contains(err.Error(), sign) {
+			g.table.log.Warn("trust "+addr, "cannot join the cluster", "address", addr, "error", err)
+			return
+		}
+	}
+	g.log.Debug("gossip: join address unreachable, will retry", "address", addr, "error", err)
 }
 
 // joinSeed is joinOne for a --join address. It also records what it finds there.

@@ -2,9 +2,11 @@ package gossip
 
 import (
 	"encoding/binary"
+	"log"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // Types of memberlist's messages that wrap others in a packet.
@@ -19,13 +21,15 @@ const (
 // memberlist expands them even with compression off: 30 KB to 40 MiB, on the goroutine that
 // answers probes.
 type packets struct {
+	gate trust.Gate
+	log  *log.Logger
 	out  chan *memberlist.Packet
 	done chan struct{}
 	wg   sync.WaitGroup
 }
 
-func newPackets(in <-chan *memberlist.Packet) *packets {
-	ps := &packets{out: make(chan *memberlist.Packet), done: make(chan struct{})}
+func newPackets(in <-chan *memberlist.Packet, gate trust.Gate, l *log.Logger) *packets {
+	ps := &packets{gate: gate, log: l, out: make(chan *memberlist.Packet), done: make(chan struct{})}
 	ps.wg.Go(func() {
 		for {
 			select {
@@ -40,6 +44,11 @@ func newPackets(in <-chan *memberlist.Packet) *packets {
 }
 
 func (ps *packets) pass(p *memberlist.Packet) {
+	var err error
+	if p.Buf, err = ps.gate.Open(p.Buf); err != nil {
+		ps.log.Printf("[WARN] %v from=%s", err, p.From)
+		return
+	}
 	if hasCompressed(p.Buf) {
 		return
 	}

@@ -5,12 +5,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 const (
@@ -34,6 +36,7 @@ const (
 	streamPushPull = 6
 	streamError    = 13
 	streamLabel    = 244
+	streamTLS      = 22 // not memberlist's: the start of a handshake
 )
 
 var errStream = errors.New("not a quorate gossip message")
@@ -42,6 +45,8 @@ var errStream = errors.New("not a quorate gossip message")
 // header and allocate up to 100 MiB for members and 20 MiB for user data.
 type guarded struct {
 	net.Conn
+	gate    trust.Gate    // of an inbound stream, which the first read secures
+	secure  net.Conn      // carries the data once that is done
 	r       *bufio.Reader // nil before the first read
 	read    int           // bytes
 	refused error
@@ -49,9 +54,8 @@ type guarded struct {
 }
 
 func (g *guarded) Read(p []byte) (int, error) {
-	if g.r == nil {
-		g.r = bufio.NewReader(g.Conn)
-		g.refused = g.check()
+	if g.r == nil && g.refused == nil {
+		g.refused = g.begin()
 	}
 	if g.refused != nil {
 		return 0, g.refused
@@ -61,6 +65,35 @@ func (g *guarded) Read(p []byte) (int, error) {
 		g.refused = fmt.Errorf("%w: longer than %d bytes", errStream, streamMax)
 	}
 	return n, err
+}
+
+// begin runs at the first read, under memberlist's deadline.
+func (g *guarded) begin() (err error) {
+	g.secure, err = g.gate.Accept(g.Conn)
+	if errors.Is(err, trust.ErrPlain) {
+		tellError(g.secure, err)
+	}
+	if err != nil {
+		return err
+	}
+	g.r = bufio.NewReader(g.secure)
+	return g.check()
+}
+
+// tellError answers a stream with memberlist's error message, which fails the caller's join with that text.
+func tellError(c net.Conn, why error) {
+	b := bytes.NewBuffer([]byte{streamError})
+	if codec.NewEncoder(b, &codec.MsgpackHandle{}).Encode(struct{ Error string }{why.Error()}) == nil {
+		_, _ = c.Write(b.Bytes())
+		_, _ = io.CopyN(io.Discard, c, streamMax) // closing with unread data would discard the answer
+	}
+}
+
+func (g *guarded) Write(p []byte) (int, error) {
+	if g.secure != nil {
+		return g.secure.Write(p)
+	}
+	return g.Conn.Write(p)
 }
 
 func (g *guarded) Close() error {
@@ -86,6 +119,8 @@ func (g *guarded) check() error {
 		return nil
 	case streamPushPull:
 		return g.checkHeader(at + 1)
+	case streamTLS:
+		return fmt.Errorf("%w: the caller speaks TLS, but this node runs without --trust", errStream)
 	default:
 		return fmt.Errorf("%w: type %d", errStream, kind)
 	}
@@ -117,6 +152,7 @@ func (g *guarded) checkHeader(at int) error {
 
 // streams passes inbound streams on to memberlist.
 type streams struct {
+	gate trust.Gate
 	out  chan net.Conn
 	done chan struct{}
 	wg   sync.WaitGroup
@@ -125,8 +161,8 @@ type streams struct {
 	open []*guarded // oldest first
 }
 
-func newStreams(in <-chan net.Conn) *streams {
-	s := &streams{out: make(chan net.Conn), done: make(chan struct{})}
+func newStreams(in <-chan net.Conn, gate trust.Gate) *streams {
+	s := &streams{gate: gate, out: make(chan net.Conn), done: make(chan struct{})}
 	s.wg.Go(func() {
 		for {
 			select {
@@ -151,7 +187,7 @@ func (s *streams) forward(c net.Conn) {
 
 // keep tracks a new stream, and closes the oldest if there are too many.
 func (s *streams) keep(c net.Conn) *guarded {
-	g := &guarded{Conn: c}
+	g := &guarded{Conn: c, gate: s.gate}
 	g.closed = func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()

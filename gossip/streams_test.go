@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // labelled is a stream's beginning with our label.
@@ -78,7 +80,7 @@ func TestStopEndsStreams(t *testing.T) {
 	}
 	defer func() { _ = silent.Close() }()
 	ctx, stop := context.WithCancel(t.Context())
-	tr, _, err := listen(ctx, "127.0.0.1:0", nil, log.New(io.Discard, "", 0))
+	tr, _, err := listen(ctx, "127.0.0.1:0", nil, trust.Gate{}, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +99,7 @@ func TestStopEndsStreams(t *testing.T) {
 // Stopping also closes inbound streams that have sent nothing.
 func TestStopEndsSilentCallers(t *testing.T) {
 	in := make(chan net.Conn)
-	s := newStreams(in)
+	s := newStreams(in, trust.Gate{})
 	caller, called := net.Pipe()
 	defer func() { _ = caller.Close() }()
 	in <- called

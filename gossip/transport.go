@@ -10,14 +10,19 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // transport wraps memberlist's network transport. It bounds and checks streams and packets, and cancels
 // dials and streams on shutdown, so that an unresponsive address cannot delay a stop.
+//
+// It also secures both. memberlist's own encryption cannot be turned on while it runs, and would hide
+// messages from those checks.
 type transport struct {
 	*memberlist.NetTransport
 	ctx      context.Context
 	via      func(string) string // Config.Via
+	gate     trust.Gate
 	accepted *streams
 	received *packets
 	stopped  sync.Once
@@ -43,7 +48,7 @@ func (t *transport) Shutdown() error {
 const portTries = 10
 
 // listen opens both sockets and returns the address they are bound to.
-func listen(ctx context.Context, bind string, via func(string) string, l *log.Logger) (*transport, netip.AddrPort, error) {
+func listen(ctx context.Context, bind string, via func(string) string, gate trust.Gate, l *log.Logger) (*transport, netip.AddrPort, error) {
 	addrs, err := resolve(ctx, bind)
 	if err != nil {
 		return nil, netip.AddrPort{}, err
@@ -62,7 +67,8 @@ func listen(ctx context.Context, bind string, via func(string) string, l *log.Lo
 		})
 		if err == nil {
 			bound := netip.AddrPortFrom(ip, uint16(nt.GetAutoBindPort()))
-			return &transport{NetTransport: nt, ctx: ctx, via: via, accepted: newStreams(nt.StreamCh()), received: newPackets(nt.PacketCh())}, bound, nil
+			return &transport{NetTransport: nt, ctx: ctx, via: via, gate: gate,
+				accepted: newStreams(nt.StreamCh(), gate), received: newPackets(nt.PacketCh(), gate, l)}, bound, nil
 		}
 		if i+1 >= tries {
 			return nil, netip.AddrPort{}, fmt.Errorf("gossip address %s: %w", bind, err)
@@ -71,8 +77,9 @@ func listen(ctx context.Context, bind string, via func(string) string, l *log.Lo
 }
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	d := net.Dialer{Timeout: timeout}
-	c, err := d.DialContext(t.ctx, "tcp", t.via(addr))
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	c, err := t.gate.Dial(ctx, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", t.via(addr)) })
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +92,10 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 }
 
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	return t.NetTransport.WriteTo(b, t.via(addr))
+	return t.NetTransport.WriteTo(t.gate.Seal(b), t.via(addr))
 }
 
 func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	a.Addr = t.via(a.Addr)
-	return t.NetTransport.WriteToAddress(b, a)
+	return t.NetTransport.WriteToAddress(t.gate.Seal(b), a)
 }

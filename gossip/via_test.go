@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // Config.Via applies to every way in which memberlist sends.
@@ -30,7 +31,7 @@ func TestVia(t *testing.T) {
 		}
 		return addr
 	}
-	tr, _, err := listen(t.Context(), "127.0.0.1:0", via, log.New(io.Discard, "", 0))
+	tr, _, err := listen(t.Context(), "127.0.0.1:0", via, trust.Gate{}, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func (s *State) refuseInitOrder(c Command) error {
 	switch {
 	case c.Kind != KindInit:
 		return refuse(ErrNoCluster, "%s arrived before the cluster was initialised", c.Kind)
-	case *c.Init == Init{Cluster: s.Cluster, Replicas: s.Replicas, Feature: s.Feature}:
+	case *c.Init == Init{Cluster: s.Cluster, Replicas: s.Replicas, Feature: s.Feature, TrustRequired: s.TrustRequired}:
 		return refuse(ErrSame, "cluster %s is already initialised", s.Cluster.Short())
 	default:
 		return refuse(ErrExists, "this is already cluster %s", s.Cluster.Short())
@@ -74,7 +74,7 @@ func (s *State) apply(c Command) error {
 }
 
 func (s *State) init(c *Init) error {
-	s.Cluster, s.Replicas, s.Feature = c.Cluster, c.Replicas, c.Feature
+	s.Cluster, s.Replicas, s.Feature, s.TrustRequired = c.Cluster, c.Replicas, c.Feature, c.TrustRequired
 	s.Buckets = nil
 	return s.createBucket(Bucket{Name: DefaultBucket, Sloppy: true})
 }

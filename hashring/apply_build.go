@@ -19,6 +19,8 @@ func (s *State) applyBuild(c Command) error {
 		return s.setReplicas(c.SetReplicas)
 	case KindRebalance:
 		return s.rebalance(c.Rebalance)
+	case KindRequireTrust:
+		return s.requireTrust()
 	case KindSilence:
 		return s.silence(c.Silence)
 	}

@@ -46,7 +46,7 @@ func (c *Command) check() error {
 		c.UpdateBucket != nil, c.DeleteBucket != nil, c.SetStoreState != nil, c.SetFeature != nil,
 		c.ReplaceStore != nil, c.Grow != nil, c.Filled != nil, c.Purge != nil, c.Strong != nil, c.Force != nil,
 		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.Silence != nil,
-		c.CreateToken != nil, c.RevokeToken != nil} {
+		c.CreateToken != nil, c.RevokeToken != nil, c.RequireTrust != nil} {
 		if member {
 			set++
 		}
@@ -90,7 +90,8 @@ func (c *Command) check() error {
 		return checkReplicas(c.SetReplicas.Replicas)
 	case c.Kind == KindCreateToken && c.CreateToken != nil:
 		return CheckToken(c.CreateToken)
-	case c.Kind == KindRebalance && c.Rebalance != nil, c.Kind == KindRevokeToken && c.RevokeToken != nil:
+	case c.Kind == KindRebalance && c.Rebalance != nil, c.Kind == KindRevokeToken && c.RevokeToken != nil,
+		c.Kind == KindRequireTrust && c.RequireTrust != nil:
 		return nil
 	case c.Kind == KindSilence && c.Silence != nil:
 		if c.Silence.SinceMS < 0 {
@@ -104,6 +105,9 @@ func (c *Command) check() error {
 func (c *Init) check() error {
 	if c.Cluster.IsZero() {
 		return refuse(ErrInvalid, "a cluster needs an id")
+	}
+	if c.TrustRequired && c.Feature < FeatureTrust {
+		return refuse(ErrInvalid, "requiring trust needs feature level %d, not %d", FeatureTrust, c.Feature)
 	}
 	return checkReplicas(c.Replicas)
 }

@@ -70,8 +70,9 @@ const (
 	KindSilence     CommandKind = "silence"
 
 	// From FeatureTrust on.
-	KindCreateToken CommandKind = "create_token"
-	KindRevokeToken CommandKind = "revoke_token"
+	KindCreateToken  CommandKind = "create_token"
+	KindRevokeToken  CommandKind = "revoke_token"
+	KindRequireTrust CommandKind = "require_trust"
 )
 
 // FeatureBuilding adds building replicas and purge clocks. Below this level their commands are refused and
@@ -133,6 +134,7 @@ type Command struct {
 	Silence       *Silence       `json:"silence,omitempty"`
 	CreateToken   *access.Token  `json:"create_token,omitempty"`
 	RevokeToken   *RevokeToken   `json:"revoke_token,omitempty"`
+	RequireTrust  *RequireTrust  `json:"require_trust,omitempty"`
 }
 
 // Init creates the cluster with its id, replica count and feature level.
@@ -140,6 +142,8 @@ type Init struct {
 	Cluster  ClusterID `json:"cluster"`
 	Replicas int       `json:"replicas"` // 1..MaxReplicas
 	Feature  uint16    `json:"feature"`
+	// TrustRequired sets State.TrustRequired from the start. Feature must be at least FeatureTrust.
+	TrustRequired bool `json:"trust_required,omitempty"`
 }
 
 // Register admits a new store or records the restart of a known one (D6). Store.State is ignored: a new or

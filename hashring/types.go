@@ -223,6 +223,8 @@ type State struct {
 	// RecoveredFrom is the ring version from which the first such recovery started; versions between it
 	// and Group may be lost. It is 0 if there was no recovery, or only below FeatureLog.
 	RecoveredFrom uint64 `json:"recovered_from,omitempty"`
+	// TrustRequired means that nodes refuse plain connections (X3). From FeatureTrust on.
+	TrustRequired bool `json:"trust_required,omitempty"`
 	// Paused means that an operator has stopped new moves from starting. From FeatureMoves on.
 	Paused bool `json:"paused,omitempty"`
 	// Accepted means that an operator has approved a rebalance that would not start automatically. It is

@@ -90,11 +90,13 @@ type nodeReport struct {
 	Full     bool      `json:"full,omitempty"`  // its disk is below the reserve
 	Lost     string    `json:"lost,omitempty"`  // a note on damaged records that cannot be repaired
 	// Room is the result of roomForMoves, and Disk the space that the store uses, in bytes.
-	Room       *int64 `json:"room,omitempty"`
-	Disk       int64  `json:"disk,omitempty"`
-	Rate       int64  `json:"rate,omitempty"` // bytes per second that background work may use
-	Dead       int64  `json:"dead,omitempty"` // the part of Disk that holds deleted or overwritten data
-	Reclaiming bool   `json:"reclaiming,omitempty"`
+	Room       *int64             `json:"room,omitempty"`
+	Disk       int64              `json:"disk,omitempty"`
+	Rate       int64              `json:"rate,omitempty"` // bytes per second that background work may use
+	Dead       int64              `json:"dead,omitempty"` // the part of Disk that holds deleted or overwritten data
+	Reclaiming bool               `json:"reclaiming,omitempty"`
+	Trust      *httpapi.NodeTrust `json:"trust,omitempty"`
+	Open       bool               `json:"open,omitempty"` // see Node.isOpen
 	// Foreign lists the other clusters that it has encountered.
 	Foreign []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"`
 }
@@ -151,12 +153,14 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 			out.Testing = append(out.Testing, node.Name+" "+on)
 		}
 	}
+	out.TrustMode = httpapi.TrustMode(ring, out.Nodes)
 	out.Hints.DirtyPartitions = len(dirty)
 	return out
 }
 
 // show copies the report into node.
 func (r *nodeReport) show(node *httpapi.NodeStatus) {
+	node.Trust, node.Open = r.Trust, r.Open
 	node.Version, node.Keys, node.Bytes, node.Hints, node.HintBytes = r.Version, r.Keys, r.Bytes, r.Hints, r.HintBytes
 	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate
 	node.Dead, node.Reclaiming = r.Dead, r.Reclaiming

@@ -177,7 +177,7 @@ var nodeMetrics = []metric{
 }
 
 func allMetrics() [][]metric {
-	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics, hotMetrics}
+	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics, trustMetrics, hotMetrics}
 }
 
 // Describe implements prometheus.Collector.

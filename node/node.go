@@ -41,17 +41,18 @@ type Node struct {
 	self    hashring.SID
 	began   time.Time
 
-	trust      *trust.Dir // nil without --trust
-	store      *store.Store
-	peers      *peer.Transport
-	gossip     *gossip.Gossip
-	membership *membership.Lifecycle
-	router     *router
-	commit     *committer
-	proposer   *proposer
-	registry   *prometheus.Registry
-	api        *h1.Server
-	apiAddr    string
+	trust        *trust.Dir             // nil without --trust
+	trustProblem atomic.Pointer[string] // why the last reload failed, or nil
+	store        *store.Store
+	peers        *peer.Transport
+	gossip       *gossip.Gossip
+	membership   *membership.Lifecycle
+	router       *router
+	commit       *committer
+	proposer     *proposer
+	registry     *prometheus.Registry
+	api          *h1.Server
+	apiAddr      string
 
 	frames     *frames.Server // nil if disabled
 	framesAddr string
@@ -143,6 +144,9 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err = n.membership.Open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
 		return errors.Join(raftError(err), ports.closeClients())
 	}
+	if err = n.checkTrustMode(); err != nil {
+		return errors.Join(err, ports.closeClients())
+	}
 	if n.gossip, err = gossip.Start(n.gossipConfig(ports)); err != nil {
 		return errors.Join(fmt.Errorf("--gossip %s: %w", n.cfg.Gossip, err), ports.closeClients())
 	}
@@ -153,7 +157,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.watch(ctx) })
 	n.rest.Go(func() { n.proposer.run(ctx) })
 	n.followTesting(ctx)
-	n.followTrust(ctx)
+	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/buildinfo"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/wire"
@@ -102,7 +103,8 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		Name: n.cfg.Name, Zone: n.cfg.Zone, Version: buildinfo.Version,
 		API: p.apiAddr, Gossip: p.gossipAt, Peer: p.peerAddr, Frames: p.framesAddr,
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
-		Feature: wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
+		RequireTrust: n.trust != nil && n.cfg.TrustMode != httpapi.TrustAccept,
+		Feature:      wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings, OnStrongChanges: n.strongChanges.add,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().ClusterMS },
 	}
@@ -140,6 +142,7 @@ func (n *Node) peerConfig() peer.Config {
 		},
 		Foreign: n.metAsPeer,
 		Dial:    dial,
+		Gate:    n.gate(),
 		Log:     n.log,
 	})
 }
@@ -159,6 +162,6 @@ func (n *Node) gossipConfig(p ports) gossip.Config {
 	}
 	return n.membership.GossipHooks(gossip.Config{
 		Bind: n.cfg.Gossip, Advertise: advertised, Join: n.cfg.Join, OnChange: n.onView, Via: n.testing.gossipVia,
-		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip,
+		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip, Gate: n.gate(),
 	})
 }

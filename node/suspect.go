@@ -70,13 +70,18 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 	if err := n.testing.init(&cfg); err != nil {
 		return err
 	}
+	if err := n.openTrust(); err != nil {
+		return err
+	}
 	s := &suspect{n: n, why: why, reg: prometheus.NewRegistry(), replaceable: make(chan struct{}), fatal: make(chan error, 1)}
 	if s.store, err = store.OpenSuspect(n.cfg.Data); err != nil {
 		return errors.Join(why, err)
 	}
 	n.log.Error("this node's store must not serve; it keeps its data until its peers no longer need it", "reason", why)
 	err = s.start()
+	following, stopFollowing := context.WithCancel(ctx)
 	if err == nil {
+		s.rest.Go(func() { n.followTrust(following, func(context.Context) {}) })
 		select {
 		case <-s.replaceable:
 		case err = <-s.fatal:
@@ -84,6 +89,7 @@ func setAside(ctx context.Context, n *Node, why error) (err error) {
 			err = ctx.Err()
 		}
 	}
+	stopFollowing()
 	err = errors.Join(err, s.stop())
 	if err == nil {
 		err = s.store.TakeBack(s.membership.Ring().State)
@@ -154,6 +160,9 @@ func (s *suspect) join(p ports) (err error) {
 			return err
 		}
 	}
+	if err = s.n.checkTrustMode(); err != nil {
+		return err
+	}
 	gc := s.n.gossipConfig(p)
 	gc.OnChange = s.membership.OnView
 	if s.gossip, err = gossip.Start(gc); err != nil {
@@ -223,7 +232,7 @@ func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
 	if ring == nil {
 		return out
 	}
-	out.RingVersion = ring.Version
+	out.RingVersion, out.TrustMode = ring.Version, httpapi.TrustMode(ring, nil)
 	if leader, _ := b.s.membership.Leader(); !leader.IsZero() {
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node

@@ -2,10 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // trustEvery is how often the trust directory is read again.
@@ -28,36 +31,129 @@ func (n *Node) openTrust() (err error) {
 	return nil
 }
 
-// acceptsPlain reports whether callers without TLS or without credentials are served. While the node
+// acceptsPlain reports whether callers without TLS or without credentials are served (X3). While the node
 // runs, it may change; ask for each connection or request.
-func (n *Node) acceptsPlain() bool { return n.trust == nil || n.cfg.TrustMode == "accept" }
+func (n *Node) acceptsPlain() bool {
+	if n.trust == nil {
+		return true
+	}
+	if ring := n.membership.Ring(); ring != nil {
+		return !ring.TrustRequired
+	}
+	return n.cfg.TrustMode == httpapi.TrustAccept
+}
 
-// followTrust reads the trust directory again periodically and on request.
-func (n *Node) followTrust(ctx context.Context) {
+// gate secures the peer and gossip ports.
+func (n *Node) gate() trust.Gate { return trust.Gate{Dir: n.trust, Plain: n.acceptsPlain} }
+
+// checkTrustMode compares the node's settings with its saved ring. It refuses to run without a trust
+// directory in a cluster that requires one, and warns if the node is less protected than it could be.
+func (n *Node) checkTrustMode() error {
+	switch ring := n.membership.Ring(); {
+	case n.trust == nil && ring != nil && ring.TrustRequired:
+		return trust.ErrPlain
+	case n.trust != nil && n.acceptsPlain():
+		n.log.Warn(`this cluster still accepts plain connections and clients without credentials; "quorate trust require" ends that`)
+	case n.isOpen():
+		n.log.Warn("this node listens beyond loopback without --trust: anybody who reaches it can read and change all data", "listens", n.cfg.exposed())
+	}
+	return nil
+}
+
+// followTrust reads the trust directory again periodically and on request, and then calls after. It
+// returns when ctx ends.
+func (n *Node) followTrust(ctx context.Context, after func(context.Context)) {
 	if n.trust == nil {
 		return
 	}
-	n.rest.Go(func() {
-		tick := time.NewTicker(trustEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-n.cfg.Reload:
-			case <-ctx.Done():
-				return
-			}
-			n.reloadTrust()
+	tick := time.NewTicker(trustEvery)
+	defer tick.Stop()
+	var warned time.Time
+	for {
+		if n.expiresSoon() && time.Since(warned) > expiryWarnEvery {
+			warned = time.Now()
+			n.log.Warn(`this node's certificate expires soon; "quorate trust renew" issues a new one`, "expires", n.trust.Files().Expires())
 		}
-	})
+		select {
+		case <-tick.C:
+		case <-n.cfg.Reload:
+		case <-ctx.Done():
+			return
+		}
+		n.reloadTrust()
+		after(ctx)
+	}
+}
+
+const expiryWarnEvery = 6 * time.Hour
+
+func (n *Node) expiresSoon() bool {
+	return n.trust != nil && time.Until(n.trust.Files().Expires()) < trust.ExpiryWarning
 }
 
 func (n *Node) reloadTrust() {
 	changed, err := n.trust.Reload()
-	switch {
-	case err != nil:
+	if err != nil {
+		n.trustProblem.Store(new(err.Error()))
 		n.log.Warn("cannot use the files in --trust; keeping the previous ones", "err", err)
-	case changed:
-		n.log.Info("loaded new files from --trust", "expires", n.trust.Files().Expires(), "accepts_plain", n.acceptsPlain())
+		return
 	}
+	n.trustProblem.Store(nil)
+	if f := n.trust.Files(); changed {
+		n.log.Info("loaded new files from --trust", "certificate", trust.Fingerprint(f.Certificate.Leaf), "expires", f.Expires())
+	}
+}
+
+// completeTrust makes the cluster require trust if the operator has set trust-mode to require. The default
+// does not, because clients may not be ready.
+func (n *Node) completeTrust(ctx context.Context) {
+	ring, from := n.ring.Load(), n.cfg.Origin["trust-mode"]
+	if ring == nil || ring.TrustRequired || n.cfg.TrustMode != httpapi.TrustRequire || from == "" || from == "default" {
+		return
+	}
+	err := httpapi.TrustObstacles(ring, backend{n}.Cluster(ctx).Nodes)
+	if err == nil {
+		_, err = n.propose(ctx, hashring.Command{Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}})
+	}
+	if err != nil && !errors.Is(err, hashring.ErrSame) && ctx.Err() == nil {
+		n.log.Warn("trust-mode is require, but the cluster still accepts plain connections", "err", err)
+	}
+}
+
+// trustReport describes the files in use, or returns nil without --trust.
+func (n *Node) trustReport() *httpapi.NodeTrust {
+	if n.trust == nil {
+		return nil
+	}
+	f := n.trust.Files()
+	r := &httpapi.NodeTrust{Certificate: trust.Fingerprint(f.Certificate.Leaf), Expires: f.Expires(), Issuer: trust.Fingerprint(f.Issuer),
+		GossipKeys: f.Gossip.Fingerprints(), PlainPeers: n.peers.Plain()}
+	for _, c := range f.Authorities {
+		r.Authorities = append(r.Authorities, trust.Fingerprint(c))
+	}
+	if problem := n.trustProblem.Load(); problem != nil {
+		r.Problem = *problem
+	}
+	return r
+}
+
+var trustMetrics = []metric{
+	flagGauge("trust_required", "1 if this node refuses plain connections and clients without credentials.", func(n *Node) bool { return !n.acceptsPlain() }),
+	flagGauge("trust_certificate_expiring", "1 if this node's certificate expires within 30 days; should be 0.", (*Node).expiresSoon),
+	flagGauge("trust_reload_failing", "1 while the files in the trust directory cannot be used; should be 0.", func(n *Node) bool { return n.trustProblem.Load() != nil }),
+	gauge("trust_certificate_expiry_timestamp_seconds", "When this node's certificate or its issuer's expires; 0 without a trust directory.", func(s *snapshot) float64 {
+		if s.n.trust == nil {
+			return 0
+		}
+		return float64(s.n.trust.Files().Expires().Unix())
+	}),
+}
+
+func flagGauge(name, help string, is func(*Node) bool) metric {
+	return gauge(name, help, func(s *snapshot) float64 {
+		if is(s.n) {
+			return 1
+		}
+		return 0
+	})
 }

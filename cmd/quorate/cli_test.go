@@ -460,14 +460,6 @@ func TestPortInUseNamesPortAndFlag(t *testing.T) {
 	}
 }
 
-func TestBeyondLoopback(t *testing.T) {
-	for addr, want := range map[string]bool{"127.0.0.1:1": false, "127.9.9.9:1": false, "[::1]:1": false, "localhost:1": false, "0.0.0.0:1": true, ":1": true, "10.0.0.1:1": true, "host:1": true} {
-		if beyondLoopback(addr) != want {
-			t.Errorf("%s: want %v", addr, want)
-		}
-	}
-}
-
 func TestBenchOverTheCommandLine(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(204) }))
 	defer srv.Close()

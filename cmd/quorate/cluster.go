@@ -39,8 +39,9 @@ type clusterDoc struct {
 		Bytes   int64 `json:"bytes"`
 		Dirty   int   `json:"dirty_partitions"`
 	} `json:"hints"`
-	Waiting string `json:"waiting"`
-	Repair  struct {
+	Waiting   string `json:"waiting"`
+	TrustMode string `json:"trust_mode"`
+	Repair    struct {
 		DebtKeys int64 `json:"debt_keys"`
 	} `json:"repair"`
 	PossibleLoss *struct {
@@ -117,6 +118,12 @@ func (d *clusterDoc) head() string {
 	if disk := d.diskText(); disk != "" {
 		g.add("disk", disk)
 	}
+	if d.TrustMode != "" && d.TrustMode != "off" {
+		g.add("trust mode", d.TrustMode)
+	}
+	if open := d.open(); open != nil {
+		g.add("unprotected", strings.Join(open, ", ")+": reachable from other machines without credentials; see docs/SECURITY.md")
+	}
 	for _, c := range d.Foreign {
 		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join", c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))
 	}
@@ -124,6 +131,17 @@ func (d *clusterDoc) head() string {
 		g.add("testing is on", strings.Join(d.Testing, ", "))
 	}
 	return g.String()
+}
+
+// open returns the nodes that other machines can use without credentials.
+func (d *clusterDoc) open() (names []string) {
+	for _, raw := range d.Nodes {
+		var n nodeRow
+		if json.Unmarshal(raw, &n) == nil && n.Open {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // diskText sums the disk usage that the nodes reported. It returns "" if none did.
@@ -173,6 +191,7 @@ type nodeRow struct {
 	Version    string `json:"version"`
 	API        string `json:"api"`
 	Voter      bool   `json:"voter"`
+	Open       bool   `json:"open"`
 	Partitions int    `json:"partitions"`
 	Hints      uint64 `json:"hints"`
 	Disk       int64  `json:"disk_bytes"`

@@ -88,13 +88,3 @@ func sameAddr(configured, actual string) bool {
 	_, p2, err2 := net.SplitHostPort(actual)
 	return err1 == nil && err2 == nil && p1 == p2
 }
-
-// beyondLoopback reports whether other machines can reach addr.
-func beyondLoopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil || host == "localhost" {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return ip == nil || !ip.IsLoopback()
-}

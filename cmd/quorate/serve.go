@@ -23,6 +23,7 @@ func newServe(a *app) *cobra.Command {
 
 For three nodes, give each its own --name, addresses and --data, and give all of them
   --join host1:7401,host2:7401,host3:7401 --bootstrap-expect 3
+Beyond loopback a new node also needs --trust DIR (see "quorate trust create") or --insecure.
 
 SIGTERM and SIGINT stop the node after the requests in flight finish. A second signal stops
 it immediately. SIGHUP reloads the log level and the files in --trust.`,
@@ -49,11 +50,11 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	for _, name := range l.UnknownEnv {
 		log.Warn("ignoring unknown environment variable", "variable", name)
 	}
+	if err := cfg.CheckExposure(); err != nil {
+		return &usageError{err}
+	}
 	if err := preflight(ctx, &cfg); err != nil {
 		return err
-	}
-	if beyondLoopback(cfg.API) {
-		log.Warn("the API listens beyond loopback, in plain text and without authentication: anybody who reaches it can read and change all data", "api", cfg.API)
 	}
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()

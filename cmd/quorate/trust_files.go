@@ -11,10 +11,6 @@ import (
 	"github.com/quoratedb/quorate/internal/trust"
 )
 
-func newTrust(a *app) *cobra.Command {
-	return group("trust", "Create and rotate certificates and keys", newTrustCreate(a), newTrustAdd(a), newTrustRenew(a), newTrustRotate(a))
-}
-
 // pki holds the flags of the commands that write trust directories. None of them contacts a node.
 type pki struct {
 	out  string

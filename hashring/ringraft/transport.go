@@ -63,7 +63,10 @@ func (s *streams) keep(c net.Conn, err error) (net.Conn, error) {
 	return k, nil
 }
 
-func (s *streams) Accept() (net.Conn, error) { return s.keep(s.Layer.Accept()) }
+func (s *streams) Accept() (net.Conn, error) {
+	c, err := s.Layer.Accept()
+	return s.keep(checkSenders(c), err)
+}
 
 func (s *streams) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if s.paused() {
@@ -73,7 +76,11 @@ func (s *streams) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn
 	if target.IsZero() {
 		return nil, errNoAddress // raft fell back to its configured address, which has no store id
 	}
-	return s.keep(s.Layer.Dial(at, Voter(target, s.group()), timeout))
+	c, err := s.Layer.Dial(at, Voter(target, s.group()), timeout)
+	if other, ok := c.(identified); ok && !other.SpeaksFor(target) { // its answers would count as the target's votes
+		return nil, errors.Join(errImpostor, c.Close())
+	}
+	return s.keep(c, err)
 }
 
 func (s *streams) Close() error {

@@ -61,7 +61,7 @@ func (s *Spare) Keep(size, free int64) error {
 		s.held = 0
 		return os.Remove(s.path)
 	}
-	f, err := os.OpenFile(s.path, os.O_CREATE|os.O_WRONLY, 0o640)
+	f, err := os.OpenFile(s.path, os.O_CREATE|os.O_WRONLY, FileMode)
 	if err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ var table = []unit{
 	{dir: "internal/thirdparty", level: 0, class: forTest},
 	{dir: "internal/golden", level: 0, class: forTest},
 	{dir: "internal/pictures", level: 0, class: forTest},
+	{dir: "internal/trust/trusttest", level: 1, class: forTest},
 	{dir: "internal/framing", level: 1, class: adapter, only: []string{"node/peer", "node/frames"}},
 	{dir: "hashring", level: 1, class: pure},
 	{dir: "quorum/version", level: 1, class: pure},

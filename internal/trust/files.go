@@ -133,6 +133,9 @@ func (f *Files) verify(chain []*x509.Certificate) (Identity, *x509.Certificate, 
 	return id, paths[0][len(paths[0])-1], nil
 }
 
+// ExpiryWarning is how long before Files.Expires operators are warned.
+const ExpiryWarning = 30 * 24 * time.Hour
+
 // Expires returns when the directory's own certificate, or its issuer's, expires. Certificate must be set.
 func (f *Files) Expires() time.Time {
 	if own := f.Certificate.Leaf.NotAfter; own.Before(f.Issuer.NotAfter) {

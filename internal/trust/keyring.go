@@ -16,12 +16,12 @@ const (
 	keyBytes = 32
 	keysMax  = 8 // a forged packet is tried with each
 
-	// Sealed is the first byte of a sealed packet. memberlist has no message of this type.
-	Sealed    = 0xe5
-	saltBytes = 16
-	tagBytes  = 16
-	// SealOverhead is how many bytes Seal adds.
-	SealOverhead = 1 + saltBytes + tagBytes
+	// sealedMark is the first byte of a sealed packet. memberlist has no message of this type.
+	sealedMark = 0xe5
+	saltBytes  = 16
+	tagBytes   = 16
+	// sealOverhead is how many bytes Seal adds.
+	sealOverhead = 1 + saltBytes + tagBytes
 )
 
 // Keyring holds the keys of gossip packets. The first key seals, and all of them open.
@@ -63,12 +63,12 @@ func (k Keyring) Fingerprints() (names []string) {
 	return names
 }
 
-// Seal encrypts and authenticates a packet: Sealed, a random salt, then AES-256-GCM under a key derived
+// Seal encrypts and authenticates a packet: sealedMark, a random salt, then AES-256-GCM under a key derived
 // from the salt. With one key for all packets, random nonces would be safe for only 2^32 of them, which a
 // large cluster sends in weeks.
 func (k Keyring) Seal(packet []byte) []byte {
-	out := make([]byte, 1+saltBytes, SealOverhead+len(packet))
-	out[0] = Sealed
+	out := make([]byte, 1+saltBytes, sealOverhead+len(packet))
+	out[0] = sealedMark
 	rand.Read(out[1:])
 	return packetCipher(k[0], out[1:]).Seal(out, zeroNonce[:], packet, nil)
 }
@@ -78,7 +78,7 @@ var ErrNotSealed = errors.New("the packet was not sealed with a known gossip key
 
 // Open is the inverse of Seal.
 func (k Keyring) Open(sealed []byte) ([]byte, error) {
-	if len(sealed) < SealOverhead || sealed[0] != Sealed {
+	if len(sealed) < sealOverhead || sealed[0] != sealedMark {
 		return nil, ErrNotSealed
 	}
 	for _, key := range k {

@@ -25,6 +25,8 @@ type ClusterStatus struct {
 	Repair      RepairStatus    `json:"repair"`
 	// PossibleLoss lists the partitions in which an operator has accepted data loss, if any.
 	PossibleLoss *PossibleLoss `json:"possible_loss,omitempty"`
+	// TrustMode is TrustOff, TrustAccept or TrustRequire. It is absent until there is a ring.
+	TrustMode string `json:"trust_mode,omitempty"`
 	// Waiting explains why there is no ring yet.
 	Waiting string `json:"waiting,omitempty"`
 	// Foreign lists other clusters whose nodes were refused in the last few minutes.
@@ -70,6 +72,9 @@ type NodeStatus struct {
 	// Dead is the part of Disk that holds deleted or overwritten data (D9).
 	Dead       int64 `json:"dead_bytes,omitempty"`
 	Reclaiming bool  `json:"reclaiming,omitempty"`
+
+	Trust *NodeTrust `json:"trust,omitempty"` // absent without a trust directory
+	Open  bool       `json:"open,omitempty"`  // other machines can use it without credentials
 
 	Note    string   `json:"note,omitempty"`    // for the operator, one sentence
 	Testing []string `json:"testing,omitempty"` // like ClusterStatus.Testing, without the node name

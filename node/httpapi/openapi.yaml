@@ -964,6 +964,41 @@ paths:
         '429': *e429
         '503': *e503
     head: {<<: *safeToStop, operationId: headSafeToStop}
+  /v1/cluster/trust:
+    post:
+      tags: [cluster]
+      operationId: requireTrust
+      summary: Stop accepting plain connections and clients without credentials
+      description: |
+        This cannot be undone. Returns 409, with their names, while nodes are down, still speak plain, or lack another node's
+        authority or gossip key.
+      parameters: [*timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: &trustMode
+              type: object
+              required: [mode]
+              properties:
+                mode: {type: string, enum: [require]}
+      responses:
+        '200':
+          description: The cluster requires trust.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema: *trustMode
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '500': *e500
+        '503': *e503
   /v1/cluster/replicas:
     post:
       tags: [cluster]
@@ -1987,6 +2022,19 @@ components:
               room_bytes: {type: integer, description: 'Free disk space that moves may use: all but the reserve and a tenth of the size that the store could reach. Absent if not reported.'}
               disk_bytes: {type: integer, description: Size of its store on disk.}
               dead_bytes: {type: integer, description: 'The part of `disk_bytes` that held deleted or overwritten data when last counted; the rest is live.'}
+              open: {type: boolean, description: Other machines can use the node without credentials.}
+              trust:
+                type: object
+                description: What the node has loaded from its trust directory, as fingerprints. Absent if it has none.
+                required: [certificate, expires, issuer, authorities, gossip_keys]
+                properties:
+                  certificate: {type: string}
+                  expires: {type: string, format: date-time}
+                  issuer: {type: string}
+                  authorities: {type: array, items: {type: string}}
+                  gossip_keys: {type: array, items: {type: string}, description: The node sends with the first.}
+                  plain_peers: {type: array, items: {type: string}, description: Nodes that it is connected to without TLS.}
+                  problem: {type: string, description: Why the files on disk are not in use.}
               reclaiming: {type: boolean, description: The store is rewriting data to give space back.}
               repair_rate_bytes: {type: integer, description: Bytes per second currently allowed for moves and repair.}
               note: {type: string}
@@ -2020,6 +2068,7 @@ components:
                   primary: {type: string, nullable: true}
                   why: {type: string}
         possible_loss: *possibleLoss
+        trust_mode: {type: string, enum: ['off', accept, require], description: 'With `accept`, some nodes speak TLS but plain callers are still served.'}
         foreign_clusters:
           type: array
           description: Other clusters whose nodes were refused in the last two minutes. Absent if there are none.

@@ -111,6 +111,7 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/v1/cluster/locate", a.endpoint(endpoint{get: &operation{name: opLocate, params: paramSet(paramBucket, paramKey, paramKey64), needs: needRead, run: (*call).locate}}))
 	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), needs: needMetrics, run: (*call).safeToStop}}))
 	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).setReplicas, hasBody: true}}))
+	m.Handle("/v1/cluster/trust", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).requireTrust, hasBody: true}}))
 	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).makePlan, hasBody: true}}))
 	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).applyPlan, hasBody: true}}))
 	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).operations}}))

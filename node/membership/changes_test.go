@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
+	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -21,13 +22,13 @@ type tappedPeer struct {
 	got  map[string][]string // and what is answered
 }
 
-func (p *tappedPeer) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
-	b, err := p.transport.Call(ctx, addr, method, payload)
+func (p *tappedPeer) Ask(ctx context.Context, addr, method string, payload []byte) ([]byte, peer.Hello, error) {
+	b, from, err := p.transport.Ask(ctx, addr, method, payload)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.said[addr] = append(p.said[addr], method+string(payload))
 	p.got[addr] = append(p.got[addr], string(b))
-	return b, err
+	return b, from, err
 }
 
 // changeLives returns nodes a, b and c of one cluster. c runs the previous release.

@@ -71,7 +71,7 @@ func (l *Lifecycle) check(h peer.Hello) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s, ok := l.seen[h.SID]; ok && h.Boot < s.boot {
+	if s, ok := l.seenOf(h); ok && h.Boot < s.boot {
 		return olderBoot(h.SID, h.Boot, s.boot)
 	}
 	return nil
@@ -99,7 +99,7 @@ const seenMax = 1024
 func (l *Lifecycle) recordProcess(h peer.Hello, in *clusterRequest) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s, ok := l.seen[h.SID]
+	s, ok := l.seenOf(h)
 	switch {
 	case ok && h.Boot < s.boot:
 		return olderBoot(h.SID, h.Boot, s.boot)
@@ -108,7 +108,7 @@ func (l *Lifecycle) recordProcess(h peer.Hello, in *clusterRequest) error {
 	case !ok && len(l.seen) >= seenMax:
 		return fmt.Errorf("more than %d stores seen", seenMax)
 	}
-	next := seenProcess{boot: h.Boot, run: in.Run}
+	next := seenProcess{boot: h.Boot, run: in.Run, node: h.Node}
 	if n := len(in.Starts); n > 0 {
 		next.nonce = in.Starts[n-1]
 	}
@@ -159,7 +159,7 @@ var remoteKinds = map[hashring.CommandKind]bool{
 	hashring.KindDeleteBucket: true, hashring.KindSetStoreState: true, hashring.KindSetFeature: true,
 	hashring.KindReplaceStore: true, hashring.KindFilled: true, hashring.KindPurge: true, hashring.KindStrong: true, hashring.KindForce: true,
 	hashring.KindPlaces: true, hashring.KindRebalance: true, hashring.KindSetReplicas: true,
-	hashring.KindCreateToken: true, hashring.KindRevokeToken: true,
+	hashring.KindCreateToken: true, hashring.KindRevokeToken: true, hashring.KindRequireTrust: true,
 }
 
 func (l *Lifecycle) onPropose(ctx context.Context, parts *components, from peer.Hello, payload []byte) (versioned, error) {
@@ -174,7 +174,7 @@ func (l *Lifecycle) onPropose(ctx context.Context, parts *components, from peer.
 	if !remoteKinds[c.Kind] {
 		return nil, fmt.Errorf("command %s is not accepted from another node", c.Kind)
 	}
-	if err := authorize(&c, from.SID, parts.gossip.View(), l.ring.Load()); err != nil {
+	if err := errors.Join(checkName(&c, from), authorize(&c, from.SID, parts.gossip.View(), l.ring.Load())); err != nil {
 		return nil, err
 	}
 	st, err := parts.raft.Propose(ctx, c)

@@ -96,8 +96,7 @@ func (t *term) observe(v *gossip.View) {
 func (l *Lifecycle) duty(ctx context.Context, t *term, st *hashring.State) error {
 	switch {
 	case st.Version == 0:
-		return l.ensure(ctx, hashring.Command{Kind: hashring.KindInit,
-			Init: &hashring.Init{Cluster: l.cluster(), Replicas: l.cfg.Replicas, Feature: firstFeature}})
+		return l.ensure(ctx, l.firstCommand())
 	case len(st.Partitions) == 0:
 		return l.firstRing(ctx, t, st)
 	}

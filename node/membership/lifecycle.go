@@ -81,6 +81,7 @@ type seenProcess struct {
 	boot  uint64
 	nonce uint64 // 0 if it sent none
 	run   hashring.SID
+	node  string
 }
 
 // Store holds the identity and the saved ring state. It is a *store.Store or a *store.Suspect.
@@ -104,7 +105,7 @@ type gossiper interface {
 
 // transport is the part of *peer.Transport that this package uses.
 type transport interface {
-	Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error)
+	Ask(ctx context.Context, addr, method string, payload []byte) ([]byte, peer.Hello, error)
 	SetPeers(map[hashring.SID]string)
 }
 
@@ -138,6 +139,7 @@ type Config struct {
 	Partitions          int
 	Replicas            int
 	Feature             uint16 // highest protocol version of this binary
+	RequireTrust        bool   // a cluster that this node creates requires trust
 
 	Store Store
 	// OnRing receives each new ring after it is saved, one call at a time and in version order.
@@ -398,7 +400,7 @@ func (l *Lifecycle) Hello(minVersion, maxVersion uint16) peer.Hello {
 
 // PeerHooks returns c with the callbacks that decide which peers are admitted.
 func (l *Lifecycle) PeerHooks(c peer.Config) peer.Config {
-	c.Check, c.Member, c.Voter = l.check, l.isMember, l.voter
+	c.Check, c.Member, c.Voter, c.Owns = l.check, l.isMember, l.voter, l.owns
 	return c
 }
 

@@ -166,10 +166,11 @@ func (l *Lifecycle) ask(ctx context.Context, addr, method string, in, out versio
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Times.RPC)
 	defer cancel()
-	if b, err = parts.peer.Call(ctx, addr, method, b); err != nil {
+	b, from, err := parts.peer.Ask(ctx, addr, method, b)
+	if err != nil {
 		return err
 	}
-	return decodePayload(b, out)
+	return errors.Join(decodePayload(b, out), l.checkAnswer(out, from))
 }
 
 func randomSID() (s hashring.SID) {

@@ -152,10 +152,11 @@ func (l *Lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Comma
 func callFailed(err error) error {
 	var refused *peer.RefusedError
 	var remote *peer.RemoteError
+	var unreached *peer.UnreachedError
 	var op *net.OpError
 	switch {
 	case errors.As(err, &refused), errors.As(err, &remote), errors.Is(err, errStarting),
-		errors.As(err, &op) && op.Op == "dial":
+		errors.As(err, &unreached), errors.As(err, &op) && op.Op == "dial":
 		return fmt.Errorf("%w: %w", httpapi.ErrNotProposed, err)
 	}
 	return fmt.Errorf("%w: %w", ringraft.ErrUnknown, err)

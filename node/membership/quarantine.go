@@ -81,7 +81,7 @@ func (l *Lifecycle) lineage(h peer.Hello, in *clusterRequest) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s := l.seen[h.SID]; s.nonce != 0 && s.boot > reg.Boot && !slices.Contains(in.Starts, s.nonce) {
+	if s, _ := l.seenOf(h); s.nonce != 0 && s.boot > reg.Boot && !slices.Contains(in.Starts, s.nonce) {
 		return otherLineage(h, s.boot, "the newest seen")
 	}
 	return nil

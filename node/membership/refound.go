@@ -170,15 +170,16 @@ func (l *Lifecycle) askSlow(ctx context.Context, addr, method string, in, out ve
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
+	var from peer.Hello
 	if addr == l.cfg.Peer {
 		b, err = l.Control(ctx, l.Hello(0, 0), method, b)
 	} else {
-		b, err = l.parts.Load().peer.Call(ctx, addr, method, b)
+		b, from, err = l.parts.Load().peer.Ask(ctx, addr, method, b)
 	}
 	if err != nil {
 		return err
 	}
-	return decodePayload(b, out)
+	return errors.Join(decodePayload(b, out), l.checkAnswer(out, from))
 }
 
 // holdings returns this node's response to a survey.

@@ -50,12 +50,13 @@ type fakePeer struct {
 }
 
 func (f *fakePeer) SetPeers(map[hashring.SID]string) {}
-func (f *fakePeer) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
+func (f *fakePeer) Ask(ctx context.Context, addr, method string, payload []byte) ([]byte, peer.Hello, error) {
 	to := f.to[addr]
 	if to == nil {
-		return nil, errors.New("no route to " + addr)
+		return nil, peer.Hello{}, errors.New("no route to " + addr)
 	}
-	return to.Control(ctx, f.from.Hello(1, wire.ProtocolMax), method, payload)
+	b, err := to.Control(ctx, f.from.Hello(1, wire.ProtocolMax), method, payload)
+	return b, to.Hello(1, wire.ProtocolMax), err
 }
 
 // fakeRaft is never the leader.

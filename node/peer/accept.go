@@ -1,11 +1,14 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 const (
@@ -94,6 +97,10 @@ func (t *Transport) serveConn(raw net.Conn) {
 		_ = c.Close()
 		return
 	}
+	if errors.Is(err, trust.ErrPlain) {
+		t.refuse(c, Hello{}, &RefusedError{Code: RefusedTrust, Reason: err.Error()}) // a stranger learns nothing about this node
+		return
+	}
 	if err != nil {
 		t.count.garbage.Add(1)
 		t.log.Info("garbage", "stray connection on the peer port", "from", raw.RemoteAddr().String(), "error", err)
@@ -101,6 +108,10 @@ func (t *Transport) serveConn(raw net.Conn) {
 		return
 	}
 	k, mine := kind(p.code), t.cfg.Self()
+	if refusal := t.identify(c, &p.hello); refusal != nil {
+		t.refuse(c, mine, refusal)
+		return
+	}
 	refusal, here := t.checkHello(k, mine, p.hello), mine.SID
 	if k == kindControl && refusal != nil && refusal.Code == RefusedCheck {
 		refusal = nil // a refused node may ask why; Config.Control decides what else it may call
@@ -131,17 +142,14 @@ func (t *Transport) serveConn(raw net.Conn) {
 	}
 }
 
+// readHello secures a connection and reads its preface. It fails with trust.ErrPlain only after a valid one.
 func (t *Transport) readHello(raw net.Conn) (net.Conn, preface, error) {
-	c := raw
-	if t.cfg.Wrap != nil {
-		secure, err := t.cfg.Wrap(raw, false)
-		if err != nil {
-			return raw, preface{}, err
-		}
-		c = secure
+	c, refused := t.cfg.Gate.Accept(raw)
+	if c == nil {
+		return raw, preface{}, refused
 	}
 	p, err := readPreface(c)
-	return c, p, err
+	return c, p, cmp.Or(err, refused)
 }
 
 // refuse sends a refusal, which both sides log, and closes the connection.

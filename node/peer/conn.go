@@ -32,6 +32,7 @@ type conn struct {
 	reads   atomic.Uint64 // grows with every read
 	writes  atomic.Uint64 // grows before and after every write: odd while one runs
 	pingDue atomic.Bool
+	drains  atomic.Bool // see link.drain
 	watch   watch
 	pace    intake.Pace // progress of the incoming large message
 }
@@ -45,7 +46,7 @@ func (c *conn) fail(err error) {
 	c.once.Do(func() {
 		_ = c.Close()
 		c.link.p.lost(c)
-		if t := c.link.p.t; t.ctx.Err() == nil {
+		if t := c.link.p.t; t.ctx.Err() == nil && !c.drains.Load() {
 			t.log.Info("lost "+c.hello.SID.String(), "peer connection ended", "store", c.hello.SID.Short(), "other", c.hello.Node, "kind", c.link.kind.String(), "error", err)
 		}
 	})

@@ -135,8 +135,14 @@ func parseBlock(body []byte, sum uint32) (b block, err error) {
 // at most a minute. After an error other than *RemoteError or *RefusedError, it is unknown whether the
 // call was executed.
 func (t *Transport) Call(ctx context.Context, addr, method string, payload []byte) ([]byte, error) {
+	answer, _, err := t.Ask(ctx, addr, method, payload)
+	return answer, err
+}
+
+// Ask is Call, and also returns the hello of the node that answered.
+func (t *Transport) Ask(ctx context.Context, addr, method string, payload []byte) ([]byte, Hello, error) {
 	if len(method) > maxMethod || len(payload) > maxCall {
-		return nil, fmt.Errorf("call %s has %d bytes, the limit is %d", method, len(payload), maxCall)
+		return nil, Hello{}, fmt.Errorf("call %s has %d bytes, the limit is %d", method, len(payload), maxCall)
 	}
 	t.count.calls.Add(1)
 	limit := callMax
@@ -146,7 +152,7 @@ func (t *Transport) Call(ctx context.Context, addr, method string, payload []byt
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)() // Close ends calls too
-	answer, err := t.call(ctx, addr, block{id: t.callID.Add(1), name: method, payload: payload})
+	answer, from, err := t.call(ctx, addr, block{id: t.callID.Add(1), name: method, payload: payload})
 	var unreached *UnreachedError
 	switch late := ctx.Err(); {
 	case late != nil && errors.As(err, &unreached): // the address drops packets
@@ -155,34 +161,34 @@ func (t *Transport) Call(ctx context.Context, addr, method string, payload []byt
 		err = late
 	}
 	if err != nil {
-		return nil, fmt.Errorf("call %s at %s: %w", method, addr, err)
+		return nil, from, fmt.Errorf("call %s at %s: %w", method, addr, err)
 	}
 	if answer.name != "" {
-		return nil, &RemoteError{Code: answer.name, Text: string(answer.payload)}
+		return nil, from, &RemoteError{Code: answer.name, Text: string(answer.payload)}
 	}
-	return answer.payload, nil
+	return answer.payload, from, nil
 }
 
-func (t *Transport) call(ctx context.Context, addr string, ask block) (answer block, err error) {
+func (t *Transport) call(ctx context.Context, addr string, ask block) (answer block, from Hello, err error) {
 	hello, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	c, _, err := t.dial(hello, addr, kindControl, [16]byte{})
+	c, from, err := t.dial(hello, addr, kindControl, [16]byte{})
 	cancel()
 	if err != nil {
-		return answer, err
+		return answer, from, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	deadline, _ := ctx.Deadline()
 	ask.timeout = max(time.Until(deadline), 0)
 	if _, err = c.Write(ask.append(nil)); err != nil {
-		return answer, err
+		return answer, from, err
 	}
 	mine := t.cfg.Unfinished.Open(func() { _ = c.SetReadDeadline(longAgo) })
 	defer mine.Close()
 	if answer, err = readBlock(c, mine); err == nil && answer.id != ask.id {
 		err = fmt.Errorf("%w: answer %d to call %d", errCall, answer.id, ask.id)
 	}
-	return answer, err
+	return answer, from, err
 }
 
 // serveCall serves the one call on an accepted connection. raw identifies it in the pending set.

@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 var errNoAddress = errors.New("the store's address is unknown")
 
 // dialPeer makes a connection for l.
-func (t *Transport) dialPeer(ctx context.Context, l *link) (*conn, error) {
+func (t *Transport) dialPeer(ctx context.Context, gate trust.Gate, l *link) (*conn, error) {
 	addr := l.p.address()
 	if addr == "" {
 		return nil, errNoAddress
 	}
-	nc, theirs, err := t.dial(ctx, addr, l.kind, l.p.sid)
+	nc, theirs, err := t.dialThrough(ctx, gate, addr, l.kind, l.p.sid)
 	if err != nil {
 		return nil, err
 	}
@@ -33,8 +34,12 @@ func (e *UnreachedError) Unwrap() error { return e.error }
 // dial connects to addr and exchanges hellos. ctx must have a deadline. It fails with a *RefusedError or a
 // network error.
 func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashring.SID) (net.Conn, Hello, error) {
+	return t.dialThrough(ctx, t.cfg.Gate, addr, k, target)
+}
+
+func (t *Transport) dialThrough(ctx context.Context, gate trust.Gate, addr string, k kind, target hashring.SID) (net.Conn, Hello, error) {
 	t.count.dials.Add(1)
-	raw, err := t.cfg.Dial(ctx, addr)
+	raw, err := gate.Dial(ctx, func() (net.Conn, error) { return t.cfg.Dial(ctx, addr) })
 	if err != nil {
 		return nil, Hello{}, &UnreachedError{err}
 	}
@@ -59,21 +64,13 @@ func (t *Transport) dial(ctx context.Context, addr string, k kind, target hashri
 	return c, theirs, nil
 }
 
-func (t *Transport) handshake(ctx context.Context, raw net.Conn, k kind, target hashring.SID) (net.Conn, Hello, error) {
+func (t *Transport) handshake(ctx context.Context, c net.Conn, k kind, target hashring.SID) (net.Conn, Hello, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(handshakeTimeout)
 	}
-	_ = raw.SetDeadline(deadline)
-	c := raw
-	if t.cfg.Wrap != nil {
-		secure, err := t.cfg.Wrap(raw, true)
-		if err != nil {
-			return nil, Hello{}, err
-		}
-		c = secure
-	}
-	here := raw.LocalAddr().String()
+	_ = c.SetDeadline(deadline)
+	here := c.LocalAddr().String()
 	t.dialling.Store(here, nil)
 	defer t.dialling.Delete(here)
 	mine := t.cfg.Self()
@@ -85,6 +82,9 @@ func (t *Transport) handshake(ctx context.Context, raw net.Conn, k kind, target 
 	answer, err := readPreface(c)
 	if err != nil {
 		return nil, Hello{}, fmt.Errorf("hello: %w", err)
+	}
+	if refusal := t.identify(c, &answer.hello); refusal != nil {
+		return nil, Hello{}, refusal
 	}
 	if answer.code != byte(Accepted) {
 		return nil, Hello{}, &RefusedError{Code: Refusal(answer.code), Reason: answer.reason, Remote: answer.hello}

@@ -61,6 +61,9 @@ type Hello struct {
 	Boot     uint64
 	Min, Max uint16 // protocol versions spoken
 	ClockMS  int64  // wall clock in Unix milliseconds; 0 from older builds
+	// Verified means that the certificate names Node, and that the ring gives SID to no other node. It is
+	// not sent: the receiver sets it.
+	Verified bool
 }
 
 // preface is the first message from either side.

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"time"
 )
@@ -31,7 +32,8 @@ var (
 type watch struct {
 	reads, writes         uint64
 	silent, stuck, unused int
-	unpinged              int
+	unpinged, draining    int
+	nextRenewal           time.Time
 }
 
 // janitor checks every connection twice a second. Comparing counters is much cheaper than setting a timer
@@ -62,15 +64,20 @@ func (t *Transport) janitor() {
 				t.forget(p)
 			}
 		}
-		t.raft.closeNonMembers()
+		t.raft.closeUnwanted()
 	}
 }
 
 func (l *link) inspect() {
 	l.mu.Lock()
-	conns := l.conns()
+	conns, draining := l.conns(), l.draining
 	overflow := l.overflow
 	l.mu.Unlock()
+	for _, c := range draining {
+		if c.drained() {
+			c.fail(errReplaced)
+		}
+	}
 	if overflow == l.lastOverflow {
 		l.fullTicks = 0
 	} else {
@@ -79,7 +86,7 @@ func (l *link) inspect() {
 	l.lastOverflow = overflow
 	wake := false
 	for _, c := range conns {
-		if err := c.check(); err != nil {
+		if err := cmp.Or(c.check(), c.checkTrust()); err != nil {
 			c.fail(err)
 		} else if l.fullTicks >= fullTicks {
 			c.fail(errFull)

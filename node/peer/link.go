@@ -47,6 +47,7 @@ type link struct {
 	closed   bool
 	dialled  *conn
 	accepted *conn
+	draining []*conn            // replaced by renewals and only read, oldest first; never modified in place
 	stopDial context.CancelFunc // while the writer dials
 	lived    time.Duration      // lifetime of the last lost connection
 
@@ -247,7 +248,7 @@ func (l *link) connect() {
 	}
 	l.lived = 0
 	l.mu.Unlock()
-	c, err := l.p.t.dialPeer(ctx, l)
+	c, err := l.p.t.dialPeer(ctx, l.p.t.cfg.Gate, l)
 	l.mu.Lock()
 	l.stopDial = nil
 	connected := l.best() != nil
@@ -256,16 +257,21 @@ func (l *link) connect() {
 	l.notBefore = time.Now().Add(l.backoff/2 + rand.N(l.backoff/2))
 	switch {
 	case err == nil:
-		if l.p.add(c) {
-			l.p.t.wg.Go(c.read)
-		} else {
-			_ = c.Close()
-		}
+		l.adopt(c)
 	case !connected && l.p.t.ctx.Err() == nil: // and the peer has not dialled in meanwhile
 		dropped := l.dropAll()
 		l.p.t.count.dialFailures.Add(1)
 		l.p.unreachable(err, dropped > 0)
 		l.p.t.log.Warn("dial "+l.p.sid.String(), "peer cannot be reached", "store", l.p.sid.Short(), "addr", l.p.address(), "error", err)
+	}
+}
+
+// adopt starts to use a connection that was dialled.
+func (l *link) adopt(c *conn) {
+	if l.p.add(c) {
+		l.p.t.wg.Go(c.read)
+	} else {
+		_ = c.Close()
 	}
 }
 

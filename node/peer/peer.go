@@ -111,7 +111,11 @@ func (p *peer) add(c *conn) bool {
 		}
 		p.boot = c.hello.Boot
 	}
-	if prev := c.link.set(c); prev != nil {
+	prev := c.link.set(c)
+	if prev != nil && c.hello.Verified {
+		prev = c.link.drain(prev)
+	}
+	if prev != nil {
 		old = append(old, prev)
 	}
 	if c.link.kind == kindMessages {

@@ -87,12 +87,13 @@ func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
 	return s
 }
 
-// closeNonMembers closes the streams of stores that are still not known members after nonMemberTime.
-func (l *Layer) closeNonMembers() {
+// closeUnwanted closes the streams that are no longer trusted, and those of stores that are still not known
+// members after nonMemberTime.
+func (l *Layer) closeUnwanted() {
 	var late []*stream
 	l.mu.Lock()
 	for _, s := range l.accepted {
-		if time.Since(s.born) > nonMemberTime && !l.t.cfg.Member(s.from) {
+		if time.Since(s.born) > nonMemberTime && !l.t.cfg.Member(s.from) || l.t.cfg.Gate.Check(s.Conn) != nil {
 			late = append(late, s)
 		}
 	}
@@ -138,10 +139,17 @@ func (l *Layer) Dial(addr string, target hashring.SID, timeout time.Duration) (n
 	if timeout <= 0 {
 		timeout = handshakeTimeout
 	}
-	ctx, cancel := context.WithTimeout(l.t.ctx, timeout)
-	defer cancel()
-	c, _, err := l.t.dial(ctx, addr, kindRaft, target)
-	return c, err
+	dial := func() (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(l.t.ctx, timeout)
+		defer cancel()
+		c, _, err := l.t.dial(ctx, addr, kindRaft, target)
+		return c, err
+	}
+	c, err := dial()
+	if err != nil || l.t.cfg.Gate.Dir == nil {
+		return c, err
+	}
+	return &renewing{Conn: c, current: c, t: l.t, dial: dial}, nil
 }
 
 // serveRaft passes an inbound stream to Accept.

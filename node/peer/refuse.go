@@ -18,6 +18,7 @@ const (
 	RefusedCheck   Refusal = 5 // Config.Check returned an error
 	RefusedKind    Refusal = 6 // a kind of connection this binary does not know
 	RefusedBusy    Refusal = 7 // too many peers or streams
+	RefusedTrust   Refusal = 8 // no TLS, or the hello contradicts the certificate
 )
 
 // RefusedError means that either side refused a hello.
@@ -33,7 +34,7 @@ func (e *RefusedError) Error() string { return "peer refused: " + e.Reason }
 // ByPeer reports whether the remote side rejects this store itself, as opposed to being busy or not being
 // the expected store.
 func (e *RefusedError) ByPeer() bool {
-	return !e.own && (e.Code == RefusedVersion || e.Code == RefusedCluster || e.Code == RefusedClone || e.Code == RefusedCheck)
+	return !e.own && (e.Code == RefusedVersion || e.Code == RefusedCluster || e.Code == RefusedClone || e.Code == RefusedCheck || e.Code == RefusedTrust)
 }
 
 // checkHello returns the reason to refuse the remote side's hello, or nil. Both ends run it.

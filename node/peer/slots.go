@@ -1,6 +1,9 @@
 package peer
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A link has one slot for the connection that it dialled and one for the connection that it accepted.
 
@@ -29,6 +32,7 @@ func (l *link) unset(c *conn) bool {
 	case l.accepted:
 		l.accepted = nil
 	default:
+		l.draining = slices.DeleteFunc(slices.Clone(l.draining), func(o *conn) bool { return o == c })
 		return false
 	}
 	l.lived = time.Since(c.born)
@@ -45,8 +49,8 @@ func (l *link) connected() bool {
 func (l *link) takeAll() []*conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := l.conns()
-	l.dialled, l.accepted = nil, nil
+	all := l.open()
+	l.dialled, l.accepted, l.draining = nil, nil, nil
 	return all
 }
 
@@ -58,6 +62,9 @@ func (l *link) conns() (all []*conn) {
 	}
 	return all
 }
+
+// open returns the connections in the slots and those that are draining.
+func (l *link) open() []*conn { return append(l.conns(), l.draining...) }
 
 func (l *link) closeDialled() {
 	l.mu.Lock()
@@ -75,7 +82,7 @@ func (l *link) close() []*conn {
 	if l.stopDial != nil {
 		l.stopDial()
 	}
-	all := l.conns()
+	all := l.open()
 	l.mu.Unlock()
 	l.wakeUp()
 	return all

@@ -15,6 +15,12 @@
 // write runs. Messages on one connection arrive in order. They may be lost with the connection, but are
 // never sent twice.
 //
+// # Trust
+//
+// With a trust directory every connection is mutual TLS, and its hello must agree with the certificate.
+// The dialler replaces a connection within an hour and after its files change. Both ends then write to the
+// new one and keep reading the old one until it is quiet, so no message is lost.
+//
 // # Goroutines
 //
 // There is an accept loop, a janitor, a notifier for Up and Down, two writers per peer (which also dial),
@@ -33,6 +39,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
+	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -82,9 +89,10 @@ type Config struct {
 	Voter func() hashring.SID
 	// Dial connects; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Wrap, when set, makes a new connection secure (TLS) before its first byte. It
-	// runs under the handshake's deadline.
-	Wrap func(c net.Conn, dialled bool) (net.Conn, error)
+	// Gate secures connections with mutual TLS. The zero value leaves them plain.
+	Gate trust.Gate
+	// Owns reports whether the node named by a certificate may use a store id. If nil, any may.
+	Owns func(node string, sid hashring.SID) bool
 	Log  *slog.Logger // nil: the default logger
 }
 
@@ -127,6 +135,9 @@ func New(ln net.Listener, cfg Config) *Transport {
 	}
 	if cfg.Member == nil {
 		cfg.Member = func(hashring.SID) bool { return true }
+	}
+	if cfg.Owns == nil {
+		cfg.Owns = func(string, hashring.SID) bool { return true }
 	}
 	if cfg.Unfinished == nil {
 		cfg.Unfinished = intake.New(defaultUnfinished, nil)

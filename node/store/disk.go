@@ -55,7 +55,7 @@ func openDir(dir string) (*dirDisk, error) {
 	if err := leveldisk.MkdirAll(dir); err != nil {
 		return nil, unwritable(dir, err)
 	}
-	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(0o640)), leveldisk.OpenSpare(filepath.Join(dir, spareName))}
+	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(leveldisk.FileMode)), leveldisk.OpenSpare(filepath.Join(dir, spareName))}
 	ok, err := d.lock.TryLock()
 	if err != nil {
 		return nil, unwritable(dir, err)

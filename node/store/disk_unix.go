@@ -12,7 +12,7 @@ import (
 // replaceFile puts its temporary file next to path. By default renameio may use $TMPDIR, where a file left
 // by a crash would never be removed.
 func replaceFile(path string, b []byte) error {
-	return renameio.WriteFile(path, b, 0o640, renameio.WithTempDir(filepath.Dir(path)))
+	return renameio.WriteFile(path, b, 0o600, renameio.WithTempDir(filepath.Dir(path)))
 }
 
 // fileLimit returns the limit on open files, which Go raises to the hard limit at start.

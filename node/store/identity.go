@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -125,6 +127,16 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	f.Identity.Format = uint16(format)
 	f.formatting = f.Formatting
 	return f.Identity, nil
+}
+
+// InCluster reports whether dir holds a store that has joined a cluster. It does not open the store.
+func InCluster(dir string) bool {
+	b, err := os.ReadFile(filepath.Join(dir, identityName))
+	if err != nil {
+		return false
+	}
+	id, err := DecodeIdentity(b)
+	return err != nil || !id.Cluster.IsZero() // Open explains an identity that cannot be read
 }
 
 func newSID() (s hashring.SID) {

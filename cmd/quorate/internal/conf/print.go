@@ -45,6 +45,7 @@ const example = `
 ` + "```yaml" + `
 name: n1
 data: /var/lib/quorate
+trust: /etc/quorate/n1
 api: 10.0.0.1:7400
 gossip: 10.0.0.1:7401
 peer: 10.0.0.1:7402

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/internal/trust"
+)
+
+func newTrust(a *app) *cobra.Command {
+	return group("trust", "Create, check and rotate certificates and keys",
+		newTrustCreate(a), newTrustAdd(a), newTrustRenew(a), newTrustRotate(a), newTrustStatus(a), newTrustRequire(a))
+}
+
+// trustRow is the part of a node in /v1/cluster that concerns trust.
+type trustRow struct {
+	Name    string `json:"name"`
+	Version string `json:"version,omitempty"` // empty if the node did not answer
+	Trust   *struct {
+		Certificate string    `json:"certificate"`
+		Expires     time.Time `json:"expires"`
+		Issuer      string    `json:"issuer"`
+		Authorities []string  `json:"authorities"`
+		GossipKeys  []string  `json:"gossip_keys"`
+		PlainPeers  []string  `json:"plain_peers,omitempty"`
+		Problem     string    `json:"problem,omitempty"`
+	} `json:"trust,omitempty"`
+}
+
+type trustDoc struct {
+	Mode     string     `json:"trust_mode"`
+	Nodes    []trustRow `json:"nodes"`
+	Warnings []string   `json:"warnings"`
+}
+
+func newTrustStatus(a *app) *cobra.Command {
+	c := &cobra.Command{Use: "status", Short: "Show each node's certificate, authorities and gossip keys", Args: cobra.NoArgs,
+		Long: `Show what each node has loaded from its trust directory. Certificates and keys appear as
+fingerprints; a node sends with the first of its gossip keys. The warnings below the table name
+nodes that differ from the others, cannot use their files, or expire within 30 days.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			_, raw, err := a.clusterDoc(c.Context())
+			if err != nil {
+				return err
+			}
+			d := trustDoc{Mode: "off"} // older builds do not say
+			if _, err := decode(raw, &d); err != nil {
+				return err
+			}
+			g := d.grid(time.Now())
+			d.Warnings = d.warnings(time.Now())
+			return a.show(view{doc: d, raw: g.raw, table: func() string {
+				text := "trust mode: " + printable(d.Mode) + "\n\n" + g.String()
+				for _, w := range d.Warnings {
+					text += "warning: " + printable(w) + "\n"
+				}
+				return text
+			}})
+		}}
+	a.clientFlags(c, asTable)
+	return c
+}
+
+func (d *trustDoc) grid(now time.Time) *grid {
+	g := &grid{head: []string{"node", "certificate", "days left", "issuer", "authorities", "gossip keys"}, nums: []int{3}}
+	for _, n := range d.Nodes {
+		if t := n.Trust; t != nil {
+			g.add(n.Name, t.Certificate, int(math.Floor(t.Expires.Sub(now).Hours()/24)), t.Issuer, strings.Join(t.Authorities, ","), strings.Join(t.GossipKeys, ","))
+		} else {
+			g.add(n.Name, "-", "-", "-", "-", "-")
+		}
+	}
+	return g
+}
+
+func (d *trustDoc) warnings(now time.Time) []string {
+	out := []string{}
+	issuers, bundles, keyrings := nodesBy{}, nodesBy{}, nodesBy{}
+	for _, n := range d.Nodes {
+		t := n.Trust
+		switch {
+		case n.Version == "":
+			out = append(out, n.Name+" does not answer")
+		case t == nil:
+			out = append(out, n.Name+" has no trust directory and speaks plain")
+		case t.Problem != "":
+			out = append(out, n.Name+" keeps its previous files: "+t.Problem)
+		}
+		if t == nil {
+			continue
+		}
+		if t.Expires.Sub(now) < trust.ExpiryWarning {
+			out = append(out, fmt.Sprintf("the certificate of %s expires on %s", n.Name, t.Expires.Format(time.DateOnly)))
+		}
+		issuers.add(n.Name, t.Issuer)
+		bundles.add(n.Name, slices.Sorted(slices.Values(t.Authorities))...)
+		keyrings.add(n.Name, t.GossipKeys...)
+	}
+	return slices.Concat(out, issuers.differ("issuers"), bundles.differ("authorities"), keyrings.differ("gossip keys"))
+}
+
+// nodesBy groups node names by the fingerprints that they report.
+type nodesBy map[string][]string
+
+func (m nodesBy) add(node string, fingerprints ...string) {
+	key := strings.Join(fingerprints, ",")
+	m[key] = append(m[key], node)
+}
+
+// differ returns a warning if there is more than one group.
+func (m nodesBy) differ(what string) []string {
+	if len(m) < 2 {
+		return nil
+	}
+	var groups []string
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		groups = append(groups, key+" on "+strings.Join(m[key], " "))
+	}
+	return []string{"the " + what + " differ: " + strings.Join(groups, "; ")}
+}
+
+func newTrustRequire(a *app) *cobra.Command {
+	c := &cobra.Command{Use: "require", Short: "Stop accepting plain connections and clients without credentials", Args: cobra.NoArgs,
+		Long: `Make a cluster that began without trust require it, on all ports of all nodes. This cannot be
+undone. It is refused while a node is down or still speaks plain. It does not check clients:
+those without TLS and credentials are refused from then on.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			req, err := jsonRequest(http.MethodPost, "/v1/cluster/trust", map[string]string{"mode": "require"})
+			if err != nil {
+				return err
+			}
+			req.Repeat = true
+			var d struct {
+				Mode string `json:"mode"`
+			}
+			doc, err := a.read(c.Context(), req, &d)
+			if err != nil {
+				return err
+			}
+			var g grid
+			g.add("trust mode:", d.Mode)
+			return a.show(view{doc: doc, table: g.String, raw: g.raw})
+		}}
+	a.clientFlags(c, asTable)
+	return c
+}

@@ -1,0 +1,16 @@
+package hashring
+
+// RequireTrust makes every node refuse connections without TLS and clients without credentials (X3). It
+// cannot be undone.
+type RequireTrust struct{}
+
+func (s *State) requireTrust() error {
+	switch {
+	case s.Feature < FeatureTrust:
+		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindRequireTrust, FeatureTrust, s.Feature)
+	case s.TrustRequired:
+		return refuse(ErrSame, "the cluster requires trust already")
+	}
+	s.TrustRequired = true
+	return nil
+}

@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/wire"
+)
+
+// answering answers every call with one payload, as the verified node c.
+type answering struct {
+	transport
+	with versioned
+}
+
+func (a answering) Ask(context.Context, string, string, []byte) ([]byte, peer.Hello, error) {
+	b, err := encodePayload(a.with)
+	return b, peer.Hello{Node: "c", Verified: true}, err
+}
+
+func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
+	all := fakeLives(3)
+	a, b, c := all[0], all[1], all[2]
+	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureTrust, Replicas: 3}
+	for _, l := range all {
+		must(t, l.cfg.Store.SetCluster(st.Cluster))
+		st.Stores = append(st.Stores, l.me())
+	}
+	a.publish(hashring.NewRing(st))
+	verified := func(l *Lifecycle, sid hashring.SID, boot uint64) peer.Hello {
+		h := l.Hello(1, wire.ProtocolMax)
+		h.SID, h.Boot, h.Verified = sid, boot, true
+		return h
+	}
+	unregistered := hashring.SID{9}
+	owns := a.PeerHooks(peer.Config{}).Owns
+	if owns("c", a.self) || owns("c", b.self) || !owns("c", c.self) || !owns("c", unregistered) {
+		t.Error("wrong owners")
+	}
+
+	// c claims a late boot of a store that b is about to register.
+	must(t, a.recordProcess(verified(c, unregistered, 99), &clusterRequest{}))
+	must(t, a.acceptStart(verified(b, unregistered, 1), &clusterRequest{}))
+
+	// c takes b's name for a store of its own.
+	taken := hashring.Store{SID: unregistered, Node: "b", API: "h:1", Gossip: "h:2", Peer: "h:3", Boot: 1, State: hashring.StoreUp}
+	for _, cmd := range []hashring.Command{{Kind: hashring.KindRegister, Register: &hashring.Register{Store: taken}},
+		{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: hashring.SID{8}, Boot: 1, Store: taken}}} {
+		encoded, err := hashring.EncodeCommand(cmd)
+		must(t, err)
+		payload, err := encodePayload(proposeRequest{head: head{payloadFormat}, Command: encoded})
+		must(t, err)
+		if _, err := a.Control(t.Context(), verified(c, unregistered, 1), methodPropose, payload); err == nil || !strings.Contains(err.Error(), "may not act for node b") {
+			t.Errorf("%s: %v", cmd.Kind, err)
+		}
+	}
+
+	// c answers as if it ran b's store, or a copy of a's.
+	parts := *a.parts.Load()
+	a.parts.Store(&parts)
+	for sid, believed := range map[hashring.SID]bool{a.self: false, b.self: false, c.self: true} {
+		parts.peer = answering{with: clusterResponse{head: head{payloadFormat}, SID: sid}}
+		if err := a.ask(t.Context(), "c", methodCluster, a.introduction(), &clusterResponse{}); (err == nil) != believed {
+			t.Errorf("an introduction answered for %s: %v", sid.Short(), err)
+		}
+		parts.peer = answering{with: surveyResponse{head: head{payloadFormat}, SID: sid}}
+		if err := a.askSlow(t.Context(), "c", methodSurvey, surveyRequest{head: head{payloadFormat}}, &surveyResponse{}); (err == nil) != believed {
+			t.Errorf("a survey answered for %s: %v", sid.Short(), err)
+		}
+	}
+}
