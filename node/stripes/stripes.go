@@ -68,9 +68,16 @@ func Unfinished(req *core.Request, rep *core.Reply) bool {
 	case core.OpList:
 		return req.List.Values && rep.List != nil && slices.ContainsFunc(rep.List.Rows, func(r core.ListRow) bool { return r.Stripes() != 0 })
 	case core.OpDelete: // a context or a condition tells nothing about the stripes, so the refusal stands
-		return rep.Code == core.Conflict && !req.HasContext && req.If.IsZero()
+		return (rep.Code == core.Conflict || deletedHead(rep)) && !req.HasContext && req.If.IsZero()
 	}
 	return false
+}
+
+// deletedHead reports whether a delete in an eventual bucket has found that an earlier one removed the head.
+// That one may have stopped there. In a strong bucket its retry is refused again, because of its id.
+func deletedHead(rep *core.Reply) bool {
+	state := rep.Object.Counter()
+	return rep.Code == core.OK && state != nil && state.Stripes != 0
 }
 
 // Finish returns the client's reply, given a shard's reply that is Unfinished.

@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // bucket stands in for the shards of a strong bucket.
@@ -239,6 +240,48 @@ func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
 		}
 		if rows := rep.List.Rows; len(rows) != 20 || string(rep.List.Next) != string(rows[19].Key) {
 			t.Errorf("%d rows, then %q", len(rows), rep.List.Next)
+		}
+	})
+}
+
+// In an eventual bucket, the retry of a delete whose node has died finds the head deleted. If it ended there,
+// nodes would go on acknowledging increments under their leases, and no read would find these.
+func TestTheRetryOfADeleteWaitsForTheLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBucket()
+		c := b.node()
+		add(c, 1, 2, 0)
+		delete(b.values, "k")
+		deleted := new(version.Counter).Add(version.Dot{Actor: 1, Counter: 1}, 0, 2).Deletion()
+		b.before = func(r *core.Request) *core.Reply {
+			if r.Op != core.OpDelete || string(r.Key) != "k" {
+				return nil
+			}
+			return &core.Reply{Outcome: core.Applied, Object: &version.Object{Siblings: []version.Sibling{{Tombstone: true, Counter: deleted}}}}
+		}
+		if rep := remove(b.node()); rep.Outcome != core.Applied {
+			t.Error(rep.Code)
+		}
+		add(c, 10, 2, 0)
+		wantSum(t, c, "10")
+	})
+}
+
+// A node that was paused must not clear the stripes long after its client has gone on.
+func TestADeleteStopsWhenItsTimeIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBucket()
+		add(b.node(), 1, 2, 0)
+		b.before = func(r *core.Request) *core.Reply {
+			if r.Op == core.OpDelete && r.Stripes != 0 { // the head's
+				defer func() { b.before = nil }()
+				time.Sleep(time.Minute)
+				b.values[string(core.StripeKey(r.Key, 0))] = &strong.Value{Counter: true, Data: []byte("10")}
+			}
+			return nil
+		}
+		if rep := remove(b.node()); rep.Outcome != core.Unknown || len(b.values) != 1 {
+			t.Errorf("%v, %d keys", rep.Outcome, len(b.values))
 		}
 	})
 }

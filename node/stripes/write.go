@@ -125,6 +125,9 @@ func (c *Counters) setLease(key leaseKey, l lease) {
 // that stopped halfway still finds them.
 func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
 	call := c.begin(context.WithoutCancel(ctx), req)
+	// Stopping before the last step would leave increments behind, so that step gets as much time again.
+	last := *call
+	last.deadline = call.deadline.Add(leaseOver + time.Until(call.deadline))
 	head := call.ask(req.Key, func(r *core.Request) {
 		*r = core.Request{Op: core.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
 	})
@@ -144,9 +147,10 @@ func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
 			return failure(&done, core.Unknown)
 		}
 	}
-	time.Sleep(leaseOver)
-	// Stopping now would leave increments behind, so this step gets a deadline of its own.
-	if _, failed := c.begin(call.ctx, req).askAll(stripes, asStep(3)); failed != nil {
+	if time.Sleep(leaseOver); time.Now().After(last.deadline) { // the node was paused, and the stripes may hold a new counter
+		return failure(&core.Reply{Code: core.WriteTimeout, Outcome: core.Unknown, Detail: "the stripes had not been cleared by the deadline"}, core.Unknown)
+	}
+	if _, failed := last.askAll(stripes, asStep(3)); failed != nil {
 		return failure(failed, core.Unknown)
 	}
 	return &done
