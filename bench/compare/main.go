@@ -40,6 +40,7 @@ type options struct {
 	repo, bin     string
 	old           string
 	abreast       bool
+	peerTLS       bool
 	frames        bool
 	dir           string
 	keep          bool
@@ -72,6 +73,7 @@ func parse(args []string) (options, error) {
 	fs.StringVar(&o.bin, "quorate", "", "measure this quorate binary instead of building one")
 	fs.StringVar(&o.old, "old", "", "an earlier quorate binary, for the systems old and oldstrong")
 	fs.BoolVar(&o.abreast, "abreast", false, "run the systems simultaneously, so that machine noise affects them equally; ratios are then accurate to about 1%, but absolute rates are meaningless")
+	fs.BoolVar(&o.peerTLS, "peer-tls", false, "use TLS between the nodes of quorate, but not of the -old binary and not for clients")
 	fs.BoolVar(&o.frames, "frames", false, "use the binary protocol (frames) instead of HTTP for all quorate builds")
 	fs.StringVar(&o.dir, "dir", "", "parent of the data directories (default: the system's temporary directory); must be on a real disk")
 	fs.BoolVar(&o.keep, "keep", false, "keep data and logs")

@@ -112,7 +112,7 @@ func (tb *testbed) addOld(ctx context.Context, o options, dir, name string, b se
 	g := tb.old
 	clusters, targets := len(g.clusters), len(g.targets)
 	was := o
-	was.bin = o.old
+	was.bin, was.peerTLS = o.old, false
 	err := g.addQuorate(ctx, was, dir, name, b, get, sget)
 	tb.clusters = append(tb.clusters, g.clusters[clusters:]...)
 	tb.targets = append(tb.targets, g.targets[targets:]...)
@@ -176,6 +176,13 @@ func (tb *testbed) startQuorate(ctx context.Context, o options, dir string) (err
 	}
 	if slices.Contains(o.systems, "lease") {
 		env = append(env, "QUORATE_STRONG_LEASE=1s")
+	}
+	if o.peerTLS {
+		trust, err := servers.PeerTLS(ctx, bin, dir, tb.size)
+		if err != nil {
+			return err
+		}
+		env = append(env, trust...)
 	}
 	if tb.quorate, err = servers.StartQuorate(ctx, bin, dir, tb.size, tb.frames || o.frames, env...); err != nil {
 		return err

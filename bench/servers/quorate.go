@@ -69,6 +69,23 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 	return q, nil
 }
 
+// nodeName stands for each node's name in the environment.
+const nodeName = "{node}"
+
+// PeerTLS creates certificates for n nodes under dir. It returns the environment with which they use TLS
+// between themselves and still serve plain clients.
+func PeerTLS(ctx context.Context, bin, dir string, n int) (env []string, err error) {
+	pki := filepath.Join(dir, "pki")
+	args := []string{"trust", "create", "--out", pki}
+	for i := range n {
+		args = append(args, fmt.Sprintf("n%d=127.0.0.1", i+1))
+	}
+	if out, err := exec.CommandContext(ctx, bin, args...).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("create certificates: %w\n%s", err, out)
+	}
+	return []string{"QUORATE_TRUST=" + filepath.Join(pki, nodeName), "QUORATE_TRUST_MODE=accept"}, nil
+}
+
 // Start starts node i, keeping any existing data.
 func (q *Quorate) Start(i int) error {
 	name := "n" + strconv.Itoa(i+1)
@@ -81,6 +98,9 @@ func (q *Quorate) Start(i int) error {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(q.first))
 	}
 	env := slices.Clone(q.env)
+	for k := range env {
+		env[k] = strings.ReplaceAll(env[k], nodeName, name)
+	}
 	if q.frames != nil {
 		env = append(env, "QUORATE_FRAMES="+q.frames[i])
 	}
