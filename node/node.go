@@ -42,6 +42,7 @@ type Node struct {
 	began   time.Time
 
 	trust        *trust.Dir             // nil without --trust
+	plainAtStart bool                   // see acceptsPlain; applies until a ring is known
 	trustProblem atomic.Pointer[string] // why the last reload failed, or nil
 	store        *store.Store
 	peers        *peer.Transport
@@ -137,15 +138,15 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
 	n.buildShards()
 	n.membership = membership.New(n.membershipConfig(ports))
+	if err = n.loadTrustMode(n.store); err != nil {
+		return errors.Join(err, ports.close())
+	}
 	n.peers = peer.New(ports.peer, n.peerConfig())
 	n.router.send = n.peers.Send
 	n.registry = newRegistry(n)
 	n.runShards()
 	if err = n.membership.Open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
 		return errors.Join(raftError(err), ports.closeClients())
-	}
-	if err = n.checkTrustMode(); err != nil {
-		return errors.Join(err, ports.closeClients())
 	}
 	if n.gossip, err = gossip.Start(n.gossipConfig(ports)); err != nil {
 		return errors.Join(fmt.Errorf("--gossip %s: %w", n.cfg.Gossip, err), ports.closeClients())

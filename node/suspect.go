@@ -124,6 +124,9 @@ func (s *suspect) start() (err error) {
 	cfg.Holdings = holdingsOf(s.store)
 	s.membership = membership.New(cfg)
 	n.membership = s.membership
+	if err = n.loadTrustMode(s.store); err != nil {
+		return errors.Join(err, ports.close())
+	}
 	pc := n.peerConfig()
 	pc.Self = func() peer.Hello { return s.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) }
 	pc.Control, pc.Deliver = s.control, func(*core.Message) {}
@@ -159,9 +162,6 @@ func (s *suspect) join(p ports) (err error) {
 		if err = s.membership.Open(s.peers, nil, dir); err != nil {
 			return err
 		}
-	}
-	if err = s.n.checkTrustMode(); err != nil {
-		return err
 	}
 	gc := s.n.gossipConfig(p)
 	gc.OnChange = s.membership.OnView

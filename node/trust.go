@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/membership"
 )
 
 // trustEvery is how often the trust directory is read again.
@@ -40,17 +41,22 @@ func (n *Node) acceptsPlain() bool {
 	if ring := n.membership.Ring(); ring != nil {
 		return !ring.TrustRequired
 	}
-	return n.cfg.TrustMode == httpapi.TrustAccept
+	return n.plainAtStart
 }
 
 // gate secures the peer and gossip ports.
 func (n *Node) gate() trust.Gate { return trust.Gate{Dir: n.trust, Plain: n.acceptsPlain} }
 
-// checkTrustMode compares the node's settings with its saved ring. It refuses to run without a trust
-// directory in a cluster that requires one, and warns if the node is less protected than it could be.
-func (n *Node) checkTrustMode() error {
-	switch ring := n.membership.Ring(); {
-	case n.trust == nil && ring != nil && ring.TrustRequired:
+// loadTrustMode decides, before the first connection is served, whether plain callers are accepted. It
+// refuses to run without a trust directory in a cluster that requires one, and warns if the node is less
+// protected than it could be.
+func (n *Node) loadTrustMode(s membership.Store) error {
+	saved, err := s.RingState() // an error is reported when membership reads the ring
+	if n.plainAtStart = err == nil && n.cfg.TrustMode == httpapi.TrustAccept; saved != nil {
+		n.plainAtStart = !saved.TrustRequired
+	}
+	switch {
+	case n.trust == nil && saved != nil && saved.TrustRequired:
 		return trust.ErrPlain
 	case n.trust != nil && n.acceptsPlain():
 		n.log.Warn(`this cluster still accepts plain connections and clients without credentials; "quorate trust require" ends that`)

@@ -24,6 +24,16 @@ func TestMain(m *testing.M) {
 // tcpLayer is the peer port of a test.
 type tcpLayer struct{ net.Listener }
 
+// Accept returns streams that may speak for anybody, so that all requests pass through senderCheck.
+func (l tcpLayer) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return anybody{c}, err
+}
+
+type anybody struct{ net.Conn }
+
+func (anybody) SpeaksFor(hashring.SID) bool { return true }
+
 // voters are the open nodes of all tests, by address.
 var voters sync.Map
 
