@@ -8,13 +8,10 @@ import (
 )
 
 // alive reports, without blocking, whether an idle connection is still usable: the peer has neither closed
-// it nor sent unexpected bytes.
+// it nor sent unexpected bytes. With TLS those are almost always the alert that precedes a close.
 func (c *httpConn) alive() bool {
 	if c.br.Buffered() > 0 {
 		return false
-	}
-	if c.raw != c.Conn {
-		return true // TLS may send records on an idle connection
 	}
 	sc, ok := c.raw.(syscall.Conn)
 	if !ok {

@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,8 +50,14 @@ type Config struct {
 	// The client learns the other nodes from the ring. With https it uses TLS for all nodes.
 	Endpoints []string
 	Transport Transport
-	// FramesToken is the secret in the nodes' frames-token-file, or nil if they have none. A client with a
-	// token rejects nodes that cannot prove they know it.
+	// Trust is a directory with the cluster's ca.crt and, optionally, a client.crt and client.key that identify
+	// this client. It makes https the default for Endpoints, and is read again every half minute.
+	Trust string
+	// Token is the secret that "quorate token create" printed. It needs TLS, and takes precedence over a
+	// certificate. SetToken replaces it.
+	Token string
+	// FramesToken is for clusters without TLS: the shared secret in the nodes' frames-token-file, if they have
+	// one. A client with it rejects nodes that cannot prove they know it.
 	FramesToken []byte
 
 	Timeout     time.Duration // for calls whose context has no deadline
@@ -65,13 +73,16 @@ type Config struct {
 	// directly reachable.
 	NoOwnerRouting bool
 
-	TLS *tls.Config // for https endpoints
+	TLS *tls.Config // for https endpoints and their frames ports, instead of Trust
 	// Dial opens connections. The default is TCP with keep-alive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	Log  *slog.Logger // nil disables logging; keys and values are never logged
+
+	creds *credentials
 }
 
 func (c *Config) fill() {
+	c.creds = new(credentials)
 	setDefault(&c.Timeout, DefaultTimeout)
 	setDefault(&c.MaxAttempts, DefaultMaxAttempts)
 	c.MaxAttempts = min(c.MaxAttempts, triedMax)
@@ -141,18 +152,16 @@ func New(cfg Config) (*Client, error) {
 	if err := c.addSeeds(); err != nil {
 		return nil, err
 	}
+	if err := errors.Join(c.openTrust(), c.SetToken(cfg.Token)); err != nil {
+		return nil, err
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.web = newWeb(&c.cfg)
 	switch cfg.Transport {
 	case HTTP:
 		c.link = newHTTPTransport(&c.cfg)
 	case Frames:
-		link, err := newFramesTransport(&c.cfg, cfg.FramesToken)
-		if err != nil {
-			c.cancel()
-			return nil, err
-		}
-		c.link = link
+		c.link = newFramesTransport(&c.cfg)
 	default:
 		c.cancel()
 		return nil, fmt.Errorf("quorate: unknown transport %d", cfg.Transport)
@@ -169,9 +178,15 @@ func (c *Client) addSeeds() error {
 		return fmt.Errorf("quorate: Endpoints is empty: name at least one node, such as http://127.0.0.1:7400")
 	}
 	for _, e := range c.cfg.Endpoints {
+		if c.cfg.Trust != "" && !strings.Contains(e, "://") {
+			e = "https://" + e
+		}
 		t, err := parseEndpoint(e)
 		if err != nil {
 			return err
+		}
+		if c.cfg.Trust != "" && !t.tls {
+			return fmt.Errorf("quorate: with Trust, the endpoint %q must be https", e)
 		}
 		scheme := "http"
 		if t.tls {
@@ -231,13 +246,14 @@ func (c *Client) spawn(f func()) bool {
 	return true
 }
 
-// reapLoop periodically closes idle connections.
+// reapLoop periodically closes idle connections and reads the trust directory.
 func (c *Client) reapLoop() {
 	tick := time.NewTicker(idleTimeout / 2)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			c.reloadTrust()
 			if r, ok := c.link.(interface{ reap(time.Time) }); ok {
 				r.reap(time.Now())
 			}

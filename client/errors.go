@@ -47,6 +47,10 @@ var (
 	ErrNotModified = errors.New("value not modified")
 	// ErrInvalid means that the request can never succeed (400, 405, 413, 414, 415, 422).
 	ErrInvalid = errors.New("invalid request")
+	// ErrUnauthenticated means that the token or certificate is missing, unknown, revoked or expired (401).
+	ErrUnauthenticated = errors.New("credentials missing or not valid")
+	// ErrPermissionDenied means that no rule of the token allows the request (403).
+	ErrPermissionDenied = errors.New("permission denied")
 	// ErrPreconditionFailed means that IfMatch or IfAbsent did not hold (412). The *Error carries the
 	// current ETag and also matches ErrConflict.
 	ErrPreconditionFailed = errors.New("precondition failed")
@@ -156,6 +160,10 @@ func (e *Error) Is(target error) bool {
 		return e.Code == api.BucketNotFound.String()
 	case ErrInvalid:
 		return e.Status == 400 || e.Status == 405 || e.Status >= 413 && e.Status <= 415 || e.Status == 422
+	case ErrUnauthenticated:
+		return e.Status == 401
+	case ErrPermissionDenied:
+		return e.Status == 403
 	case ErrPreconditionFailed:
 		return e.Code == api.PreconditionFailed.String()
 	case ErrIdempotencyExpired:

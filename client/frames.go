@@ -48,25 +48,20 @@ type framesTransport struct {
 // framesLink is the connection state for one node.
 type framesLink struct {
 	conn     *frames.Conn  // nil if not connected
+	bearer   string        // the token that conn was opened with
 	dialing  chan struct{} // closed when the current dial ends; nil if not dialing
 	err      error         // from the last dial
 	backoff  time.Duration
 	nextDial time.Time // earliest time for the next dial
 }
 
-// newFramesTransport returns a transport that authenticates with token, unless it is nil.
-func newFramesTransport(cfg *Config, token []byte) (*framesTransport, error) {
-	for _, e := range cfg.Endpoints {
-		if t, err := parseEndpoint(e); err == nil && t.tls {
-			return nil, errors.New("quorate: the Frames transport has no TLS: use the HTTP transport with https endpoints")
-		}
-	}
+func newFramesTransport(cfg *Config) *framesTransport {
 	t := &framesTransport{cfg: cfg, http: newHTTPTransport(cfg), links: map[*target]*framesLink{}}
-	t.dial = frames.DialConfig{Token: token, Name: "go client", Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	t.dial = frames.DialConfig{Token: cfg.FramesToken, Name: "go client", Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		return cfg.Dial(ctx, "tcp", addr)
 	}}
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	return t, nil
+	return t
 }
 
 func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request, p *response) error {
@@ -74,6 +69,10 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	c, err := t.connect(ctx, to, false)
+	if no, ok := errors.AsType[*frames.RefusedError](err); ok && no.Code == frames.RefusedToken && to.tls {
+		p.status, p.fault = 401, &Error{Status: 401, Code: api.Unauthenticated.String(), Outcome: NotApplied, Detail: no.Reason}
+		return nil
+	}
 	if err != nil {
 		return &netError{err: cause(ctx, err)}
 	}
@@ -126,13 +125,13 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 			l = &framesLink{}
 			t.links[to] = l
 		}
-		if l.conn != nil && l.conn.Usable() {
+		if l.conn != nil && l.conn.Usable() && l.bearer == t.cfg.creds.bearer() {
 			c := l.conn
 			t.mu.Unlock()
 			return c, nil
 		}
 		if l.dialing == nil {
-			if !force && l.err != nil && time.Now().Before(l.nextDial) {
+			if !force && l.err != nil && l.bearer == t.cfg.creds.bearer() && time.Now().Before(l.nextDial) {
 				err := l.err
 				t.mu.Unlock()
 				return nil, err
@@ -148,8 +147,11 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 			return nil, ctx.Err()
 		}
 		t.mu.Lock()
-		c, err := l.conn, l.err
+		c, err, bearer := l.conn, l.err, l.bearer
 		t.mu.Unlock()
+		if bearer != t.cfg.creds.bearer() {
+			continue // the token was replaced during the dial
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -163,7 +165,12 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 // redial makes one attempt to connect.
 func (t *framesTransport) redial(to *target, l *framesLink) {
 	ctx, cancel := context.WithTimeout(t.ctx, dialTimeout)
-	c, err := frames.Dial(ctx, to.frames, t.dial)
+	dial := t.dial
+	if dial.Bearer = t.cfg.creds.bearer(); to.tls {
+		dial.TLS = tlsConfig(t.cfg.TLS, to.frames)
+		dial.TLS.NextProtos = nil
+	}
+	c, err := frames.Dial(ctx, to.frames, dial)
 	cancel()
 	t.mu.Lock()
 	closed := t.closed || t.links[to] != l
@@ -171,7 +178,7 @@ func (t *framesTransport) redial(to *target, l *framesLink) {
 		err = ErrClosed
 	}
 	old := l.conn
-	l.conn, l.err = c, err
+	l.conn, l.err, l.bearer = c, err, dial.Bearer
 	if err == nil {
 		l.backoff = 0
 	} else {

@@ -66,10 +66,7 @@ func TestFramesBackOff(t *testing.T) {
 		return nil, errors.New("nobody there")
 	}}
 	cfg.fill()
-	link, err := newFramesTransport(&cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	link := newFramesTransport(&cfg)
 	defer link.close()
 	to := &target{frames: "127.0.0.1:2"}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -135,10 +132,7 @@ func TestTransportsAgree(t *testing.T) {
 	} {
 		q.bucket, q.timeout = b.Name(), 10*time.Second
 		to := c.ring.Load().nodes[0].target
-		byFrames, err := newFramesTransport(&c.cfg, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		byFrames := newFramesTransport(&c.cfg)
 		var h, f response
 		for again := true; again; again = h.ring != f.ring { // the ring also changes in the background
 			h, f = response{}, response{}

@@ -58,11 +58,12 @@ type pool struct {
 // httpConn is a connection, used by one request at a time.
 type httpConn struct {
 	net.Conn
-	raw  net.Conn // the connection beneath TLS
-	br   *bufio.Reader
-	out  []byte
-	line []byte // holds a header line that does not fit in br
-	used time.Time
+	raw    net.Conn // the connection beneath TLS; closing it cannot block on an alert
+	br     *bufio.Reader
+	out    []byte
+	line   []byte // holds a header line that does not fit in br
+	used   time.Time
+	bearer string // the token of the next request
 	// The most recent header values, reused to avoid allocations.
 	servedBy, contentType string
 }
@@ -109,6 +110,7 @@ func cause(ctx context.Context, err error) error {
 // exchange sends q and reads the response. It returns conn to the pool if it is reusable.
 func (t *httpTransport) exchange(ctx context.Context, pool *pool, conn *httpConn, fresh bool, q *request, p *response) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(aLongTimeAgo) })
+	conn.bearer = t.cfg.creds.bearer()
 	wrote := conn.send(pool.to, q)
 	if wrote != nil && ctx.Err() == nil {
 		// The node may have responded before reading the whole request, for example to reject a large
@@ -158,7 +160,7 @@ func (t *httpTransport) connect(ctx context.Context, p *pool) (conn *httpConn, f
 	}
 	conn.br = bufio.NewReaderSize(conn.Conn, readBuffer)
 	if !p.add(conn) {
-		return nil, true, errors.Join(ErrClosed, conn.Close())
+		return nil, true, errors.Join(ErrClosed, raw.Close())
 	}
 	return conn, true, nil
 }
@@ -202,7 +204,7 @@ func (p *pool) put(c *httpConn, keep bool) {
 	}
 	delete(p.open, c)
 	p.mu.Unlock()
-	_ = c.Close() // the response was read or an error is already being reported
+	_ = c.raw.Close() // the response was read or an error is already being reported
 }
 
 func (p *pool) add(c *httpConn) bool {
@@ -223,7 +225,7 @@ func (p *pool) drop(before time.Time, all bool) {
 	for _, c := range p.idle {
 		if c.used.Before(before) {
 			delete(p.open, c)
-			_ = c.Close()
+			_ = c.raw.Close()
 		} else {
 			kept = append(kept, c)
 		}
@@ -233,7 +235,7 @@ func (p *pool) drop(before time.Time, all bool) {
 	if all {
 		p.closed = true
 		for c := range p.open {
-			_ = c.Close()
+			_ = c.raw.Close()
 		}
 	}
 }

@@ -8,6 +8,10 @@ import (
 
 func (c *httpConn) send(to *target, q *request) error {
 	c.out = appendRequest(c.out[:0], to, q)
+	if c.bearer != "" { // before the empty line
+		c.out = append(c.out[:len(c.out)-2], "Authorization: Bearer "...)
+		c.out = append(append(c.out, c.bearer...), "\r\n\r\n"...)
+	}
 	if q.op == opIncrement {
 		c.out = appendIncrement(c.out, q)
 	}

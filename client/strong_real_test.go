@@ -163,10 +163,7 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 	named := newIdempotencyKey()
 	must(b.Put(ctx, "named", []byte("v"), IdempotencyKey(named)))
 	to := c.ring.Load().nodes[0].target
-	byFrames, err := newFramesTransport(&c.cfg, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	byFrames := newFramesTransport(&c.cfg)
 	defer byFrames.close()
 	for _, q := range []request{
 		{op: opGet, key: "one"}, {op: opHead, key: "one"}, {op: opGet, key: "one", level: levelQuorum}, {op: opGet, key: "one", level: levelReplica},

@@ -15,6 +15,7 @@ import (
 type web struct {
 	client *http.Client
 	trip   *http.Transport
+	creds  *credentials
 }
 
 // webConns bounds web's connections per node.
@@ -31,7 +32,7 @@ func newWeb(cfg *Config) *web {
 		ResponseHeaderTimeout: maxNodeTimeout,
 		DisableCompression:    true,
 	}
-	return &web{trip: t, client: &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	return &web{trip: t, creds: cfg.creds, client: &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
 func (w *web) close() { w.trip.CloseIdleConnections() }
@@ -69,6 +70,9 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 	}
 	for name, v := range q.header {
 		req.Header.Set(name, v)
+	}
+	if secret := w.creds.bearer(); secret != "" {
+		req.Header.Set("Authorization", "Bearer "+secret)
 	}
 	if q.body != nil {
 		req.Header.Set("Content-Type", "application/json")

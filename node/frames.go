@@ -19,7 +19,7 @@ import (
 )
 
 // framesPort opens the frames port, if one is configured. It refuses a port that other machines could
-// reach without a token.
+// reach without TLS or a shared secret.
 func framesPort(cfg Config, s seams) (net.Listener, frames.Token, error) {
 	if cfg.Frames == "" {
 		return nil, nil, nil
@@ -35,7 +35,7 @@ func framesPort(cfg Config, s seams) (net.Listener, frames.Token, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := frames.CheckListen(l.Addr(), token); err != nil {
+	if err := frames.CheckListen(l.Addr(), token); err != nil && cfg.Trust == "" {
 		return nil, nil, errors.Join(fmt.Errorf("--frames %s: %w", cfg.Frames, err), l.Close())
 	}
 	return l, token, nil
@@ -55,7 +55,7 @@ func (n *Node) serveFrames(p *ports) error {
 			id := n.store.Identity()
 			return api.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
 		},
-		Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.clients.frames, Log: n.log,
+		Guarded: p.guard != nil, Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.clients.frames, Log: n.log,
 	})
 	if err == nil {
 		m.follow(n.registry, n.frames)

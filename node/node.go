@@ -159,6 +159,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.proposer.run(ctx) })
 	n.followTesting(ctx)
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
+	n.guardPorts(&ports, n.registry)
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
@@ -227,7 +228,7 @@ func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
 	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
-		AllowedHosts: p.allowedHosts(n.cfg)})
+		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
 		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

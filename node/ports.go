@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/buildinfo"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
@@ -23,6 +24,7 @@ type ports struct {
 	api, peer                   net.Listener
 	frames                      net.Listener // nil if disabled
 	token                       frames.Token
+	guard                       *guard.Guard // nil without --trust
 	apiAddr, gossipAt, peerAddr string
 	framesAddr                  string // empty if disabled
 }

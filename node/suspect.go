@@ -140,8 +140,9 @@ func (s *suspect) start() (err error) {
 	if err = s.join(ports); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
+	n.guardPorts(&ports, s.reg)
 	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
-		AllowedHosts: ports.allowedHosts(n.cfg)}))
+		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard}))
 	s.rest.Go(func() {
 		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("HTTP API: %w", err))

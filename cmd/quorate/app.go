@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -25,10 +27,12 @@ type app struct {
 	environ               []string
 	inTTY, outTTY, errTTY bool
 
-	addrs   []string
-	output  string
-	timeout time.Duration
-	running bool // the arguments were valid and the command has started
+	addrs            []string
+	trust, tokenFile string
+	creds            *rest.Credentials // read on first use
+	output           string
+	timeout          time.Duration
+	running          bool // the arguments were valid and the command has started
 }
 
 // run executes one command line and returns the exit code.
@@ -72,9 +76,11 @@ func (a *app) root() *cobra.Command {
 		PersistentPreRun:  func(*cobra.Command, []string) { a.running = true },
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: false},
 	}
+	root.PersistentFlags().StringVar(&a.trust, "trust", a.env("QUORATE_TRUST"), "directory with the cluster's ca.crt and, optionally, a client certificate (env QUORATE_TRUST)")
+	root.PersistentFlags().StringVar(&a.tokenFile, "token-file", a.env("QUORATE_TOKEN_FILE"), "file with a token's secret (env QUORATE_TOKEN_FILE, or the secret in QUORATE_TOKEN)")
 	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newList(a), newInspect(a),
 		newExport(a), newImport(a),
-		newCounter(a), newBucket(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
+		newCounter(a), newBucket(a), newToken(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newVersion(a))
 	return root
 }
 
@@ -108,7 +114,7 @@ func (a *app) clientFlags(c *cobra.Command, formats string) {
 // refuseEmpty rejects flags that are set to an empty string, as the API rejects empty headers. An unset
 // shell variable must not turn a compare-and-set into an unconditional write.
 func refuseEmpty(c *cobra.Command) error {
-	for _, name := range []string{"if-match", "if-none-match", "idempotency-key", "context", "read-after", "consistency", "sloppy"} {
+	for _, name := range []string{"if-match", "if-none-match", "idempotency-key", "context", "read-after", "consistency", "sloppy", "expires", "like", "token-file", "trust"} {
 		if f := c.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 			return usagef("--%s must not be empty", name)
 		}
@@ -116,27 +122,46 @@ func refuseEmpty(c *cobra.Command) error {
 	return nil
 }
 
-func (a *app) defaultAddrs() []string {
+// env returns the value of an environment variable, or "" if it is not set.
+func (a *app) env(name string) string {
 	for _, kv := range a.environ {
-		if v, ok := strings.CutPrefix(kv, "QUORATE_ADDRS="); ok && v != "" {
-			return strings.Split(v, ",")
+		if v, ok := strings.CutPrefix(kv, name+"="); ok && v != "" {
+			return v
 		}
 	}
-	return []string{defaultAddr}
+	return ""
+}
+
+func (a *app) defaultAddrs() []string {
+	return strings.Split(cmp.Or(a.env("QUORATE_ADDRS"), defaultAddr), ",")
+}
+
+// reach returns the base URLs of nodes, and a client with the user's credentials that keeps up to conns
+// connections to each.
+func (a *app) reach(addrs []string, conns int) (urls []string, hc *http.Client, err error) {
+	if a.creds == nil {
+		if a.creds, err = rest.NewCredentials(a.trust, a.tokenFile, a.env("QUORATE_TOKEN")); err != nil {
+			return nil, nil, &coded{exitAuth, err}
+		}
+	}
+	if urls, err = rest.ParseAddrs(addrs, a.creds); err != nil {
+		return nil, nil, usagef("--addrs: %w", err)
+	}
+	return urls, rest.NewHTTP(conns, a.creds), nil
 }
 
 // timeoutMax is the longest deadline a node accepts.
 const timeoutMax = time.Minute
 
 func (a *app) client() (*rest.Client, error) {
-	addrs, err := rest.ParseAddrs(a.addrs)
+	addrs, hc, err := a.reach(a.addrs, 1)
 	if err != nil {
-		return nil, &usageError{fmt.Errorf("--addrs: %w", err)}
+		return nil, err
 	}
 	if a.timeout <= 0 || a.timeout > timeoutMax {
 		return nil, usagef("--timeout: %v is outside 1ms to %v", a.timeout, timeoutMax)
 	}
-	return &rest.Client{Addrs: addrs, HTTP: rest.NewHTTP(1), Timeout: a.timeout}, nil
+	return &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout}, nil
 }
 
 // ask sends one request and returns the reply.

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
 const benchHelp = `Send load to nodes over HTTP and measure latency and throughput.
@@ -68,9 +67,9 @@ func newBench(a *app) *cobra.Command {
 }
 
 func (a *app) bench(ctx context.Context, o bench.Options) error {
-	addrs, err := rest.ParseAddrs(a.addrs)
+	addrs, hc, err := a.reach(a.addrs, o.Concurrency)
 	if err != nil {
-		return usagef("--addrs: %w", err)
+		return err
 	}
 	if o.Duration <= 0 {
 		return usagef("--duration: %v is not positive", o.Duration)
@@ -78,7 +77,7 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 	if o.Sloppy != "" && o.Sloppy != "true" && o.Sloppy != "false" {
 		return usagef("--sloppy: %q is neither true nor false", o.Sloppy)
 	}
-	o.Addrs, o.Progress = addrs, a.stderr
+	o.Addrs, o.HTTP, o.Progress = addrs, hc, a.stderr
 	if err := o.Check(); err != nil {
 		return &usageError{err}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/sim/live"
 )
 
@@ -72,8 +71,8 @@ func newCheck(a *app) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.Changed("addrs") {
 			var err error
-			if o.Addrs, err = rest.ParseAddrs(addrs); err != nil {
-				return usagef("--addrs: %w", err)
+			if o.Addrs, o.HTTP, err = a.reach(addrs, o.Clients); err != nil {
+				return err
 			}
 		}
 		if err := o.Check(); err != nil {

@@ -51,6 +51,7 @@ func newDemo(a *app) *cobra.Command {
 	f.IntVar(&o.APIPort, "api-port", 7400, "API port of the first node")
 	f.DurationVar(&o.Duration, "duration", 0, "stop after this time; 0 runs until you quit")
 	f.BoolVar(&o.Isolation, "isolation", true, "on a terminal, proxy the traffic between nodes so that you can isolate them")
+	f.BoolVar(&o.Secure, "secure", false, "use TLS everywhere and require a token, as a cluster on a network does")
 	f.StringVar(&script, "script", "", `steps such as "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"`)
 	return c
 }

@@ -100,7 +100,11 @@ func (a *app) runNode(stop *stopper, cfg *node.Config, log *slog.Logger) error {
 		}
 		return startError{explainStart(err, cfg)}
 	}
-	fmt.Fprintf(a.stderr, "ready api=http://%s node=%s\n", n.APIAddr(), cfg.Name)
+	scheme := "http"
+	if cfg.Trust != "" {
+		scheme = "https"
+	}
+	fmt.Fprintf(a.stderr, "ready api=%s://%s node=%s\n", scheme, n.APIAddr(), cfg.Name)
 	select {
 	case err := <-n.Done():
 		return errors.Join(err, stopNode(n, cfg))

@@ -7,6 +7,7 @@
 package httpsent
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -20,10 +21,19 @@ type Transport struct{ *http.Transport }
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	var sent atomic.Bool // a server cannot act before the headers are written
-	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
+	var connected, rejected atomic.Bool
+	trace := &httptrace.ClientTrace{
+		WroteHeaders:     func() { sent.Store(true) },
+		GotConn:          func(httptrace.GotConnInfo) { connected.Store(true) },
+		TLSHandshakeDone: func(_ tls.ConnectionState, err error) { rejected.Store(err != nil) },
+	}
 	res, err := t.Transport.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
-	if err != nil && sent.Load() {
+	switch {
+	case err == nil:
+	case sent.Load():
 		err = &sentError{err}
+	case rejected.Load() && !connected.Load(): // the handshake is part of dialing
+		err = &net.OpError{Op: "dial", Net: "tls", Err: err}
 	}
 	return res, err
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // ErrNeedsToken means that the server would be reachable from other hosts without authentication.
-var ErrNeedsToken = errors.New("the frames port needs a token unless it is on loopback: set frames-token-file, or listen on 127.0.0.1")
+var ErrNeedsToken = errors.New("the frames port needs a token unless it is on loopback: set trust or frames-token-file, or listen on 127.0.0.1")
 
 // Token is the secret that clients and nodes share.
 type Token []byte

@@ -3,6 +3,7 @@ package live
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ type Options struct {
 	Workloads []string // names from Workloads(); nil: all
 	Clients   int
 	Rate      float64 // operations per second, across all clients
+	// HTTP, if set, is the client for Addrs.
+	HTTP *http.Client
 	// Addrs lists the API addresses (http://host:port) of an existing cluster to check without faults. The
 	// run creates its own buckets and deletes them if it passes.
 	Addrs []string

@@ -67,7 +67,7 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if o.Talk == nil {
 		o.Talk = io.Discard
 	}
-	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: newHTTP(o.Clients), history: newHistory()}
+	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: cmp.Or(o.HTTP, newHTTP(o.Clients)), history: newHistory()}
 	temporary := o.Dir == ""
 	if r.dir, err = workDir(o.Dir); err != nil {
 		return nil, err

@@ -68,7 +68,7 @@ func (f *failure) Error() string { return f.reason + ": " + f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
 func newCluster(o *Options, tries *tally) (*cluster, error) {
-	c := &cluster{http: cmp.Or(o.HTTP, rest.NewHTTP(o.Concurrency)), timeout: o.AttemptTimeout, tries: tries}
+	c := &cluster{http: cmp.Or(o.HTTP, rest.NewHTTP(o.Concurrency, nil)), timeout: o.AttemptTimeout, tries: tries}
 	for _, a := range o.Addrs {
 		u, err := url.Parse(a)
 		if err != nil {

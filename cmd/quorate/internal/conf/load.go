@@ -176,7 +176,7 @@ func environ(list []string) map[string]string {
 }
 
 // notKeys lists the QUORATE_ variables that are valid but are not configuration keys.
-var notKeys = map[string]bool{"QUORATE_ADDRS": true, "QUORATE_E2E": true, envTesting: true}
+var notKeys = map[string]bool{"QUORATE_ADDRS": true, "QUORATE_TOKEN": true, "QUORATE_TOKEN_FILE": true, "QUORATE_E2E": true, envTesting: true}
 
 func unknownEnv(env map[string]string, keys []Key) []string {
 	known := map[string]bool{}

@@ -36,7 +36,7 @@ On SIGHUP a running node reloads its configuration and applies
 ` + "`log-level`" + `. Other changes are logged and take effect after a restart.
 
 The client commands read ` + "`QUORATE_ADDRS`" + `, the API addresses of nodes, when ` + "`--addrs`" + ` is not
-given.
+given, and ` + "`QUORATE_TRUST`, `QUORATE_TOKEN_FILE` and `QUORATE_TOKEN`" + ` for their credentials.
 `
 
 const example = `

@@ -19,7 +19,7 @@ const (
 // child is one node of the demo.
 type child struct {
 	process.Child
-	api string
+	url string
 }
 
 // exit reports that a node exited unexpectedly.
@@ -30,7 +30,7 @@ type exit struct {
 
 // addChild adds a node without starting it.
 func (d *demo) addChild(p nodePlan) {
-	c := &child{process.Child{Name: p.name, Command: slices.Concat(d.o.Command, p.args(d.first())), Env: d.o.Env, Log: p.log}, p.api}
+	c := &child{process.Child{Name: p.name, Command: slices.Concat(d.o.Command, p.args(d.first())), Env: d.o.Env, Log: p.log}, d.url(p.api)}
 	c.OnExit = func(err error) {
 		select {
 		case d.exits <- exit{c, err}:
@@ -43,7 +43,7 @@ func (d *demo) addChild(p nodePlan) {
 // ready waits until /readyz returns 200.
 func (c *child) ready(ctx context.Context, hc *http.Client) error {
 	return c.Await(ctx, "ready", readyTimeout, readyPoll, func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.api+"/readyz", nil)
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+"/readyz", nil)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/workload"
 )
 
@@ -25,10 +26,11 @@ const (
 // crowd sends bursts of requests for the hot key to one node until ctx is done. It moves to the next node
 // when that one fails.
 func (d *demo) crowd(ctx context.Context) {
-	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: crowdReads + crowdWrites}}
+	client := rest.NewHTTP(crowdReads+crowdWrites, d.creds)
+	client.Timeout = time.Second
 	defer client.CloseIdleConnections()
 	for at := 0; workload.Sleep(ctx, crowdEvery) == nil; {
-		if !burst(ctx, client, "http://"+d.first()[at].api+"/keys/"+crowdKey) {
+		if !burst(ctx, client, d.url(d.first()[at].api)+"/keys/"+crowdKey) {
 			at = (at + 1) % d.o.Nodes
 		}
 	}

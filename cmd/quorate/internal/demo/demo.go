@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/process"
 	"github.com/quoratedb/quorate/sim/live"
 )
@@ -37,6 +38,9 @@ type demo struct {
 	links    *live.Links  // nil if the nodes connect to each other directly
 	exits    chan exit
 	http     *http.Client
+	creds    *rest.Credentials // nil unless the demo is secure
+	admin    string            // the trust directory of creds
+	secret   string            // of the token in the examples
 	console  *console
 	wg       sync.WaitGroup // background goroutines
 	died     []string
@@ -45,6 +49,17 @@ type demo struct {
 
 // first returns the nodes that bootstrap the cluster.
 func (d *demo) first() []nodePlan { return d.plans[:d.o.Nodes] }
+
+// url returns the base URL of an API address.
+func (d *demo) url(api string) string { return d.creds.Scheme() + "://" + api }
+
+// urls returns the base URLs of the first nodes.
+func (d *demo) urls() (all []string) {
+	for _, p := range d.first() {
+		all = append(all, d.url(p.api))
+	}
+	return all
+}
 
 // Run runs a demo until the user quits, the duration elapses or ctx is done. It returns after all nodes
 // have exited.
@@ -55,13 +70,7 @@ func Run(ctx context.Context, o Options, stderr io.Writer) error {
 // WithNodes starts the nodes of a demo without its load, and calls use with their base URLs. It returns
 // after all nodes have exited.
 func WithNodes(ctx context.Context, o Options, stderr io.Writer, use func(addrs []string) error) error {
-	return run(ctx, o, stderr, func(d *demo) error {
-		var addrs []string
-		for _, p := range d.first() {
-			addrs = append(addrs, "http://"+p.api)
-		}
-		return use(addrs)
-	})
+	return run(ctx, o, stderr, func(d *demo) error { return use(d.urls()) })
 }
 
 // run starts the nodes, calls use once they are ready, and cleans up.
@@ -77,9 +86,14 @@ func run(ctx context.Context, o Options, stderr io.Writer, use func(*demo) error
 		return err
 	}
 	defer func() { err = errors.Join(err, clean()) }()
-	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax),
-		http:    &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}},
-		console: &console{w: stderr, live: o.Term.Live}}
+	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax), console: &console{w: stderr, live: o.Term.Live}}
+	if o.Secure {
+		if err := d.secure(dir); err != nil {
+			return err
+		}
+	}
+	d.http = rest.NewHTTP(-1, d.creds) // nodes come and go, so it keeps no connections
+	d.http.Timeout = 2 * time.Second
 	if o.isolates() {
 		if err := d.openLinks(); err != nil {
 			return err
@@ -122,6 +136,11 @@ func (d *demo) stop() error {
 func (d *demo) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if d.o.Secure {
+		if err := d.createToken(ctx); err != nil {
+			return err
+		}
+	}
 	load, err := d.newLoad(ctx)
 	if err != nil {
 		return err
@@ -150,9 +169,7 @@ func (d *demo) live(ctx context.Context) error {
 // newLoad prepares the background load. Its preload writes the sample data.
 func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	o := bench.Default()
-	for _, p := range d.first() {
-		o.Addrs = append(o.Addrs, "http://"+p.api)
-	}
+	o.Addrs, o.HTTP = d.urls(), rest.NewHTTP(loadWorkers, d.creds)
 	o.Prefix, o.Keys, o.Concurrency, o.Rate, o.ReadPercent = "demo-", loadKeys, loadWorkers, loadRate, loadReads
 	o.Dist, o.Duration, o.Warmup = bench.Zipfian, 0, 0
 	return bench.New(ctx, o)
@@ -163,13 +180,16 @@ func (d *demo) welcome() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
 	for i, p := range d.first() {
-		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, "http://"+p.api, p.gossip, p.peer, d.children[i].Pid(), p.log)
+		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid(), p.log)
 	}
 	b.WriteString("\nAny node accepts any request:\n")
 	for _, line := range d.curls() {
 		b.WriteString("  " + line + "\n")
 	}
-	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n  quorate hotkeys --addrs %s\n", crowdKey, d.plans[0].api)
+	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n  %shotkeys --addrs %s\n", crowdKey, d.quorate(), d.plans[0].api)
+	if d.o.Secure {
+		fmt.Fprintf(&b, "\nThe token allows %s and nothing else:\n  %stoken list --addrs %s\n", demoRule, d.quorate(), d.plans[0].api)
+	}
 	if d.o.Term.In != nil {
 		b.WriteString("\n" + keyHelp + "\n")
 		if d.links != nil {
@@ -184,10 +204,10 @@ func (d *demo) welcome() string {
 
 // curls returns example requests, each for a different node if there are enough nodes.
 func (d *demo) curls() []string {
-	at := func(i int) string { return "http://" + d.plans[i%d.o.Nodes].api }
+	at := func(i int) string { return d.url(d.plans[i%d.o.Nodes].api) }
 	return []string{
-		"curl -i -X PUT --data-binary 'hello' " + at(0) + "/keys/greeting",
-		"curl -i " + at(1) + "/keys/greeting",
-		"curl -i " + at(2) + "/v1/inspect/default/greeting",
+		d.curl() + "-X PUT --data-binary 'hello' " + at(0) + "/keys/greeting",
+		d.curl() + at(1) + "/keys/greeting",
+		d.curl() + at(2) + "/v1/inspect/default/greeting",
 	}
 }

@@ -59,7 +59,7 @@ func (d *demo) ask(ctx context.Context, nodes []*child, r rest.Request) (*rest.R
 	c := rest.Client{HTTP: d.http, Timeout: time.Second}
 	for _, n := range nodes {
 		if n.State() == process.Running {
-			c.Addrs = append(c.Addrs, "http://"+n.api)
+			c.Addrs = append(c.Addrs, n.url)
 		}
 	}
 	if len(c.Addrs) == 0 {

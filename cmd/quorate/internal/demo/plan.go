@@ -33,6 +33,8 @@ type Options struct {
 	// Isolation routes the traffic between nodes through this process, so that nodes can be isolated from
 	// the keyboard. A script that isolates a node implies it.
 	Isolation bool
+	// Secure starts the nodes with trust directories.
+	Secure bool
 	// Command is the node's executable and leading arguments. "serve" and its flags are appended.
 	Command []string
 	Env     []string
@@ -44,6 +46,7 @@ type nodePlan struct {
 	name              string
 	api, gossip, peer string
 	data, log         string
+	trust             string   // "" unless the demo is secure
 	extra             []string // additional arguments for serve
 }
 
@@ -101,6 +104,9 @@ func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
 		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // small, so that the demo runs on a small disk
 	args = append(args, "--hot-key-rate", hotKeyRate)
+	if p.trust != "" {
+		args = append(args, "--trust", p.trust)
+	}
 	args = append(args, p.extra...)
 	if len(first) == 1 && p.name == first[0].name {
 		return args

@@ -56,7 +56,7 @@ func Calibrate(ctx context.Context, o Options) (c Calibration, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := capacity.Runs{Nodes: nodes, Replicas: replicas, KeyBytes: keyBytes}
 	err = demo.WithNodes(ctx, demo.Options{Nodes: nodes, Dir: dir, APIPort: o.APIPort, Command: o.Command, Env: o.Env}, o.Progress, func(addrs []string) error {
-		l := loader{client: rest.Client{Addrs: addrs, HTTP: rest.NewHTTP(clients), Timeout: 30 * time.Second}, each: o.Duration / runs, progress: o.Progress}
+		l := loader{client: rest.Client{Addrs: addrs, HTTP: rest.NewHTTP(clients, nil), Timeout: 30 * time.Second}, each: o.Duration / runs, progress: o.Progress}
 		return l.all(ctx, &r)
 	})
 	if err != nil {

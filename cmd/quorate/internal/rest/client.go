@@ -79,20 +79,23 @@ func (e *Lost) Unwrap() error { return e.Err }
 
 // NewHTTP returns a client that keeps up to conns idle connections to each node. It does not follow
 // redirects, because a 301 would turn a PUT into a GET.
-func NewHTTP(conns int) *http.Client {
-	return &http.Client{
-		Transport: httpsent.Transport{Transport: &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-			MaxIdleConnsPerHost: conns,
-			IdleConnTimeout:     time.Minute,
-			DisableCompression:  true,
-		}},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+func NewHTTP(conns int, creds *Credentials) *http.Client {
+	var t transport = httpsent.Transport{Transport: &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:     creds.tls(),
+		TLSHandshakeTimeout: dialTimeout,
+		MaxIdleConnsPerHost: conns,
+		IdleConnTimeout:     time.Minute,
+		DisableCompression:  true,
+	}}
+	if creds.Scheme() == "https" {
+		t = presenter{t, creds}
 	}
+	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// ParseAddrs turns "host:port" and "http://host:port" entries into base URLs.
-func ParseAddrs(list []string) ([]string, error) {
+// ParseAddrs turns "host:port" and "http://host:port" entries into base URLs. With credentials, all are https.
+func ParseAddrs(list []string, creds *Credentials) ([]string, error) {
 	var out []string
 	for _, a := range list {
 		a = strings.TrimSpace(a)
@@ -100,11 +103,14 @@ func ParseAddrs(list []string) ([]string, error) {
 			continue
 		}
 		if !strings.Contains(a, "://") {
-			a = "http://" + a
+			a = creds.Scheme() + "://" + a
 		}
 		u, err := url.Parse(a)
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
 			return nil, fmt.Errorf("address %q: want host:port or http://host:port", a)
+		}
+		if u.Scheme == "http" && creds.Scheme() == "https" {
+			return nil, fmt.Errorf("address %q: a trust directory or a token needs https", a)
 		}
 		out = append(out, u.Scheme+"://"+u.Host)
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 func TestParseAddrs(t *testing.T) {
-	got, err := ParseAddrs([]string{"127.0.0.1:1", " http://h:2/ ", "https://h:3", ""})
+	got, err := ParseAddrs([]string{"127.0.0.1:1", " http://h:2/ ", "https://h:3", ""}, nil)
 	if err != nil || strings.Join(got, " ") != "http://127.0.0.1:1 http://h:2 https://h:3" {
 		t.Fatalf("%v %v", got, err)
 	}
 	for _, bad := range [][]string{nil, {""}, {"ftp://h:1"}, {"http://h:1/path"}, {"http://"}, {"http://%zz"}} {
-		if _, err := ParseAddrs(bad); err == nil {
+		if _, err := ParseAddrs(bad, nil); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
 	}
@@ -97,7 +97,7 @@ func TestNextNodeAndFate(t *testing.T) {
 		{"no retry helps", []http.HandlerFunc{invalid, ok}, true, 1, "invalid_argument"},
 	} {
 		var asked atomic.Int32
-		cl := Client{HTTP: NewHTTP(1), Timeout: 5 * time.Second}
+		cl := Client{HTTP: NewHTTP(1, nil), Timeout: 5 * time.Second}
 		for _, h := range c.nodes {
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { asked.Add(1); h(w, r) }))
 			defer s.Close()
@@ -113,7 +113,7 @@ func TestNextNodeAndFate(t *testing.T) {
 func TestNobodyThere(t *testing.T) {
 	s := httptest.NewServer(http.NotFoundHandler())
 	s.Close()
-	cl := Client{Addrs: []string{s.URL, s.URL}, HTTP: NewHTTP(1), Timeout: time.Second}
+	cl := Client{Addrs: []string{s.URL, s.URL}, HTTP: NewHTTP(1, nil), Timeout: time.Second}
 	_, err := cl.Do(t.Context(), Request{Method: http.MethodPut, Path: "/x", Write: true})
 	var away *Unreachable
 	if !errors.As(err, &away) {
@@ -124,7 +124,7 @@ func TestNobodyThere(t *testing.T) {
 func TestRedirectIsNotFollowed(t *testing.T) {
 	s := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusMovedPermanently))
 	defer s.Close()
-	cl := Client{Addrs: []string{s.URL}, HTTP: NewHTTP(1), Timeout: time.Second}
+	cl := Client{Addrs: []string{s.URL}, HTTP: NewHTTP(1, nil), Timeout: time.Second}
 	_, err := cl.Do(t.Context(), Request{Method: http.MethodPut, Path: "/x", Write: true})
 	var p *Problem
 	if !errors.As(err, &p) || p.Status != http.StatusMovedPermanently {

@@ -1,0 +1,88 @@
+package demo
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/internal/trust"
+)
+
+const (
+	certificateLife = 30 * 24 * time.Hour
+	demoToken       = "demo"
+	demoRule        = "read,write,list:default"
+)
+
+// secure gives every node a trust directory under dir, and makes the demo itself an administrator.
+func (d *demo) secure(dir string) error {
+	root := filepath.Join(dir, "pki")
+	ca, err := trust.OpenAuthority(root) // from an earlier demo in this directory
+	if errors.Is(err, fs.ErrNotExist) {
+		ca, err = trust.Create(root)
+	}
+	if err != nil {
+		return err
+	}
+	for i := range d.plans {
+		p := &d.plans[i]
+		if p.trust, err = ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Node, Name: p.name}}, certificateLife); err != nil {
+			return err
+		}
+	}
+	if d.admin, err = ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife); err != nil {
+		return err
+	}
+	d.creds, err = rest.NewCredentials(d.admin, "", "")
+	return err
+}
+
+// createToken makes the token of the example requests, replacing that of an earlier demo.
+func (d *demo) createToken(ctx context.Context) error {
+	c := rest.Client{Addrs: d.urls(), HTTP: rest.NewHTTP(1, d.creds), Timeout: 20 * time.Second}
+	defer c.HTTP.CloseIdleConnections()
+	_, _ = c.Do(ctx, rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + demoToken, Write: true}) // usually there is none
+	reply, err := c.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/tokens", Write: true,
+		Body: fmt.Appendf(nil, `{"name":%q,"allow":[%q]}`, demoToken, demoRule)})
+	if err != nil {
+		return fmt.Errorf("the demo's token: %w", err)
+	}
+	var made struct{ Secret string }
+	err = json.Unmarshal(reply.Body, &made)
+	d.secret = made.Secret
+	return err
+}
+
+// curl returns the start of an example request.
+func (d *demo) curl() string {
+	if d.creds == nil {
+		return "curl -i "
+	}
+	return "curl -i --cacert " + shellWord(filepath.Join(d.admin, trust.CAFile)) + " -H 'Authorization: Bearer " + d.secret + "' "
+}
+
+// quorate returns the start of an example command.
+func (d *demo) quorate() string {
+	if d.creds == nil {
+		return "quorate "
+	}
+	return "quorate --trust " + shellWord(d.admin) + " "
+}
+
+// shellWord returns a path that works when it is pasted into a shell, in any directory.
+func shellWord(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	if strings.ContainsAny(path, " \t'\"$&;()*?<>|`") {
+		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	}
+	return path
+}

@@ -1,0 +1,569 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/guard"
+)
+
+// door says who may call a route, and how to call it.
+type door struct {
+	// rule is the least rule that opens it, or anybody, or anyToken. Keys are in bucket fixed under in/.
+	rule        string
+	query, body string
+	slow        bool // an allowed call takes seconds
+}
+
+const (
+	anybody  = "anybody"
+	anyToken = "any token"
+	hidden   = "hidden-key" // must appear in no log
+	inKey64  = "aW4vaGlkZGVuLWtleQ"
+)
+
+// doors holds every route. TestEveryRouteHasADoor fails if one is missing.
+var doors = map[string]door{
+	"GET /v1/kv/{bucket}/{key}":       {rule: "read:fixed/in/"},
+	"PUT /v1/kv/{bucket}/{key}":       {rule: "write:fixed/in/", body: "hidden-value"},
+	"DELETE /v1/kv/{bucket}/{key}":    {rule: "write:fixed/in/"},
+	"GET /keys/{key}":                 {rule: "read:default/in/"},
+	"PUT /keys/{key}":                 {rule: "write:default/in/", body: "hidden-value"},
+	"DELETE /keys/{key}":              {rule: "write:default/in/"},
+	"GET /keys":                       {rule: "read:default/in/", query: "key64=" + inKey64},
+	"PUT /keys":                       {rule: "write:default/in/", query: "key64=" + inKey64},
+	"DELETE /keys":                    {rule: "write:default/in/", query: "key64=" + inKey64},
+	"GET /v1/kv/{bucket}":             {rule: "list:fixed/in/", query: "prefix=in/" + hidden},
+	"POST /v1/kv/{bucket}:get":        {rule: "read:fixed/in/", body: `{"keys":["in/hidden-key"]}`},
+	"POST /v1/kv/{bucket}:batch":      {rule: "write:fixed/in/", body: `{"operations":[{"op":"delete","key64":"` + inKey64 + `"}]}`},
+	"GET /v1/inspect/{bucket}/{key}":  {rule: "read:fixed/in/"},
+	"GET /v1/inspect/{bucket}":        {rule: "read:fixed/in/", query: "key64=" + inKey64},
+	"GET /v1/counter/{bucket}/{key}":  {rule: "read:fixed/in/"},
+	"POST /v1/counter/{bucket}/{key}": {rule: "write:fixed/in/", body: `{"delta":1}`},
+	"GET /v1/counter/{bucket}":        {rule: "read:fixed/in/", query: "key64=" + inKey64},
+	"POST /v1/counter/{bucket}":       {rule: "write:fixed/in/", query: "key64=" + inKey64, body: `{"delta":1}`},
+	"GET /v1/cluster/locate":          {rule: "read:fixed/in/", query: "bucket=fixed&key=in/" + hidden},
+
+	"GET /v1/buckets":             {rule: anyToken},
+	"GET /v1/buckets/{bucket}":    {rule: "read,write,list:fixed/in/"},
+	"POST /v1/buckets":            {rule: "admin:fixed", body: `{"name":"fixed"}`},
+	"PATCH /v1/buckets/{bucket}":  {rule: "admin:fixed", body: `{"r":2}`},
+	"DELETE /v1/buckets/{bucket}": {rule: "admin:fixed"},
+
+	"GET /v1/tokens":         {rule: "admin"},
+	"POST /v1/tokens":        {rule: "admin"},
+	"DELETE /v1/tokens/{id}": {rule: "admin"},
+
+	"GET /v1/cluster":              {rule: "metrics"},
+	"GET /v1/cluster/safe-to-stop": {rule: "metrics"},
+	"GET /v1/operations":           {rule: "metrics"},
+	"GET /v1/operations/{id}":      {rule: "metrics"},
+	"GET /v1/hints":                {rule: "metrics"},
+	"GET /v1/repair":               {rule: "metrics"},
+	"GET /metrics":                 {rule: "metrics"},
+
+	"POST /v1/cluster/primaries":  {rule: "admin"},
+	"POST /v1/cluster/recover":    {rule: "admin"},
+	"POST /v1/cluster/replicas":   {rule: "admin"},
+	"POST /v1/cluster/plans":      {rule: "admin"},
+	"POST /v1/cluster/plans/{id}": {rule: "admin"},
+	"POST /v1/operations/{id}":    {rule: "admin"},
+	"POST /v1/nodes/{id}":         {rule: "admin"},
+	"POST /v1/repair":             {rule: "admin"},
+	"GET /v1/hotkeys":             {rule: "admin"}, // it shows keys
+	"GET /debug/pprof/cmdline":    {rule: "admin"},
+	"GET /debug/pprof/profile":    {rule: "admin", slow: true},
+	"GET /debug/pprof/trace":      {rule: "admin", slow: true},
+	"GET /debug/pprof/symbol":     {rule: "admin"},
+	"POST /debug/pprof/symbol":    {rule: "admin"},
+	"GET /debug/pprof/{name}":     {rule: "admin"},
+
+	"GET /v1/cluster/ring":   {rule: anyToken},
+	"GET /openapi.json":      {rule: anyToken},
+	"GET /v1/watch/{bucket}": {rule: anyToken},
+	"GET /v1/snapshots":      {rule: anyToken},
+	"GET /console":           {rule: anyToken},
+	"GET /console/{page}":    {rule: anyToken},
+	"GET /livez":             {rule: anybody},
+	"GET /readyz":            {rule: anybody},
+}
+
+func TestEveryRouteHasADoor(t *testing.T) {
+	left := maps.Clone(doors)
+	eachOperation(New(newFake(t), Options{Profile: true}).(*apiHandler).mux, func(method, path string, _ *operation) {
+		if _, ok := doors[method+" "+path]; !ok {
+			t.Errorf("%s %s is missing from the table doors in access_test.go: add it with the rule that it needs", method, path)
+		}
+		delete(left, method+" "+path)
+	})
+	for route := range left {
+		t.Errorf("%s is in the table, but is no route", route)
+	}
+}
+
+func TestARouteWithoutANeedDoesNotStart(t *testing.T) {
+	a := New(newFake(t), Options{}).(*apiHandler)
+	a.mux.Handle("/v1/new", a.endpoint(endpoint{get: &operation{name: opOther}}))
+	defer func() {
+		if recover() == nil {
+			t.Error("it was accepted")
+		}
+	}()
+	nameRoutes(a.mux)
+}
+
+// guarded is a server with a guard, on a real port.
+type guarded struct {
+	*rig
+	addr     string
+	ca       *trust.Authority
+	tls      *http.Client // shows no certificate
+	optional atomic.Bool  // the trust mode is accept
+	ahead    atomic.Int64 // how far the clock is ahead
+
+	mu  sync.Mutex
+	log bytes.Buffer
+}
+
+func (g *guarded) Write(p []byte) (int, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.log.Write(p)
+}
+
+func (g *guarded) logged() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.log.String()
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func issue(ca *trust.Authority, role trust.Role, name string) *trust.Dir {
+	return must(trust.Open(must(ca.Issue(trust.Subject{Identity: trust.Identity{Role: role, Name: name}}, 24*time.Hour))))
+}
+
+// newGuarded starts the server. Its clock stands still.
+func newGuarded(t *testing.T) *guarded {
+	g := &guarded{rig: &rig{t: t, b: newFake(t)}, ca: must(trust.Create(t.TempDir()))}
+	state := *g.b.ring.State
+	state.Feature = hashring.FeatureTrust
+	g.b.ring = hashring.NewRing(&state)
+	began := time.Now()
+	now := func() time.Time { return began.Add(time.Duration(g.ahead.Load())) }
+	log := slog.New(slog.NewTextHandler(g, &slog.HandlerOptions{Level: slog.LevelError}))
+	gate := guard.New(guard.Config{Trust: issue(g.ca, trust.Node, "n1"), Ring: g.b.Ring, Refresh: g.b.RefreshRing, Now: now, Log: log,
+		Required: func() bool { return !g.optional.Load() }})
+	g.b.reg.MustRegister(gate)
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	g.addr = l.Addr().String()
+	server := NewServer(New(g.b, Options{Guard: gate, Profile: true, Now: now, Log: log}))
+	var served sync.WaitGroup
+	served.Go(func() { _ = server.Serve(gate.Listen(l)) })
+	t.Cleanup(func() { _ = server.Close(); served.Wait() })
+	g.tls = g.showing(nil)
+	return g
+}
+
+// showing returns a client that presents the certificate in dir, if any.
+func (g *guarded) showing(dir *trust.Dir) *http.Client {
+	cfg := &tls.Config{InsecureSkipVerify: true}
+	if dir != nil {
+		cfg.GetClientCertificate = dir.ClientConfig().GetClientCertificate
+	}
+	hc := &http.Client{Transport: &http.Transport{TLSClientConfig: cfg}}
+	g.t.Cleanup(hc.CloseIdleConnections)
+	return hc
+}
+
+// token puts a token into the ring and returns its secret.
+func (g *guarded) token(t access.Token, rules ...string) string {
+	for _, r := range rules {
+		t.Rules = append(t.Rules, must(access.ParseRule(r)))
+	}
+	random := sha256.Sum256([]byte(t.Name + strings.Join(rules, " ")))
+	t.Name = cmp.Or(t.Name, "t"+hex.EncodeToString(random[:4]))
+	t.Hash = access.HashOf(access.NewSecret(random))
+	g.change(hashring.Command{Kind: hashring.KindCreateToken, CreateToken: &t})
+	return access.NewSecret(random)
+}
+
+func (g *guarded) allowing(rules ...string) string { return g.token(access.Token{}, rules...) }
+
+func (g *guarded) change(c hashring.Command) {
+	g.b.mu.Lock()
+	defer g.b.mu.Unlock()
+	if next, err := g.b.ring.Apply(g.b.ring.Version+1, c); err == nil { // the token may exist already
+		g.b.ring = g.b.ring.Next(next)
+	}
+}
+
+func (g *guarded) revoke(name string) {
+	g.change(hashring.Command{Kind: hashring.KindRevokeToken, RevokeToken: &hashring.RevokeToken{Name: name}})
+}
+
+// try sends "METHOD /path". A nil client speaks plain HTTP.
+func (g *guarded) try(hc *http.Client, secret, request, body string) (*answer, error) {
+	method, target, _ := strings.Cut(request, " ")
+	scheme := "https://"
+	if hc == nil {
+		hc, scheme = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"
+	}
+	req := must(http.NewRequest(method, scheme+g.addr+target, strings.NewReader(body)))
+	if secret != "" {
+		req.Header.Set("Authorization", "Bearer "+secret)
+	}
+	res, err := hc.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	return &answer{res, text}, err
+}
+
+func (g *guarded) expect(status int, hc *http.Client, secret, request, body string) *answer {
+	g.t.Helper()
+	a := must(g.try(hc, secret, request, body))
+	if a.StatusCode != status {
+		g.t.Fatalf("%s: status %d, want %d: %s", request, a.StatusCode, status, a.body)
+	}
+	if method, target, _ := strings.Cut(request, " "); !strings.HasPrefix(target, "/debug/") {
+		if err := checkContract(g.request(method, target, body, nil), a); err != nil {
+			g.t.Errorf("%s -> %d: against the API document: %v", request, status, err)
+		}
+	}
+	return a
+}
+
+func (d door) request(route string) string {
+	r := strings.NewReplacer("{bucket}", "fixed", "{key}", "in%2F"+hidden, "{id}", "n1:drain", "{name}", "", "{page}", "p").Replace(route)
+	return strings.TrimSuffix(r+"?"+d.query, "?")
+}
+
+// denied reports whether the request, or the one key of a batch, was refused.
+func denied(a *answer) bool {
+	return a.StatusCode == 403 || a.StatusCode == 200 && bytes.Contains(a.body, []byte(`"results":[`)) && bytes.Contains(a.body, []byte(`"status":403`))
+}
+
+func TestStrangersAreRefusedOnEveryRoute(t *testing.T) {
+	g := newGuarded(t)
+	admin, revoked := g.allowing("admin"), g.token(access.Token{Name: "gone"}, "admin")
+	g.expect(200, g.tls, revoked, "GET /v1/buckets", "")
+	g.revoke("gone")
+	g.token(access.Token{Name: "app"}, "admin") // it has a secret, so it is not for the certificate of its name
+	strangers := map[string]struct {
+		hc     *http.Client
+		secret string
+	}{
+		"plain":                  {nil, ""},
+		"a token without TLS":    {nil, admin},
+		"no credentials":         {g.tls, ""},
+		"an unknown token":       {g.tls, access.NewSecret([32]byte{1})},
+		"the hash of a token":    {g.tls, string(must(access.HashOf(admin).MarshalText()))},
+		"a revoked token":        {g.tls, revoked},
+		"an expired token":       {g.tls, g.token(access.Token{Name: "old", ExpiresMS: 1}, "admin")},
+		"a node's certificate":   {g.showing(issue(g.ca, trust.Node, "n2")), ""},
+		"a certificate, no rule": {g.showing(issue(g.ca, trust.Client, "app")), ""},
+	}
+	for route, d := range doors {
+		for name, s := range strangers {
+			if d.rule == anybody {
+				g.expect(200, s.hc, s.secret, d.request(route), "")
+			} else if a := g.expect(401, s.hc, s.secret, d.request(route), d.body); a.Header.Get("WWW-Authenticate") != "Bearer" {
+				t.Errorf("%s, %s: no challenge", route, name)
+			}
+		}
+	}
+	for _, request := range []string{"GET /nothing", "PATCH /v1/cluster", "HEAD /keys/k", "POST /v1/kv/fixed:other"} {
+		if a := must(g.try(g.tls, "", request, "")); a.StatusCode != 401 {
+			t.Errorf("%s: status %d", request, a.StatusCode)
+		}
+	}
+	if len(g.b.requests())+len(g.b.proposed)+len(g.b.asked) > 0 || g.b.refreshed > 1 {
+		t.Errorf("strangers reached the node, or made it fetch the ring %d times", g.b.refreshed)
+	}
+	log := g.logged()
+	if n := strings.Count(log, "who=stranger"); n != 100 || !strings.Contains(log, "who=token:old") {
+		t.Errorf("%d lines about strangers, or none about the expired token", n)
+	}
+	if strings.Contains(log, "hidden") || strings.Contains(log, inKey64) || strings.Contains(log, "qrt_") {
+		t.Errorf("the log holds a key, a value or a secret:\n%s", log)
+	}
+	g.ahead.Add(int64(time.Second))
+	g.expect(401, g.tls, "", "GET /keys/k", "")
+	if last := strings.TrimPrefix(g.logged(), log); !strings.Contains(last, "not_logged=") {
+		t.Errorf("the next line does not count those left out: %s", last)
+	}
+}
+
+func TestEveryRouteNeedsItsRule(t *testing.T) {
+	g := newGuarded(t)
+	g.b.propose = ErrNotProposed // allowed calls must not change the ring
+	for route, d := range doors {
+		rule, err := access.ParseRule(d.rule)
+		if d.rule == anyToken || d.rule == anybody {
+			rule, err = access.ParseRule("write:other/x")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := len(g.b.requests())
+		for _, rules := range nearMisses(d, rule) {
+			if a := must(g.try(g.tls, g.allowing(rules...), d.request(route), d.body)); !denied(a) {
+				t.Errorf("%s with %v: status %d: %s", route, rules, a.StatusCode, a.body)
+			}
+		}
+		if len(g.b.requests()) != before {
+			t.Errorf("%s: a refused request reached the node", route)
+		}
+		if d.slow {
+			continue
+		}
+		if a := must(g.try(g.tls, g.allowing(rule.String()), d.request(route), d.body)); denied(a) || a.StatusCode == 401 || bytes.Contains(a.body, []byte("not checked against")) {
+			t.Errorf("%s with %v: status %d: %s", route, rule, a.StatusCode, a.body)
+		}
+	}
+	if log := g.logged(); strings.Contains(log, "hidden") || strings.Contains(log, inKey64) {
+		t.Errorf("the log holds a key or a value:\n%s", log)
+	}
+}
+
+// nearMisses returns sets of rules that are as much as possible without including r.
+func nearMisses(d door, r access.Rule) (all [][]string) {
+	if d.rule == anyToken || d.rule == anybody {
+		return nil
+	}
+	all = [][]string{{"admin:other"}}
+	if r.Bucket == access.AnyBucket {
+		all = append(all, []string{"admin:fixed", "admin:default"})
+	}
+	if r.Verbs == access.Read|access.Write|access.List { // any verb in the bucket will do
+		return all
+	}
+	others := slices.DeleteFunc([]string{"read:*", "write:*", "list:*", "metrics"}, func(o string) bool { return strings.HasPrefix(o, r.Verbs.String()) })
+	all = append(all, others)
+	if r.Prefix != "" {
+		for _, prefix := range []string{"out/", "in/" + hidden + "x", "n/", "in%252F"} {
+			all = append(all, append(slices.Clone(others), access.Rule{Verbs: r.Verbs, Bucket: r.Bucket}.String()+"/"+prefix))
+		}
+	}
+	return all
+}
+
+func TestRefusalsDoNotSayWhatExists(t *testing.T) {
+	g := newGuarded(t)
+	secret := g.allowing("admin:default")
+	for route, d := range doors {
+		if !strings.Contains(d.rule, ":fixed") {
+			continue
+		}
+		absent := strings.NewReplacer("fixed", "absent")
+		there := g.expect(403, g.tls, secret, d.request(route), d.body).problem(t)
+		not := g.expect(403, g.tls, secret, absent.Replace(d.request(route)), absent.Replace(d.body)).problem(t)
+		if there.Detail != not.Detail {
+			t.Errorf("%s: %q, but %q", route, there.Detail, not.Detail)
+		}
+	}
+	for _, request := range []string{"GET /v1/buckets", "GET /v1/cluster/ring"} {
+		if a := g.expect(200, g.tls, secret, request, ""); bytes.Contains(a.body, []byte("fixed")) {
+			t.Errorf("%s names another bucket: %s", request, a.body)
+		}
+	}
+	g.b.checks = []Check{{Name: "peers", Detail: "10.0.0.7"}}
+	for secret, want := range map[string]bool{"": false, secret: false, g.allowing("metrics"): true} {
+		if a := g.expect(503, g.tls, secret, "GET /readyz?verbose", ""); bytes.Contains(a.body, []byte("10.0.0.7")) != want {
+			t.Errorf("details: want %v: %s", want, a.body)
+		}
+	}
+}
+
+func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
+	g := newGuarded(t)
+	g.b.answer(&core.Reply{List: &core.ListPage{Complete: true}})
+	secret := g.allowing("list,write:fixed/in/", "read:fixed/in/open/")
+	for query, status := range map[string]int{"": 403, "prefix=in": 403, "start=in/": 403, "prefix=in/": 200, "prefix=in/&values=true": 403, "prefix=in/open/&values=true": 200} {
+		g.expect(status, g.tls, secret, "GET /v1/kv/fixed?"+query, "")
+	}
+	g.b.answer(okReply(object(sibling(1, 1, 1000, "text/plain", "v"))))
+	before := len(g.b.requests())
+	a := g.expect(200, g.tls, secret, "POST /v1/kv/fixed:batch", `{"operations":[{"op":"delete","key":"out/k"},{"op":"put","key":"in/k","value":""}]}`)
+	if r := decodeInto[batchReply](t, a).Results; r[0].Status != 403 || r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
+		t.Errorf("%s", a.body)
+	}
+}
+
+func TestTokensThroughTheAPI(t *testing.T) {
+	g := newGuarded(t)
+	admin := g.showing(issue(g.ca, trust.Admin, "alice"))
+	made := decodeInto[tokenJSON](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["write,read:fixed/a b"],"ttl_ms":60000}`))
+	g.expect(409, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["admin"]}`)
+	for _, bad := range []string{`{"name":"x"}`, `{"name":"X","allow":["admin"]}`, `{"name":"x","allow":["read"]}`, `{"name":"x","allow":["read:No"]}`,
+		`{"name":"x","allow":["admin"],"ttl_ms":-1}`, `{"name":"x","allow":["admin"],"limits":{"connections":-1}}`} {
+		g.expect(400, admin, "", "POST /v1/tokens", bad)
+	}
+	g.expect(204, g.tls, made.Secret, "PUT /v1/kv/fixed/a%20b", "v")
+	g.expect(403, admin, made.Secret, "GET /v1/tokens", "") // a token takes precedence over a certificate
+	hash := must(access.HashOf(made.Secret).MarshalText())
+	for route, d := range doors {
+		if strings.HasPrefix(route, "GET") && !d.slow {
+			if a := must(g.try(admin, "", d.request(route), "")); bytes.Contains(a.body, hash[:16]) || bytes.Contains(a.body, []byte(made.Secret)) {
+				t.Errorf("%s shows the secret or its hash", route)
+			}
+		}
+	}
+	if a := g.expect(200, admin, "", "GET /v1/tokens", ""); !bytes.Contains(a.body, []byte(`"read,write:fixed/a%20b"`)) {
+		t.Errorf("%s", a.body)
+	}
+	g.ahead.Add(int64(time.Minute))
+	g.expect(401, g.tls, made.Secret, "PUT /v1/kv/fixed/a%20b", "v")
+	g.expect(204, admin, "", "DELETE /v1/tokens/billing", "")
+	g.expect(404, admin, "", "DELETE /v1/tokens/billing", "")
+	g.expect(400, admin, "", "DELETE /v1/tokens/"+made.Secret, "")
+	g.expect(204, admin, "", "DELETE /v1/buckets/fixed", "")
+	g.expect(200, admin, "", "GET /v1/buckets", "") // the connection's previous call has been logged by now
+	for _, line := range []string{
+		`what="POST /v1/tokens" certificate="admin alice" target=billing result=ok`,
+		`what="DELETE /v1/tokens/{id}" certificate="admin alice" target=billing result=not_found`,
+		`what="DELETE /v1/buckets/{bucket}" certificate="admin alice" bucket=fixed result=ok`,
+		`what="PUT /v1/kv/{bucket}/{key}" bucket=fixed result=unauthenticated reason="the token has expired"`,
+	} {
+		if strings.Count(g.logged(), line) != 1 {
+			t.Errorf("want one line with %s in:\n%s", line, g.logged())
+		}
+	}
+	if strings.Contains(g.logged(), made.Secret) {
+		t.Error("the log holds the secret")
+	}
+	newRig(t).want(422, "not_supported", "POST", "/v1/tokens", `{"name":"x","allow":["admin"]}`)
+}
+
+func TestCertificates(t *testing.T) {
+	g := newGuarded(t)
+	admin, app := g.showing(issue(g.ca, trust.Admin, "alice")), g.showing(issue(g.ca, trust.Client, "app"))
+	if made := decodeInto[tokenJSON](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"app","allow":["write:fixed"],"certificate":true}`)); made.Secret != "" {
+		t.Error("it has a secret")
+	}
+	g.expect(204, app, "", "PUT /v1/kv/fixed/k", "v")
+	g.expect(403, app, "", "PUT /keys/k", "v")
+	g.revoke("app")
+	g.expect(401, app, "", "PUT /v1/kv/fixed/k", "v")
+
+	expired := must(g.ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "late"}}, -time.Minute))
+	pair := must(tls.LoadX509KeyPair(filepath.Join(expired, "client.crt"), filepath.Join(expired, "client.key")))
+	late := g.showing(nil)
+	late.Transport.(*http.Transport).TLSClientConfig.Certificates = []tls.Certificate{pair}
+	for name, hc := range map[string]*http.Client{"expired": late, "of another authority": g.showing(issue(must(trust.Create(t.TempDir())), trust.Admin, "alice"))} {
+		if a, err := g.try(hc, "", "GET /v1/buckets", ""); err == nil {
+			t.Errorf("a certificate %s: status %d", name, a.StatusCode)
+		}
+	}
+	g.ahead.Add(int64(2 * time.Hour))
+	if a := g.expect(200, admin, "", "GET /v1/buckets", ""); !a.Close {
+		t.Error("a connection outlives its hour")
+	}
+	g.ahead.Add(int64(24 * time.Hour))
+	g.expect(401, admin, "", "GET /v1/buckets", "")
+}
+
+func TestTrustModeAccept(t *testing.T) {
+	g := newGuarded(t)
+	g.optional.Store(true)
+	reader := g.allowing("read:*")
+	for _, hc := range []*http.Client{nil, g.tls} {
+		g.expect(204, hc, "", "PUT /keys/k", "v")
+		g.expect(401, hc, "", "POST /v1/tokens", `{"name":"backdoor","allow":["admin"]}`)
+	}
+	g.expect(403, g.tls, reader, "PUT /keys/k", "v")
+	g.expect(401, nil, reader, "GET /keys/k", "")
+	if a := g.expect(200, nil, "", "GET /metrics", ""); !bytes.Contains(a.body, []byte(`quorate_access_requests_total{who="anonymous"} 5`)) {
+		t.Errorf("%s", a.body)
+	}
+	g.optional.Store(false)
+	g.expect(401, g.tls, "", "PUT /keys/k", "v")
+}
+
+func TestATokenThatTheNodeHasNotHeardOf(t *testing.T) {
+	g := newGuarded(t)
+	old := g.b.Ring()
+	secret := g.allowing("write:*")
+	g.b.mu.Lock()
+	g.b.ring, g.b.newer = old, g.b.ring
+	g.b.mu.Unlock()
+	g.expect(204, g.tls, secret, "PUT /keys/k", "v")
+}
+
+func TestLimitsOfTokens(t *testing.T) {
+	g := newGuarded(t)
+	limited := func(name string, l access.Limits) string {
+		return g.token(access.Token{Name: name, Limits: l}, "write:*")
+	}
+	few := limited("few", access.Limits{Requests: 4})
+	g.expect(200, g.tls, few, "POST /v1/kv/fixed:batch", `{"operations":[{"op":"delete","key":"a"},{"op":"delete","key":"b"},{"op":"delete","key":"c"}]}`)
+	g.expect(204, g.tls, few, "PUT /keys/k", "v")
+	small := limited("small", access.Limits{Bytes: 100}) // a new ring does not reset what was used
+	if p := g.expect(429, g.tls, few, "PUT /keys/k", "v").problem(t); p.Code != "rate_limited" || p.Outcome != "not_applied" {
+		t.Errorf("%+v", p)
+	}
+	g.expect(204, g.tls, small, "PUT /keys/k", strings.Repeat("v", 300))
+	if p := g.expect(429, g.tls, small, "PUT /keys/k", "v").problem(t); p.RetryAfterMS != 2000 {
+		t.Errorf("retry after %d ms", p.RetryAfterMS)
+	}
+	g.ahead.Add(int64(2001 * time.Millisecond))
+	g.expect(204, g.tls, few, "PUT /keys/k", "v")
+	g.expect(204, g.tls, small, "PUT /keys/k", "v")
+
+	single, second := limited("single", access.Limits{Connections: 1}), g.showing(nil)
+	g.expect(204, g.tls, single, "PUT /keys/k", "v")
+	if a := g.expect(429, second, single, "PUT /keys/k", "v"); !a.Close {
+		t.Error("the surplus connection stays open")
+	}
+	g.tls.CloseIdleConnections()
+	poll, deadline := time.NewTicker(5*time.Millisecond), time.Now().Add(time.Minute)
+	defer poll.Stop()
+	for must(g.try(second, single, "PUT /keys/k", "v")).StatusCode != 204 {
+		if (<-poll.C).After(deadline) {
+			t.Fatal("a closed connection still counts")
+		}
+	}
+}
+
+func TestRevocationEndsAStream(t *testing.T) {
+	g := newGuarded(t)
+	secret := g.token(access.Token{Name: "lister"}, "list:*")
+	g.b.reply = func(*core.Request) *core.Reply { // a listing without end
+		g.revoke("lister")
+		return &core.Reply{List: &core.ListPage{Complete: true, Next: []byte("k")}}
+	}
+	req := must(http.NewRequest("GET", "https://"+g.addr+"/v1/kv/fixed", nil))
+	req.Header = http.Header{"Authorization": {"bearer " + secret}, "Accept": {typeNDJSON}}
+	res := must(g.tls.Do(req))
+	defer res.Body.Close()
+	if body := must(io.ReadAll(res.Body)); res.StatusCode != 200 || !bytes.Contains(body, []byte(`"code":"unauthenticated"`)) {
+		t.Errorf("status %d: %s", res.StatusCode, body)
+	}
+}
