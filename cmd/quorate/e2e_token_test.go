@@ -1,0 +1,133 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+)
+
+// secureDemo is a running "quorate demo --secure".
+type secureDemo struct {
+	*tnode
+	addrs []string
+	admin string // its trust directory
+}
+
+func startSecureDemo(t *testing.T) *secureDemo {
+	port, dir := freePorts(t, 23), t.TempDir()
+	d := &secureDemo{tnode: &tnode{t: t, name: "demo"}, admin: filepath.Join(dir, "pki", "admin")}
+	for i := range 3 {
+		d.addrs = append(d.addrs, "127.0.0.1:"+strconv.Itoa(port+10*i))
+	}
+	d.run(exec.Command(binary, "demo", "--secure", "--nodes", "3", "--dir", dir, "--api-port", strconv.Itoa(port)))
+	t.Cleanup(func() {
+		_ = d.cmd.Process.Signal(syscall.SIGTERM)
+		d.exits(readyWithin)
+	})
+	waitFor(t, "the demo's examples", 2*readyWithin, func() error {
+		if !strings.Contains(d.log.String(), "token list") {
+			return fmt.Errorf("not in %s", d.log)
+		}
+		return nil
+	})
+	return d
+}
+
+// command runs the command line in this process and expects an exit code.
+func (d *secureDemo) command(code int, env []string, args ...string) string {
+	d.t.Helper()
+	r := invoke(d.t, "", append(env, "QUORATE_ADDRS="+strings.Join(d.addrs, ",")), args...)
+	if r.code != code {
+		d.t.Errorf("%v: exit %d, want %d: %s", args, r.code, code, r.err)
+	}
+	return r.out
+}
+
+func (d *secureDemo) asAdmin(args ...string) string {
+	d.t.Helper()
+	return d.command(exitOK, nil, append([]string{"--trust", d.admin}, args...)...)
+}
+
+// awaitUse waits until every node has served requests of a token.
+func (d *secureDemo) awaitUse(name string) {
+	creds, err := rest.NewCredentials(d.admin, "", "")
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	used := regexp.MustCompile(`quorate_access_requests_total{who="token:` + name + `"} \d\d`)
+	for _, addr := range d.addrs {
+		c := rest.Client{Addrs: []string{"https://" + addr}, HTTP: rest.NewHTTP(-1, creds), Timeout: readyWithin}
+		waitFor(d.t, name+" is used at "+addr, readyWithin, func() error {
+			reply, err := c.Do(d.t.Context(), rest.Request{Method: "GET", Path: "/metrics"})
+			if err == nil && !used.Match(reply.Body) {
+				err = os.ErrNotExist
+			}
+			return err
+		})
+	}
+}
+
+func TestE2ETokens(t *testing.T) {
+	t.Parallel()
+	d := startSecureDemo(t)
+	shown := regexp.MustCompile(`--cacert (\S+) -H 'Authorization: Bearer (\S+)' .*https://`).FindStringSubmatch(d.log.String())
+	if shown == nil {
+		t.Fatalf("no example in %s", d.log)
+	}
+	only := t.TempDir()
+	if err := os.Link(shown[1], filepath.Join(only, "ca.crt")); err != nil {
+		t.Fatal(err)
+	}
+	user := []string{"QUORATE_TRUST=" + only, "QUORATE_TOKEN=" + shown[2]}
+	d.command(exitOK, user, "put", "k", "v")
+	d.command(exitAuth, user, "token", "list")
+	d.command(exitAuth, user[:1], "get", "k")
+	d.command(exitAuth, nil, "put", "k", "v")
+	d.command(exitUnavailable, user[1:], "put", "k", "v") // the node's certificate is not trusted, so nothing is sent
+	d.command(exitUsage, user, "get", "k", "--addrs", "http://"+d.addrs[0])
+	d.rotateUnderLoad(only)
+	if list := d.asAdmin("token", "list", "-o", "raw"); !strings.Contains(list, "load2\tsecret\tnever\t100000 requests/s\tread,write:default\n") || strings.Contains(list, "load1") {
+		t.Errorf("token list: %s", list)
+	}
+}
+
+// rotateUnderLoad replaces a token while bench --verify uses it. No operation fails.
+func (d *secureDemo) rotateUnderLoad(trustDir string) {
+	t, file := d.t, filepath.Join(trustDir, "token")
+	create := func(args ...string) {
+		if err := os.WriteFile(file, []byte(d.asAdmin(append([]string{"token", "create"}, args...)...)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	create("load1", "--allow", "read,write:default", "--max-requests", "100k", "--expires", "1d")
+	load := &tnode{t: t, name: "bench"}
+	load.run(exec.Command(binary, "bench", "--verify", "--trust", trustDir, "--token-file", file, "--addrs", strings.Join(d.addrs, ","),
+		"--concurrency", "8", "--rate", "300", "--mix", "50", "--keys", "200", "--warmup", "0s", "--duration", rotationTime().String(), "-o", "json"))
+	d.awaitUse("load1")
+	create("load2", "--like", "load1")
+	d.awaitUse("load2")
+	d.asAdmin("token", "revoke", "load1")
+	var report bench.Report
+	code, log := load.exits(2*readyWithin), load.log.String()
+	if err := json.Unmarshal([]byte(log[max(0, strings.Index(log, "{")):]), &report); err != nil || code != 0 || report.Errors != 0 || report.Verify.Acked == 0 {
+		t.Errorf("exit %d, %v: %s", code, err, log)
+	}
+}
+
+func rotationTime() time.Duration {
+	if long() {
+		return 30 * time.Second
+	}
+	return 6 * time.Second
+}
