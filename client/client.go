@@ -51,7 +51,7 @@ type Config struct {
 	Endpoints []string
 	Transport Transport
 	// Trust is a directory with the cluster's ca.crt and, optionally, a client.crt and client.key that identify
-	// this client. It makes https the default for Endpoints, and is read again every half minute.
+	// this client. It makes https the default for Endpoints, and is read again every 25 s.
 	Trust string
 	// Token is the secret that "quorate token create" printed. It needs TLS, and takes precedence over a
 	// certificate. SetToken replaces it.

@@ -82,6 +82,7 @@ var doors = map[string]door{
 	"GET /metrics":                 {rule: "metrics"},
 
 	"POST /v1/cluster/primaries":  {rule: "admin"},
+	"POST /v1/cluster/trust":      {rule: "admin"},
 	"POST /v1/cluster/recover":    {rule: "admin"},
 	"POST /v1/cluster/replicas":   {rule: "admin"},
 	"POST /v1/cluster/plans":      {rule: "admin"},
