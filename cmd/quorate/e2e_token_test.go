@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -47,7 +48,7 @@ func startSecureDemo(t *testing.T) *secureDemo {
 // command runs the command line in this process and expects an exit code.
 func (d *secureDemo) command(code int, env []string, args ...string) string {
 	d.t.Helper()
-	r := invoke(d.t, "", append(env, "QUORATE_ADDRS="+strings.Join(d.addrs, ",")), args...)
+	r := invoke(d.t, "", append(slices.Clip(env), "QUORATE_ADDRS="+strings.Join(d.addrs, ",")), args...)
 	if r.code != code {
 		d.t.Errorf("%v: exit %d, want %d: %s", args, r.code, code, r.err)
 	}
@@ -59,8 +60,8 @@ func (d *secureDemo) asAdmin(args ...string) string {
 	return d.command(exitOK, nil, append([]string{"--trust", d.admin}, args...)...)
 }
 
-// awaitUse waits until every node has served requests of a token.
-func (d *secureDemo) awaitUse(name string) {
+// awaitUse waits until every node has served requests of a token, or the load has ended.
+func (d *secureDemo) awaitUse(name string, load *tnode) {
 	creds, err := rest.NewCredentials(d.admin, "", "")
 	if err != nil {
 		d.t.Fatal(err)
@@ -70,7 +71,7 @@ func (d *secureDemo) awaitUse(name string) {
 		c := rest.Client{Addrs: []string{"https://" + addr}, HTTP: rest.NewHTTP(-1, creds), Timeout: readyWithin}
 		waitFor(d.t, name+" is used at "+addr, readyWithin, func() error {
 			reply, err := c.Do(d.t.Context(), rest.Request{Method: "GET", Path: "/metrics"})
-			if err == nil && !used.Match(reply.Body) {
+			if err == nil && !used.Match(reply.Body) && running(load) {
 				err = os.ErrNotExist
 			}
 			return err
@@ -96,14 +97,22 @@ func TestE2ETokens(t *testing.T) {
 	d.command(exitAuth, nil, "put", "k", "v")
 	d.command(exitUnavailable, user[1:], "put", "k", "v") // the node's certificate is not trusted, so nothing is sent
 	d.command(exitUsage, user, "get", "k", "--addrs", "http://"+d.addrs[0])
-	d.rotateUnderLoad(only)
+	length := 4 * time.Second
+	if long() {
+		length = 30 * time.Second
+	}
+	for !d.rotateUnderLoad(only, length) && !t.Failed() { // a slow machine needs a longer load
+		d.asAdmin("token", "revoke", "load2")
+		length *= 2
+	}
 	if list := d.asAdmin("token", "list", "-o", "raw"); !strings.Contains(list, "load2\tsecret\tnever\t100000 requests/s\tread,write:default\n") || strings.Contains(list, "load1") {
 		t.Errorf("token list: %s", list)
 	}
 }
 
-// rotateUnderLoad replaces a token while bench --verify uses it. No operation fails.
-func (d *secureDemo) rotateUnderLoad(trustDir string) {
+// rotateUnderLoad replaces a token while bench --verify uses it. No operation may fail. It returns false
+// if the load ended before the old token was revoked.
+func (d *secureDemo) rotateUnderLoad(trustDir string, length time.Duration) bool {
 	t, file := d.t, filepath.Join(trustDir, "token")
 	create := func(args ...string) {
 		if err := os.WriteFile(file, []byte(d.asAdmin(append([]string{"token", "create"}, args...)...)), 0o600); err != nil {
@@ -113,21 +122,25 @@ func (d *secureDemo) rotateUnderLoad(trustDir string) {
 	create("load1", "--allow", "read,write:default", "--max-requests", "100k", "--expires", "1d")
 	load := &tnode{t: t, name: "bench"}
 	load.run(exec.Command(binary, "bench", "--verify", "--trust", trustDir, "--token-file", file, "--addrs", strings.Join(d.addrs, ","),
-		"--concurrency", "8", "--rate", "300", "--mix", "50", "--keys", "200", "--warmup", "0s", "--duration", rotationTime().String(), "-o", "json"))
-	d.awaitUse("load1")
+		"--concurrency", "8", "--rate", "300", "--mix", "50", "--keys", "200", "--warmup", "0s", "--duration", length.String(), "-o", "json"))
+	d.awaitUse("load1", load)
 	create("load2", "--like", "load1")
-	d.awaitUse("load2")
+	d.awaitUse("load2", load)
 	d.asAdmin("token", "revoke", "load1")
+	inTime := running(load)
 	var report bench.Report
 	code, log := load.exits(2*readyWithin), load.log.String()
 	if err := json.Unmarshal([]byte(log[max(0, strings.Index(log, "{")):]), &report); err != nil || code != 0 || report.Errors != 0 || report.Verify.Acked == 0 {
 		t.Errorf("exit %d, %v: %s", code, err, log)
 	}
+	return inTime
 }
 
-func rotationTime() time.Duration {
-	if long() {
-		return 30 * time.Second
+func running(n *tnode) bool {
+	select {
+	case <-n.gone:
+		return false
+	default:
+		return true
 	}
-	return 6 * time.Second
 }
