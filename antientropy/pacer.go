@@ -13,16 +13,17 @@ const (
 	ClassExchange              // comparing and repairing
 	ClassScrub                 // reading records and trees again
 	ClassRefill                // filling a building store
+	ClassBackup                // reading slices for a backup
 	classCount
 )
 
 func (c Class) String() string {
-	return [...]string{"handoff", "exchange", "scrub", "refill"}[c]
+	return [...]string{"handoff", "exchange", "scrub", "refill", "backup"}[c]
 }
 
 // weights are the classes' shares when all are busy. They favor work that restores redundancy, without
 // starving the scrub.
-var weights = [classCount]int64{4, 3, 1, 4}
+var weights = [classCount]int64{4, 3, 1, 4, 3}
 
 const (
 	quantum    = 64 << 10 // bytes per turn and unit of weight

@@ -204,7 +204,7 @@ func TestPacerSharesByWeight(t *testing.T) {
 			p.accrue(wake)
 		}
 	}
-	run(ClassHandOff, ClassExchange, ClassScrub, ClassRefill)
+	run(ClassHandOff, ClassExchange, ClassScrub, ClassRefill, ClassBackup)
 	unit := p.Granted[ClassScrub]
 	for c := range classCount {
 		if got := p.Granted[c] / weights[c]; got*10 < unit*8 || got*10 > unit*12 {

@@ -107,7 +107,9 @@ func (s *State) createBucket(b Bucket) error {
 		return err
 	}
 	if old, ok := s.Buckets[b.Name]; ok {
-		b.ID = old.ID
+		if b.ID = old.ID; b.Restore == (Restore{}) { // an application may create its buckets at every start
+			b.Restore = old.Restore
+		}
 		if b == old {
 			return refuse(ErrSame, "bucket %s", b.Name)
 		}
@@ -142,6 +144,9 @@ func (s *State) updateBucket(c *UpdateBucket) error {
 	set(&b.Sloppy, c.Sloppy)
 	set(&b.TTL, c.TTL)
 	set(&b.Cache, c.Cache)
+	if set(&b.Restore, c.Restore); b.Restore.Incarnation < old.Restore.Incarnation {
+		return refuse(ErrExists, "a later restore into bucket %s has begun", c.Name)
+	}
 	if b == old {
 		return refuse(ErrSame, "bucket %s", c.Name)
 	}
@@ -168,6 +173,9 @@ func set[T any](to, from *T) {
 func (s *State) setBucket(b Bucket) error {
 	if b.Cache != 0 && s.Feature < FeatureHot {
 		return refuse(ErrNotSupported, "a cache needs feature level %d, the cluster is at %d", FeatureHot, s.Feature)
+	}
+	if b.Restore != (Restore{}) && s.Feature < FeatureTrust {
+		return refuse(ErrNotSupported, "a restore needs feature level %d, the cluster is at %d", FeatureTrust, s.Feature)
 	}
 	if err := s.mayHave(&b, s.targetReplicas()); err != nil {
 		return err

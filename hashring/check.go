@@ -192,6 +192,8 @@ func (b *Bucket) check(replicas int) error {
 	switch {
 	case !ValidBucketName(b.Name):
 		return refuse(ErrInvalid, "bucket name %q does not match [a-z0-9][a-z0-9._-]{0,%d}", clip(b.Name), MaxName-1)
+	case len(b.Restore.Source) > MaxRestoreSource || b.Restore.Incarnation > MaxIncarnation:
+		return refuse(ErrInvalid, "a restore has a source of at most %d bytes and an incarnation of at most 2^53", MaxRestoreSource)
 	case b.Mode == Strong:
 		return b.checkStrong(replicas)
 	case b.Mode != Eventual:

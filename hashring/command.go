@@ -169,13 +169,14 @@ type FirstRing struct {
 
 // UpdateBucket changes the fields that are not nil.
 type UpdateBucket struct {
-	Name   string         `json:"name"`
-	N      *int           `json:"n,omitempty"` // from FeatureMoves on; partitions follow one by one (V15)
-	R      *int           `json:"r,omitempty"`
-	W      *int           `json:"w,omitempty"`
-	Sloppy *bool          `json:"sloppy,omitempty"`
-	TTL    *time.Duration `json:"ttl,omitempty"`
-	Cache  *time.Duration `json:"cache,omitempty"` // from FeatureHot on
+	Name    string         `json:"name"`
+	N       *int           `json:"n,omitempty"` // from FeatureMoves on; partitions follow one by one (V15)
+	R       *int           `json:"r,omitempty"`
+	W       *int           `json:"w,omitempty"`
+	Sloppy  *bool          `json:"sloppy,omitempty"`
+	TTL     *time.Duration `json:"ttl,omitempty"`
+	Cache   *time.Duration `json:"cache,omitempty"`   // from FeatureHot on
+	Restore *Restore       `json:"restore,omitempty"` // from FeatureTrust on
 }
 
 // DeleteBucket deletes a bucket. Its id is never reused.

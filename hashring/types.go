@@ -202,7 +202,25 @@ type Bucket struct {
 	// Cache is the age up to which R=1 reads of a hot key may be answered from memory (H3): whole milliseconds,
 	// at most MaxCache. 0 means never. From FeatureHot on.
 	Cache time.Duration `json:"cache,omitempty"`
+	// Restore is zero unless a backup was restored into the bucket. From FeatureTrust on.
+	Restore Restore `json:"restore,omitzero"`
 }
+
+// Restore describes the newest restore into a bucket.
+type Restore struct {
+	Source string `json:"source"` // the backup and its bucket, at most MaxRestoreSource bytes
+	// Incarnation identifies the restore, and is added to the partition's in a strong bucket's versions (R5).
+	// It never decreases.
+	Incarnation uint64 `json:"incarnation"`
+	Merge       bool   `json:"merge,omitempty"` // deleted keys are restored too
+	Left        uint32 `json:"left"`            // partitions of the backup that are not restored yet
+}
+
+// Limits of a Restore. JSON numbers above MaxIncarnation lose precision in many languages.
+const (
+	MaxRestoreSource = 128
+	MaxIncarnation   = 1 << 53
+)
 
 // MaxCache is the greatest Bucket.Cache.
 const MaxCache = time.Minute

@@ -35,7 +35,7 @@ func (p *prefetcher) rowOf(e *core.Event) (rowRef, bool) {
 }
 
 func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
-	if p.ring == nil || r.Op == core.OpList {
+	if p.ring == nil || r.Op == core.OpList || r.Op == core.OpScan {
 		return rowRef{}, false
 	}
 	b, ok := p.ring.Bucket(r.Bucket)
@@ -46,7 +46,7 @@ func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
 	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
 	switch {
 	case !row.strong:
-		row.summary = r.Op == core.OpPut || r.Op == core.OpDelete && r.HasContext
+		row.summary = r.Op == core.OpPut && r.Restore == nil || r.Op == core.OpDelete && r.HasContext
 		row.local = p.ring.Owns(part, p.ring.N(b, part), p.self)
 	case r.Level == core.LevelQuorum, r.Level == core.LevelReplica, r.Level == core.LevelStale:
 		row.local = slices.Contains(p.ring.StrongMembers(part), p.self)

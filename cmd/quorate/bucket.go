@@ -16,19 +16,21 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/hashring"
 )
 
 type bucketRow struct {
-	Name     string `json:"name"`
-	Mode     string `json:"mode"`
-	Conflict string `json:"conflict"`
-	N        int    `json:"n"`
-	R        int    `json:"r"`
-	W        int    `json:"w"`
-	Sloppy   bool   `json:"sloppy"`
-	TTLMS    int64  `json:"ttl_ms"`
-	CacheMS  int64  `json:"cache_ms"`
-	Resizing int    `json:"resizing"`
+	Name     string           `json:"name"`
+	Mode     string           `json:"mode"`
+	Conflict string           `json:"conflict"`
+	N        int              `json:"n"`
+	R        int              `json:"r"`
+	W        int              `json:"w"`
+	Sloppy   bool             `json:"sloppy"`
+	TTLMS    int64            `json:"ttl_ms"`
+	CacheMS  int64            `json:"cache_ms"`
+	Resizing int              `json:"resizing"`
+	Restore  hashring.Restore `json:"restore"`
 }
 
 func newBucket(a *app) *cobra.Command {
@@ -63,6 +65,9 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		}
 		if b.Resizing > 0 {
 			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n", printable(b.Name), b.N, b.Resizing)
+		}
+		if r := b.Restore; r.Left > 0 {
+			fmt.Fprintf(a.stderr, "bucket %s is only partly restored from %s, %d parts are left; \"quorate backup restore\" continues\n", printable(b.Name), printable(r.Source), r.Left)
 		}
 		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), msOrNone(b.TTLMS), msOrNone(b.CacheMS))
 	}

@@ -88,8 +88,10 @@ func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 		c.beginIncrement(to, r, pl)
 	case r.Op == OpInspect:
 		c.startInspect(to, r, pl)
+	case r.Restore != nil:
+		c.beginRestore(to, r, pl)
 	case r.Op == OpDelete && !r.HasContext:
-		c.readThenDelete(to, r, pl)
+		c.readThenWrite(to, r, pl)
 	default:
 		c.beginWrite(to, r, pl)
 	}

@@ -74,7 +74,7 @@ func (c *requests) read(to origin, r *Request, pl plan, policy quorum.Policy, do
 	if w == 0 {
 		w = pl.write
 	}
-	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil
+	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil || r.needsMajority()
 	c.hedger.began()
 	to.startedAs(g)
 	g.gather()
@@ -454,10 +454,10 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 	return seen
 }
 
-// readThenDelete handles a delete without a context. It deletes what R owners hold, and writes nothing if
-// they hold nothing. The client's node does the read, so that a forwarded write can always be minted
-// immediately (late.go).
-func (c *requests) readThenDelete(to origin, r *Request, pl plan) {
+// readThenWrite handles a delete without a context. It deletes what R owners hold, and writes nothing if
+// they hold nothing. A restore that merges does the opposite: it writes nothing if they hold a value.
+// The client's node does the read, so that a forwarded write can always be minted immediately (late.go).
+func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err == nil {
 		_, err = c.writePolicy(&pl, r)
@@ -476,7 +476,7 @@ func (c *requests) readThenDelete(to origin, r *Request, pl plan) {
 				reply.Code = QuorumUnavailable
 			}
 			c.answer(to, reply)
-		case g.object == nil:
+		case r.Restore == nil && g.object == nil, r.Restore != nil && g.object.IsLive(c.now.ClusterMS):
 			reply := g.reply(OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
 			c.answer(to, reply)

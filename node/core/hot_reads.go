@@ -65,7 +65,7 @@ type timeoutReplier interface{ timeoutReply() *Reply }
 
 // take reports whether it has taken over a client's request, which it does for reads of hot keys.
 func (s *readSharer) take(to origin, r *Request) bool {
-	if r.Op != OpGet {
+	if r.Op != OpGet || r.Backup {
 		return false
 	}
 	key := s.relievable(r)

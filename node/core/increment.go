@@ -19,6 +19,7 @@ func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Co
 	switch {
 	case r.Context.Counter != nil && c.forged(state, local.Counter()):
 		return ContextInvalid, "the context describes a counter that this cluster cannot have written"
+	case r.Restore != nil: // it replaces nothing
 	case r.Op == OpPut && exists:
 		return Conflict, "the key holds a counter; delete it first"
 	case r.Op == OpDelete && exists && state.Stripes > r.Stripes:

@@ -35,11 +35,14 @@ const (
 	MsgMarkMet     Kind = 18 // the target has completed its exchanges: clear the mark of generation Gen
 	MsgStrong      Kind = 19 // between replicas of a strong partition: Strong
 	MsgBeats       Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
-	KindCount      Kind = 21
+	MsgSlice       Kind = 21 // one slice of a partition, for a backup: Scan, Values
+	MsgSliceReply  Kind = 22 // Slice, nil if the strong log is gone; or Reason
+	KindCount      Kind = 23
 )
 
 var kindNames = [KindCount]string{"", "write", "hint", "write_ack", "read", "read_reply", "forward", "forwarded",
-	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong", "beats"}
+	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong", "beats",
+	"slice", "slice_reply"}
 
 func (k Kind) String() string {
 	if k < KindCount {
@@ -51,7 +54,7 @@ func (k Kind) String() string {
 // IsReply reports whether messages of this kind are routed by ID, to the shard that asked. All others are
 // routed by partition.
 func (k Kind) IsReply() bool {
-	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage
+	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage || k == MsgSliceReply
 }
 
 // Message is a message between shards of different nodes. One flat struct serves all kinds, so the body
@@ -97,6 +100,9 @@ type Message struct {
 	Rows   []Row  // scan reply, hint page, hint done (without objects)
 	More   bool   // scan reply, hint page; hint notice: unused
 
+	Scan  *ScanRequest // slice
+	Slice *Slice       // slice reply
+
 	Exchange *antientropy.Message // exchange
 	N        uint8                // exchange: selects the tree by its buckets' n
 	Round    *RoundMessage        // round ask and its answer
@@ -126,7 +132,7 @@ type Row struct {
 	Key    []byte
 	Object *version.Object
 	Target hashring.SID // hints
-	Gen    uint64       // hints: changes with every rewrite of the hint
+	Gen    uint64       // hints: changes with every rewrite of the hint; slices: the fingerprint
 	Cursor []byte       // hints: where the next pull starts; opaque
 
 	Version uint64 // leaf rows: the record's Object.Hash() when it was written

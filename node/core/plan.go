@@ -32,8 +32,14 @@ type plan struct {
 }
 
 func (c *requests) plan(bucket *hashring.Bucket, key []byte) plan {
-	pl := plan{bucket: bucket, hash: hashring.Hash(bucket.Name, key)}
-	pl.partition = c.ring.PartitionOf(pl.hash)
+	hash := hashring.Hash(bucket.Name, key)
+	pl := c.planPartition(bucket, c.ring.PartitionOf(hash))
+	pl.hash = hash
+	return pl
+}
+
+func (c *requests) planPartition(bucket *hashring.Bucket, p uint32) plan {
+	pl := plan{bucket: bucket, partition: p}
 	pl.n = c.ring.N(bucket, pl.partition)
 	n := c.ring.Counted(bucket, pl.partition)
 	pl.owners, pl.full = c.ring.Owners(pl.partition, pl.n), c.ring.Full(pl.partition, n)
@@ -116,7 +122,7 @@ func (c *requests) policy(pl *plan, r *Request, asked Count, byBucket, byDefault
 		p.Need = n
 	case asked > 0:
 		p.Need = int(asked)
-	case byBucket == 0:
+	case byBucket == 0, r.needsMajority():
 		p.Need = byDefault
 	}
 	if r.PW == All {

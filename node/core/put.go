@@ -139,11 +139,14 @@ func (c *requests) localObject(pl *plan, r *Request, owner bool) (*version.Objec
 // replaces reports whether mintWrite keeps no sibling of local.
 func (r *Request) replaces(local *version.Object) bool {
 	seen := version.Object{Context: r.Context.Seen}
-	return findRequest(local, r.ID) == nil && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
+	return r.Restore == nil && findRequest(local, r.ID) == nil && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
 }
 
 // mintWrite returns the object that results from the request, and the context for the client.
 func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+	if r.Restore != nil {
+		return c.mintRestored(pl, r, local)
+	}
 	if r.onCounter(local) {
 		return c.mintCounter(pl, r, local)
 	}

@@ -45,7 +45,7 @@ type RepairStats struct {
 	Lost         []LostRecord  // those that cannot be repaired
 	Rate         int64         // bytes per second allowed for background work
 	P99          time.Duration // client latency in the last second
-	Granted      [4]int64      // bytes, by antientropy.Class
+	Granted      [5]int64      // bytes, by antientropy.Class
 }
 
 // LostRecord locates a record of which no full owner has an intact copy. No exchange of its partition can

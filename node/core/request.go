@@ -35,6 +35,7 @@ const (
 	OpInspect
 	OpList
 	OpIncrement // of a counter
+	OpScan      // one slice of a partition, for a backup
 )
 
 // Level is the consistency level of a read in a strong bucket (PROTOCOLS.md, 3.4).
@@ -100,7 +101,11 @@ type Request struct {
 	// Hops counts forwards; a request is forwarded once and never bounces.
 	Hops uint8
 
-	List ListRequest // OpList
+	List    ListRequest  // OpList
+	Scan    *ScanRequest // OpScan
+	Restore *Restore     // OpPut: instead of Value
+	// Backup marks a read for a backup. It sees a counter's stripes as keys, and never leaves the node.
+	Backup bool
 
 	// Waiter is the front end's opaque handle. It is returned with the Reply and never leaves the node.
 	Waiter any
@@ -210,6 +215,7 @@ type Reply struct {
 
 	Inspect []InspectRow
 	List    *ListPage
+	Slice   *Slice // it does not leave the node
 
 	Strong *StrongReply // strong buckets only; may be nil
 }
@@ -271,5 +277,8 @@ type ListRow struct {
 	Object *version.Object // values only when they were asked for
 	Strong *strong.Value   // of a strong bucket, instead of Object
 }
+
+// needsMajority reports whether the request ignores the bucket's r and w.
+func (r *Request) needsMajority() bool { return r.Backup || r.Restore != nil }
 
 func (r *Request) isWrite() bool { return r.Op == OpPut || r.Op == OpDelete || r.Op == OpIncrement }

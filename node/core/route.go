@@ -26,7 +26,7 @@ func (c *Core) onClient(r *Request) {
 	}
 }
 
-// route passes a client's request to the component for its bucket's mode. Listings work the same way
+// route passes a client's request to the component for its bucket's mode. Listings and scans work the same way
 // in both modes.
 func (c *Core) route(to origin, r *Request) {
 	switch bucket, ok := c.ring.Bucket(r.Bucket); {
@@ -34,6 +34,8 @@ func (c *Core) route(to origin, r *Request) {
 		c.refuse(to, r, 0, BucketNotFound, "there is no such bucket")
 	case r.Op == OpList:
 		c.requests.startList(to, r, bucket)
+	case r.Op == OpScan:
+		c.requests.startScan(to, r, bucket)
 	case bucket.Mode == hashring.Strong:
 		c.strong.begin(to, r, bucket)
 	default:
@@ -100,6 +102,12 @@ func (c *Core) dispatch(m *Message) {
 			c.strong.onScan(m)
 		} else {
 			c.requests.onScan(m)
+		}
+	case MsgSlice:
+		if c.ring.IsStrong(m.Bucket) {
+			c.strong.onSlice(m)
+		} else {
+			c.requests.onSlice(m)
 		}
 	case MsgHintNotice:
 		c.handoff.onHintNotice(m)

@@ -146,6 +146,8 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 	switch {
 	case !o.req.isWrite():
 		return o.readOutcome(out, r)
+	case o.req.Restore != nil && r.Code == strong.PreconditionFailed:
+		return &Reply{Outcome: Applied, NothingWritten: true, Epoch: r.Epoch}
 	case r.Outcome == strong.OK:
 		out.Outcome, out.Shared = Applied, o.shared && !r.Again
 		c.countCommit(o)

@@ -133,8 +133,8 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 // needsPrimary reports whether only the primary can serve the request.
 func (o *strongOp) needsPrimary() bool { return o.level == LevelLeader || o.level == LevelLease }
 
-// checkWrite returns why this store has no capacity for a write, or OK.
-func (c *strongDriver) checkWrite(r *Request) (Code, string) {
+// checkWrite returns why this store cannot take a write, or OK.
+func (c *strongDriver) checkWrite(r *Request, b *hashring.Bucket) (Code, string) {
 	switch {
 	case !r.isWrite():
 	case c.overlay.bytes > MaxOverlay:
@@ -142,7 +142,7 @@ func (c *strongDriver) checkWrite(r *Request) (Code, string) {
 	case c.lowSpace && r.Op != OpDelete:
 		return InsufficientStorage, "this node's disk is below its reserve of free space"
 	}
-	return OK, ""
+	return checkRestore(r.Restore, b)
 }
 
 func strongKind(op Op) strong.OpKind {
@@ -217,7 +217,8 @@ func (o *strongOp) tryMember() {
 
 // submit gives the request to the replica of this store.
 func (o *strongOp) submit() {
-	if code, why := o.c.checkWrite(o.req); code != OK {
+	bucket, _ := o.c.ring.BucketByID(o.bucket) // try has found it
+	if code, why := o.c.checkWrite(o.req, bucket); code != OK {
 		o.c.stats.Refused++
 		o.end(refusal(o.req, o.sp.id, code, why))
 		return
@@ -227,8 +228,12 @@ func (o *strongOp) submit() {
 	o.c.running++
 	if r := o.req; r.isWrite() {
 		o.shared = o.c.sharesStep(o.origin.queued)
-		o.sp.r.Submit(&strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
-			If: r.If, ID: r.StrongID, Deadline: o.deadline, Waiter: o})
+		op := &strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
+			If: r.If, ID: r.StrongID, Incarnation: bucket.Restore.Incarnation, Deadline: o.deadline, Waiter: o}
+		if r.Restore != nil {
+			r.Restore.fill(op)
+		}
+		o.sp.r.Submit(op)
 		return
 	}
 	o.read = strong.Read{Level: strong.Leader, Bucket: o.bucket, Key: o.req.Key, Deadline: o.deadline, Waiter: o}

@@ -32,6 +32,8 @@ type bucketJSON struct {
 	CacheMS  int64             `json:"cache_ms,omitempty"`
 	// Resizing counts the partitions in which the bucket does not have N yet.
 	Resizing int `json:"resizing,omitempty"`
+	// Restore is set if a backup was, or is being, restored into the bucket.
+	Restore hashring.Restore `json:"restore,omitzero"`
 }
 
 // showBucketIn is showBucket plus the progress of a change of n.
@@ -48,7 +50,7 @@ func showBucket(b *hashring.Bucket) bucketJSON {
 	if b.Mode == hashring.Strong { // strong buckets have no concurrent writes to merge
 		conflict = hashring.Siblings
 	}
-	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), 0}
+	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), 0, b.Restore}
 }
 
 // bucketBody is the body of POST and PATCH. Absent members keep their default or current value.
@@ -62,6 +64,7 @@ type bucketBody struct {
 	Sloppy   *bool              `json:"sloppy"`
 	TTLMS    *int64             `json:"ttl_ms"`
 	CacheMS  *int64             `json:"cache_ms"`
+	Restore  *hashring.Restore  `json:"restore"`
 	// Limits is reserved.
 	Limits json.RawMessage `json:"limits"`
 }
@@ -110,6 +113,9 @@ func (c *call) createBucket() {
 	var b hashring.Bucket
 	if f == nil {
 		b, f = c.newBucket(&body)
+	}
+	if f == nil && body.Restore != nil {
+		b.Restore, f = *body.Restore, c.awaitFeature(hashring.FeatureTrust, "a restore")
 	}
 	if f != nil {
 		c.fail(f)
@@ -223,7 +229,10 @@ func (c *call) patchBucket() {
 	if f == nil {
 		b, _, f = c.find(name)
 	}
-	u := &hashring.UpdateBucket{Name: name, N: body.N, R: body.R, W: body.W, Sloppy: body.Sloppy}
+	u := &hashring.UpdateBucket{Name: name, N: body.N, R: body.R, W: body.W, Sloppy: body.Sloppy, Restore: body.Restore}
+	if f == nil && body.Restore != nil {
+		f = c.awaitFeature(hashring.FeatureTrust, "a restore")
+	}
 	if f == nil && b.Mode == hashring.Strong {
 		f = checkStrong(&body)
 	}
@@ -278,7 +287,7 @@ func onlyMutable(body *bucketBody) *api.Fault {
 		return api.Refuse(api.NotSupported, "conflict is fixed at creation")
 	case body.Name != nil:
 		return api.Refuse(api.NotSupported, "a bucket cannot be renamed")
-	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.CacheMS == nil && body.Limits == nil:
+	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.CacheMS == nil && body.Restore == nil && body.Limits == nil:
 		return api.Refuse(api.InvalidArgument, "nothing to change: specify n, r, w, sloppy, ttl_ms or cache_ms")
 	}
 	return nil

@@ -1267,6 +1267,71 @@ paths:
         '503': *e503
     head: {<<: *hotkeys, operationId: headHotkeys}
 
+  /v1/snapshots:
+    get: &snapshots
+      tags: [cluster]
+      operationId: snapshots
+      summary: Describe the cluster and its buckets to a backup or a restore
+      responses:
+        '200':
+          description: owners is the highest r or w that can be met.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cluster, partitions, replicas, owners, buckets]
+                properties:
+                  cluster: {type: string}
+                  partitions: {type: integer}
+                  replicas: {type: integer}
+                  owners: {type: integer}
+                  buckets: {type: array, items: {type: object, description: A bucket's id and its members in /v1/buckets.}}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '422': *e422
+        '429': *e429
+        '503': *e503
+    head: {<<: *snapshots, operationId: headSnapshots}
+  /v1/snapshots/{bucket}/scan:
+    parameters: [{$ref: '#/components/parameters/bucketPath'}]
+    post: &snapshotCall
+      tags: [cluster]
+      operationId: scanSnapshot
+      summary: Read a slice of a partition for a backup
+      description: For quorate backup. Request and response are binary messages, which package node/snapshot defines. Every call may be repeated.
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {schema: {type: string, format: binary}}
+      responses:
+        '200':
+          description: Done.
+          headers: *localHeaders
+          content:
+            application/octet-stream: {schema: {type: string, format: binary}}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '422': *e422
+        '429': *e429
+        '500': *e500
+        '503': *e503
+        '504': *e504
+        '507': *e507
+  /v1/snapshots/{bucket}/read:
+    parameters: [{$ref: '#/components/parameters/bucketPath'}]
+    post: {<<: *snapshotCall, operationId: readSnapshot, summary: Read keys from a majority for a backup}
+  /v1/snapshots/{bucket}/restore:
+    parameters: [{$ref: '#/components/parameters/bucketPath'}]
+    post: {<<: *snapshotCall, operationId: restoreSnapshot, summary: Write records of a backup}
+
   /v1/repair:
     get: &repair
       tags: [cluster]
@@ -1461,9 +1526,6 @@ paths:
         '429': *e429
         '503': *e503
     head: {<<: *reserved, operationId: headWatch}
-  /v1/snapshots:
-    get: {<<: *reserved, operationId: snapshots}
-    head: {<<: *reserved, operationId: headSnapshots}
   /console:
     get: {<<: *reserved, operationId: consoleRoot}
     head: {<<: *reserved, operationId: headConsoleRoot}
@@ -1598,6 +1660,14 @@ components:
           sloppy: {type: boolean}
           ttl_ms: {type: integer, minimum: 0, description: 0 means no expiry.}
           cache_ms: {type: integer, minimum: 0, maximum: 60000, description: 'Eventual buckets: reads of a hot key with r=1 may be answered from memory up to this age. 0 or absent means never.'}
+          restore:
+            type: object
+            description: The newest restore into the bucket, if any. quorate backup restore sets it.
+            properties:
+              source: {type: string, maxLength: 128, description: The backup and its bucket.}
+              incarnation: {type: integer, format: int64, minimum: 0, description: Added to the first number of a strong bucket's ETags. It never decreases.}
+              merge: {type: boolean}
+              left: {type: integer, minimum: 0, description: Parts of the backup that are not restored yet.}
         resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}
     NewBucket:
       type: object

@@ -126,6 +126,10 @@ func (a *apiHandler) routes() *mux.Router {
 		get:  &operation{name: opRepair, needs: needMetrics, run: (*call).repair},
 		post: &operation{name: opRepair, needs: needAdmin, run: (*call).startRepair, hasBody: true},
 	}))
+	m.Handle("/v1/snapshots", a.endpoint(endpoint{get: &operation{name: opBackup, needs: needAdmin, run: (*call).snapshotSource}}))
+	m.Handle("/v1/snapshots/{bucket:[^/]*}/scan", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).scanSlice, hasBody: true}}))
+	m.Handle("/v1/snapshots/{bucket:[^/]*}/read", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).readRecords, hasBody: true}}))
+	m.Handle("/v1/snapshots/{bucket:[^/]*}/restore", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).restoreRecords, hasBody: true}}))
 
 	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), needs: needNothing, run: (*call).livez, exempt: true}}))
 	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), needs: needNothing, run: (*call).readyz, exempt: true}}))
@@ -194,7 +198,6 @@ func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *api.Fau
 // reserved lists the routes kept for future features. They return not_supported.
 var reserved = []struct{ path, methods, what string }{
 	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
-	{"/v1/snapshots", "GET", "snapshots"},
 	{"/console", "GET", "the console"},
 	{"/console/{page:.*}", "GET", "the console"},
 }

@@ -56,7 +56,7 @@ func Spread(req *core.Request) bool { return req.Stripes != 0 || forges(req) }
 // forges reports whether a client's request would store something under a stripe's key. Reads and deletes
 // may name such a key: it may be from before stripes existed.
 func forges(req *core.Request) bool {
-	return (req.Op == core.OpPut || req.Op == core.OpIncrement) && core.IsStripe(req.Key)
+	return (req.Op == core.OpPut || req.Op == core.OpIncrement) && core.IsStripe(req.Key) && req.Restore == nil
 }
 
 // Unfinished reports whether a shard's reply has met a striped counter. It must then go to Finish, not to
@@ -64,7 +64,7 @@ func forges(req *core.Request) bool {
 func Unfinished(req *core.Request, rep *core.Reply) bool {
 	switch req.Op {
 	case core.OpGet:
-		return rep.Code == core.OK && rowOf(req, rep).Stripes() != 0
+		return rep.Code == core.OK && !req.Backup && rowOf(req, rep).Stripes() != 0
 	case core.OpList:
 		return req.List.Values && rep.List != nil && slices.ContainsFunc(rep.List.Rows, func(r core.ListRow) bool { return r.Stripes() != 0 })
 	case core.OpDelete: // a context or a condition tells nothing about the stripes, so the refusal stands

@@ -132,6 +132,9 @@ func TestProtocolOfKinds(t *testing.T) {
 		if k >= core.MsgBeats {
 			want = 8
 		}
+		if k >= core.MsgSlice {
+			want = 11
+		}
 		var b []byte
 		for _, m := range goldenMessages() {
 			if m.Kind == k && b == nil {

@@ -198,6 +198,19 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 	case core.MsgForward:
 		m.Echo = core.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
 		m.Request = genRequest(t)
+		if o := maybeObject(t); o != nil && len(o.Siblings) > 0 {
+			m.Request.Restore = &core.Restore{Incarnation: rapid.Uint64().Draw(t, "incarnation"), Merge: rapid.Bool().Draw(t, "merge"), Values: o}
+		}
+	case core.MsgSlice:
+		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
+		m.Scan = &core.ScanRequest{Partition: m.Partition, After: bytesOf(t, "after", 0, 20), Limit: rapid.IntRange(0, core.MaxListLimit).Draw(t, "limit"),
+			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[core.Cut]().Draw(t, "since")}
+	case core.MsgSliceReply:
+		if rapid.Bool().Draw(t, "slice there") {
+			m.Slice = &core.Slice{Rows: genRows(t, true), End: bytesOf(t, "end", 0, 20), More: rapid.Bool().Draw(t, "more"), Behind: rapid.Bool().Draw(t, "behind"),
+				Missing: append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(core.MaxListLimit-1), 0, 5).Draw(t, "missing")...), Cut: rapid.Make[core.Cut]().Draw(t, "cut"),
+				Walked: rapid.IntRange(0, core.MaxListLimit).Draw(t, "walked"), Log: []core.Row{{Key: []byte("k"), Strong: genStrongValue(t)}}}
+		}
 	case core.MsgForwarded:
 		m.Echo = core.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
 		if rapid.Bool().Draw(t, "reply there") {

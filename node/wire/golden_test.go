@@ -81,6 +81,9 @@ func goldenMessages() (all []core.Message) {
 		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
 		m.Round = &core.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
 		m.Strong = goldenStrong()
+		m.Scan = &core.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: core.Cut{Incarnation: 2, Index: 300}}
+		m.Slice = &core.Slice{Rows: m.Rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: m.Scan.Since, Behind: true,
+			Log: []core.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
 		all = append(all, m)
 	}
 	all = append(all, core.Message{Kind: core.MsgStrong, Strong: goldenLease()})
@@ -100,7 +103,8 @@ func goldenMessages() (all []core.Message) {
 	reply.Code, reply.Inspect[0].Version, reply.List.Rows[1].Strong = core.PrimaryChanged, value.Version, value
 	reply.Strong = &core.StrongReply{Version: value.Version, Value: value, Count: -7, Level: core.LevelStale, Applied: 300, Again: true}
 	return append(all, list, core.Message{Kind: core.MsgForward, Request: strongest}, core.Message{Kind: core.MsgForwarded, Reply: reply},
-		core.Message{Kind: core.MsgScanReply, Rows: []core.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}})
+		core.Message{Kind: core.MsgScanReply, Rows: []core.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
+		core.Message{Kind: core.MsgForward, Request: &core.Request{Op: core.OpPut, Bucket: "b", Key: []byte("k"), Restore: &core.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
 }
 
 // goldenExchange has every field set; a kind takes those that it carries.

@@ -36,6 +36,8 @@ const (
 	protocolUnless uint16 = 9
 	// protocolHot added what relieves hot keys (hashring.FeatureHot).
 	protocolHot uint16 = 10
+	// protocolBackup added slices and restoring writes (hashring.FeatureTrust).
+	protocolBackup uint16 = 11
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )
@@ -84,10 +86,12 @@ func (e *VersionError) Error() string {
 // SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a
 // sender choose a connection before encoding.
 func SizeHint(m *core.Message) int {
-	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + m.Object.Size()
-	for i := range m.Rows {
-		r := &m.Rows[i]
-		n += 48 + len(r.Key) + len(r.Cursor) + r.Object.Size() + r.Strong.Size()
+	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + m.Object.Size() + rowsSize(m.Rows)
+	if q := m.Scan; q != nil {
+		n += 32 + len(q.After) + 8*len(q.Known)
+	}
+	if s := m.Slice; s != nil {
+		n += 32 + len(s.End) + 2*len(s.Missing) + rowsSize(s.Rows) + rowsSize(s.Log)
 	}
 	if x := m.Exchange; x != nil {
 		n += int(x.Size())
@@ -101,6 +105,9 @@ func SizeHint(m *core.Message) int {
 	if q := m.Request; q != nil {
 		n += 128 + len(q.Bucket) + len(q.Key) + len(q.Value) + len(q.ContentType) + vectorSize(q.Context.Seen) + vectorSize(q.After.Seen) +
 			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
+		if q.Restore != nil {
+			n += 16 + q.Restore.Values.Size()
+		}
 	}
 	if r := m.Reply; r != nil {
 		n += 128 + len(r.Detail) + r.Object.Size() + vectorSize(r.Context.Seen) + 17*len(r.Failed) + 16*len(r.Owners) + r.Context.Counter.Size()

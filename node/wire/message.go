@@ -29,6 +29,7 @@ var messageFlags = [core.KindCount]byte{
 	core.MsgScan:      msgValues,
 	core.MsgScanReply: msgMore,
 	core.MsgHintPage:  msgMore,
+	core.MsgSlice:     msgValues,
 }
 
 // protocolOf returns the version that introduced a kind; its encoding has not changed since. Messages are
@@ -36,6 +37,8 @@ var messageFlags = [core.KindCount]byte{
 // protocolConvergence onwards only once all stores in the ring support them.
 func protocolOf(k core.Kind) uint16 {
 	switch {
+	case k >= core.MsgSlice:
+		return protocolBackup
 	case k >= core.MsgBeats:
 		return protocolBeats
 	case k >= core.MsgStrong:
@@ -56,6 +59,9 @@ func protocolFor(m *core.Message) uint16 {
 			return protocolUnless
 		}
 	case core.MsgForward:
+		if m.Request.Restore != nil {
+			return protocolBackup
+		}
 		strong = strongRequest(m.Request)
 	case core.MsgForwarded:
 		if m.Reply != nil && m.Reply.Shared {
@@ -137,6 +143,10 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 		return binary.AppendUvarint(dst, m.Gen)
 	case core.MsgStrong, core.MsgBeats:
 		return sp.appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
+	case core.MsgSlice:
+		return appendScan(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Scan)
+	case core.MsgSliceReply:
+		return sp.appendSlice(dst, m.Slice)
 	}
 	return dst // a hint notice has no body
 }
@@ -168,11 +178,11 @@ func DecodeMessage(b []byte) (core.Message, error) {
 		return core.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
 	v := uint16(b[0])
-	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless && v != protocolHot {
+	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless && v != protocolHot && v != protocolBackup {
 		return core.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
 	}
 	d.head(&m)
-	d.body(&m, v == protocolStrong || v == protocolHot)
+	d.body(&m, v == protocolStrong || v >= protocolHot)
 	if !d.done() || v != protocolFor(&m) {
 		return core.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
 	}
@@ -271,6 +281,11 @@ func (d *decoder) body(m *core.Message, strong bool) {
 		m.Strong = d.strong(false)
 	case core.MsgBeats:
 		m.Strong = d.strong(true)
+	case core.MsgSlice:
+		m.Bucket = hashring.BucketID(d.uvarint())
+		m.Scan = d.scan(m.Partition)
+	case core.MsgSliceReply:
+		m.Slice = d.slice()
 	}
 }
 

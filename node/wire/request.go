@@ -31,7 +31,8 @@ const (
 	rqsID
 	rqsDelta
 	rqsStripes // since hashring.FeatureHot
-	rqsKnown   = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta | rqsStripes
+	rqsRestore // since protocolBackup
+	rqsKnown   = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta | rqsStripes | rqsRestore
 )
 
 // strongRequest reports whether a request uses any field or operation of strong buckets.
@@ -39,13 +40,14 @@ func strongRequest(r *core.Request) bool { return r.Op == core.OpIncrement || ha
 
 func hasStrong(r *core.Request) bool {
 	c := &r.If
-	return r.Level != core.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0
+	return r.Level != core.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
+		r.Restore != nil
 }
 
 func appendStrongRequest(dst []byte, r *core.Request) []byte {
 	c := &r.If
 	f := bitIf(!c.IfMatch.IsZero(), rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
-		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes)
+		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes) | bitIf(r.Restore != nil, rqsRestore)
 	dst = append(dst, f, byte(r.Level))
 	if f&rqsMatch != 0 {
 		dst = appendVersion(dst, c.IfMatch)
@@ -64,6 +66,9 @@ func appendStrongRequest(dst []byte, r *core.Request) []byte {
 	}
 	if f&rqsStripes != 0 {
 		dst = append(dst, r.Stripes)
+	}
+	if f&rqsRestore != 0 {
+		dst = appendRestore(dst, r.Restore)
 	}
 	return dst
 }
@@ -87,6 +92,9 @@ func (d *decoder) strongRequest(r *core.Request) {
 	}
 	if f&rqsStripes != 0 {
 		r.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
+	}
+	if f&rqsRestore != 0 {
+		r.Restore = d.restore()
 	}
 	if f&rqsMatch != 0 && c.IfMatch.IsZero() || f&rqsID != 0 && r.StrongID.IsZero() || f&rqsDelta != 0 && r.Delta == 0 || !hasStrong(r) {
 		d.fail()

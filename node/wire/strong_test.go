@@ -328,7 +328,8 @@ func TestFieldsAreKnown(t *testing.T) {
 		fields int
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 7}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
-		{core.Request{}, 28}, {core.Reply{}, 19}, {core.StrongReply{}, 7}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 31},
+		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3},
+		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 7}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 33},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

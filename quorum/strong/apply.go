@@ -89,10 +89,17 @@ func (r *Replica) compact() {
 	if r.lead != nil && r.lead.phase == leading {
 		r.safe = max(r.safe, r.lead.leastApplied(r))
 	}
-	to := min(r.safe, r.hard.Applied)
-	if n := int(last - base); n > o.LogEntries || r.log.bytes > o.LogBytes {
+	to, n := min(r.safe, r.hard.Applied), int(last-base)
+	over := n > pinFactor*o.LogEntries || r.log.bytes > pinFactor*o.LogBytes
+	if r.now.Mono < r.keepUntil { // a backup is reading the partition
+		if !over {
+			return
+		}
+		to = base
+	}
+	if n > o.LogEntries || r.log.bytes > o.LogBytes {
 		half := base + uint64(n+1)/2
-		if n > pinFactor*o.LogEntries || r.log.bytes > pinFactor*o.LogBytes {
+		if over {
 			to = max(to, half)
 		} else {
 			to = max(to, min(half, r.pinned()))

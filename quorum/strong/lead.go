@@ -309,7 +309,7 @@ func (r *Replica) sequence(e *Entry) {
 	assert.That(l != nil && l.phase == leading && l.epoch == r.hard.Promised, "S3", "an entry without the role")
 	e.Epoch, e.Index, e.TimeMS = l.epoch, r.log.lastIndex()+1, r.logTime()
 	if e.Value != nil {
-		e.Value.Version = Version{r.cfg.Incarnation, e.Epoch, e.Index}
+		e.Value.Version = Version{r.cfg.Incarnation + e.Value.Version.Incarnation, e.Epoch, e.Index}
 	}
 	if e.Done != nil && e.Kind == Effect {
 		e.Done.Version = e.Value.Version

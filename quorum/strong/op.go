@@ -50,6 +50,9 @@ type Op struct {
 	Delta       int64 // OpIncrement
 	Stripes     uint8 // an increment raises the value's Stripes to it; other writes are refused if the value has more
 	If          Condition
+	IfNew       bool // a tombstone fails the condition too
+	// Incarnation is the bucket's, which is added to the partition's in the new version (R5).
+	Incarnation uint64
 	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
 	// retried.
 	ID       RequestID

@@ -128,6 +128,8 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 			return
 		}
 		e = &Entry{Kind: Refusal}
+	} else {
+		value.Version.Incarnation = op.Incarnation // sequence completes it
 	}
 	if !op.ID.IsZero() {
 		e.Done = &Completion{ID: op.ID, Digest: op.digest(), Code: code, Version: reply.Version, Count: count}
@@ -141,7 +143,7 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 
 // effect returns the new value, or the reason to refuse the operation.
 func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
-	if !o.If.Holds(old) && !plant.Is(plant.StrongNoCondition) {
+	if (!o.If.Holds(old) || o.IfNew && old != nil) && !plant.Is(plant.StrongNoCondition) {
 		return nil, 0, PreconditionFailed
 	}
 	if o.Kind != OpIncrement && old.Live() && old.Stripes > o.Stripes {

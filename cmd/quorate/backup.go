@@ -1,0 +1,296 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/backup"
+)
+
+const locationHelp = `LOCATION is a directory on this machine, or s3://BUCKET/PREFIX. It holds any number of
+backups. For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials
+or an IAM role; AWS_ENDPOINT_URL names another provider.`
+
+func newBackup(a *app) *cobra.Command {
+	return group("backup", "Create, check and restore backups", newBackupCreate(a), newBackupList(a), newBackupCheck(a), newRestore(a), newBackupPrune(a))
+}
+
+func newBackupCreate(a *app) *cobra.Command {
+	var buckets []string
+	var full bool
+	c := &cobra.Command{Use: "create LOCATION", Short: "Back up a running cluster", Args: cobra.ExactArgs(1),
+		Long: `Back up a running cluster. Only what has changed since the last backup in LOCATION is
+copied. If a backup is interrupted, the next one continues its work.
+
+` + locationHelp,
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.backupJob(c.Context(), args[0], true, func(ctx context.Context, j *backupJob) error {
+				m, err := j.Create(ctx, buckets, full)
+				if err != nil {
+					return err
+				}
+				j.finish("backup %s is complete: %d keys were copied", m.ID, j.Keys.Load())
+				row := backupRowOf(m)
+				row.Keys, row.Traffic = new(j.Keys.Load()), j.Traffic.Load()
+				return a.showBackups(row, row)
+			})
+		}}
+	c.Flags().StringSliceVar(&buckets, "bucket", nil, "back up only these buckets")
+	c.Flags().BoolVar(&full, "full", false, "copy everything, so that this backup needs no earlier one")
+	a.clientFlags(c, asTable)
+	return c
+}
+
+// backupRow summarizes a backup.
+type backupRow struct {
+	ID       string   `json:"id"`
+	Complete bool     `json:"complete"`
+	Buckets  []string `json:"buckets"`
+	Bytes    int64    `json:"bytes"`       // of all files that it needs
+	Added    int64    `json:"added_bytes"` // of those that it wrote itself
+	Problem  string   `json:"problem,omitempty"`
+	// Only "backup create" knows these.
+	Keys    *int64 `json:"keys_copied,omitempty"`
+	Traffic int64  `json:"traffic_bytes,omitempty"`
+}
+
+func backupRowOf(m *backup.Manifest) backupRow {
+	row := backupRow{ID: m.ID, Complete: m.Complete(), Buckets: []string{}}
+	for _, b := range m.Buckets {
+		all, added := b.Sizes(m.ID)
+		row.Buckets, row.Bytes, row.Added = append(row.Buckets, b.Name), row.Bytes+all, row.Added+added
+	}
+	return row
+}
+
+func (a *app) showBackups(doc any, rows ...backupRow) error {
+	g, lines := grid{head: []string{"id", "state", "size", "added", "buckets"}, nums: []int{3, 4}}, []any{}
+	for _, r := range rows {
+		state := "incomplete"
+		if r.Complete {
+			state = "complete"
+		} else if r.Problem != "" {
+			state = "unreadable"
+			fmt.Fprintln(a.stderr, r.Problem)
+		}
+		g.add(r.ID, state, bytesText(r.Bytes), bytesText(r.Added), strings.Join(r.Buckets, ","))
+		lines = append(lines, r)
+	}
+	return a.show(view{doc: doc, rows: lines, table: g.String, raw: g.raw})
+}
+
+func newBackupList(a *app) *cobra.Command {
+	c := &cobra.Command{Use: "list LOCATION", Short: "List the backups in a location", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+		return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
+			ids, err := backup.IDs(ctx, j.Store)
+			if err != nil {
+				return err
+			}
+			rows := []backupRow{}
+			for _, id := range ids {
+				switch m, err := backup.Load(ctx, j.Store, id); {
+				case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNewer):
+					rows = append(rows, backupRow{ID: id, Problem: err.Error()})
+				case err != nil:
+					return err
+				case len(m.Buckets) > 0: // otherwise it was pruned, and only holds files of later backups
+					rows = append(rows, backupRowOf(m))
+				}
+			}
+			j.finish("")
+			return a.showBackups(map[string]any{"backups": rows}, rows...)
+		})
+	}}
+	a.outputFlag(c, asTable)
+	return c
+}
+
+func newBackupCheck(a *app) *cobra.Command {
+	var id string
+	c := &cobra.Command{Use: "check LOCATION", Short: "Read a whole backup and check it, without a cluster", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+		return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
+			m, err := j.find(ctx, id)
+			if err != nil {
+				return err
+			}
+			for _, b := range m.Buckets {
+				j.Parts.Add(int64(len(b.Parts)))
+			}
+			var rows []contentsRow
+			for i := range m.Buckets {
+				contents, err := j.Check(ctx, &m.Buckets[i])
+				if err != nil {
+					return err
+				}
+				rows = append(rows, contentsRow{Bucket: m.Buckets[i].Name, Contents: contents})
+			}
+			j.finish("backup %s is intact", m.ID)
+			return a.showContents(m, rows)
+		})
+	}}
+	c.Flags().StringVar(&id, "id", "", "the backup to check (default: the newest complete one)")
+	a.outputFlag(c, asTable)
+	return c
+}
+
+// contentsRow is a bucket's contents in a backup and, after --verify, in the cluster.
+type contentsRow struct {
+	Bucket string `json:"bucket"`
+	backup.Contents
+	Cluster *backup.Contents `json:"cluster,omitempty"`
+}
+
+func (a *app) showContents(m *backup.Manifest, rows []contentsRow) error {
+	g, lines := grid{head: []string{"bucket", "values", "root"}, nums: []int{2}}, []any{}
+	for _, r := range rows {
+		cells := []any{r.Bucket, r.Values, r.Root}
+		if c := r.Cluster; c != nil {
+			g.head = append(g.head[:3], "in the cluster")
+			if cells = append(cells, "equal"); *c != r.Contents {
+				cells[3] = fmt.Sprintf("DIFFERENT: %d values, root %s", c.Values, c.Root)
+			}
+		}
+		g.add(cells...)
+		lines = append(lines, r)
+	}
+	return a.show(view{doc: map[string]any{"id": m.ID, "buckets": rows}, rows: lines, table: g.String, raw: g.raw})
+}
+
+func newBackupPrune(a *app) *cobra.Command {
+	var keep int
+	c := &cobra.Command{Use: "prune LOCATION --keep N", Short: "Remove old backups", Args: cobra.ExactArgs(1),
+		Long: `Remove all backups before the newest N complete ones. Files that those build on are kept.
+Do not run it while a backup into LOCATION is running.`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if keep < 1 {
+				return usagef("--keep must be at least 1")
+			}
+			return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
+				removed, err := backup.Prune(ctx, j.Store, keep)
+				for _, id := range removed {
+					j.Note("removed backup %s", id)
+				}
+				return err
+			})
+		}}
+	c.Flags().IntVar(&keep, "keep", 0, "the number of complete backups to keep")
+	return c
+}
+
+// backupJob is a backup.Job that shows its progress.
+type backupJob struct {
+	*backup.Job
+	a     *app
+	began time.Time
+	mu    sync.Mutex // guards stderr and the following
+	over  bool
+}
+
+// backupJob calls run with a job on the location, and gives its error an exit code.
+func (a *app) backupJob(ctx context.Context, location string, cluster bool, run func(context.Context, *backupJob) error) (err error) {
+	j := &backupJob{Job: &backup.Job{SaveEvery: 2 * time.Second}, a: a, began: time.Now()}
+	j.Note = j.note
+	if j.Store, err = backup.Open(location, a.lookupEnv); err != nil {
+		return &usageError{err}
+	}
+	if cluster {
+		if j.Client, err = a.client(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := interruptible(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { j.watch(ctx) })
+	err = run(ctx, j)
+	interrupted := ctx.Err() != nil
+	cancel()
+	watching.Wait()
+	j.finish("")
+	switch {
+	case err != nil && interrupted:
+		return errors.New("interrupted; run the same command again to continue")
+	case errors.Is(err, backup.ErrNotFound):
+		return &coded{exitNotFound, err}
+	case errors.Is(err, backup.ErrConflict):
+		return &coded{exitConflict, err}
+	}
+	return err
+}
+
+func (a *app) lookupEnv(name string) string {
+	for _, kv := range slices.Backward(a.environ) {
+		if v, ok := strings.CutPrefix(kv, name+"="); ok {
+			return v
+		}
+	}
+	return ""
+}
+
+// find returns the backup with the id, or else the newest complete one.
+func (j *backupJob) find(ctx context.Context, id string) (*backup.Manifest, error) {
+	m, skipped, err := backup.Find(ctx, j.Store, id)
+	if err == nil && len(skipped) > 0 {
+		j.note("using backup %s, because the newer %s is incomplete", m.ID, skipped[0])
+	}
+	return m, err
+}
+
+// note prints a line, in place of the progress line on a terminal. An empty one only removes that.
+func (j *backupJob) note(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.a.errTTY && !j.over {
+		fmt.Fprint(j.a.stderr, "\r\x1b[K")
+	}
+	if format != "" {
+		fmt.Fprintf(j.a.stderr, format+"\n", args...)
+	}
+}
+
+// finish is a note after which no progress is shown.
+func (j *backupJob) finish(format string, args ...any) {
+	j.mu.Lock()
+	if j.a.errTTY && !j.over {
+		fmt.Fprint(j.a.stderr, "\r\x1b[K")
+	}
+	j.over = true
+	j.mu.Unlock()
+	j.note(format, args...)
+}
+
+// watch shows the progress until ctx ends.
+func (j *backupJob) watch(ctx context.Context) {
+	every, layout := awaitLines, "%s\n"
+	if j.a.errTTY {
+		every, layout = 250*time.Millisecond, "\r\x1b[K%s"
+	}
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		j.mu.Lock()
+		if parts := j.Parts.Load(); parts > 0 && !j.over {
+			fmt.Fprintf(j.a.stderr, layout, progressText(j.Done.Load(), parts, j.Keys.Load(), time.Since(j.began)))
+		}
+		j.mu.Unlock()
+	}
+}
+
+func progressText(done, parts, keys int64, took time.Duration) string {
+	var leftMS *int64
+	if done > 0 {
+		leftMS = new(took.Milliseconds() * max(0, parts-done) / done)
+	}
+	return fmt.Sprintf("%d of %d parts, %s keys, %s keys/s, %s left", done, parts, countText(float64(keys)), countText(float64(keys)/took.Seconds()), leftText(leftMS))
+}

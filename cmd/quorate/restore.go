@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/backup"
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// newRestore returns "backup restore", which is also a top-level command.
+func newRestore(a *app) *cobra.Command {
+	var id string
+	var buckets []string
+	var merge, verify bool
+	c := &cobra.Command{Use: "restore LOCATION", Short: "Restore a backup into a cluster", Args: cobra.ExactArgs(1),
+		Long: `Restore a backup into a cluster of any size. It creates the buckets, or fills empty ones,
+and never overwrites a value. If it is interrupted, run it again: it continues.
+
+` + locationHelp,
+		RunE: func(c *cobra.Command, args []string) error {
+			if merge && verify {
+				return usagef("--verify cannot be combined with --merge, after which a bucket may hold more than the backup")
+			}
+			return a.backupJob(c.Context(), args[0], true, func(ctx context.Context, j *backupJob) error {
+				m, err := j.find(ctx, id)
+				if err != nil {
+					return err
+				}
+				targets, err := restoreTargets(m, buckets)
+				if err == nil {
+					err = j.Restore(ctx, m, targets, merge)
+				}
+				if err != nil {
+					return err
+				}
+				if j.note("backup %s is restored", m.ID); verify {
+					return j.verify(ctx, m, targets)
+				}
+				j.finish("")
+				names := []string{}
+				for _, t := range targets {
+					names = append(names, t.Name)
+				}
+				g := grid{head: []string{"id", "keys", "buckets"}, nums: []int{2}}
+				g.add(m.ID, j.Keys.Load(), strings.Join(names, ","))
+				return a.show(view{doc: map[string]any{"id": m.ID, "keys": j.Keys.Load(), "buckets": names}, table: g.String, raw: g.raw})
+			})
+		}}
+	c.Flags().StringVar(&id, "id", "", "the backup to restore (default: the newest complete one)")
+	c.Flags().StringSliceVar(&buckets, "bucket", nil, "restore only these buckets; OLD=NEW restores one under another name")
+	c.Flags().BoolVar(&merge, "merge", false, "add the keys that a bucket lacks, including those deleted since the backup")
+	c.Flags().BoolVar(&verify, "verify", false, "afterwards, read the buckets and compare them with the backup")
+	a.clientFlags(c, asTable)
+	return c
+}
+
+// restoreTargets resolves the values of --bucket. None means all buckets.
+func restoreTargets(m *backup.Manifest, flags []string) (targets []backup.Target, err error) {
+	if len(flags) == 0 {
+		for _, b := range m.Buckets {
+			flags = append(flags, b.Name)
+		}
+	}
+	for _, text := range flags {
+		old, name, renamed := strings.Cut(text, "=")
+		if !renamed {
+			name = old
+		}
+		switch i := slices.IndexFunc(m.Buckets, func(b backup.Bucket) bool { return b.Name == old }); {
+		case i < 0:
+			return nil, fmt.Errorf("bucket %s was %w in backup %s", printable(old), backup.ErrNotFound, m.ID)
+		case !hashring.ValidBucketName(name):
+			return nil, usagef("--bucket: %q is not a bucket name", name)
+		case slices.ContainsFunc(targets, func(t backup.Target) bool { return t.Name == name }):
+			return nil, usagef("--bucket: %s is named twice", name)
+		default:
+			targets = append(targets, backup.Target{From: &m.Buckets[i], Name: name})
+		}
+	}
+	return targets, nil
+}
+
+// verify compares the restored buckets with the backup, and fails if any differs.
+func (j *backupJob) verify(ctx context.Context, m *backup.Manifest, targets []backup.Target) error {
+	for _, t := range targets {
+		j.Parts.Add(int64(len(t.From.Parts)))
+	}
+	var rows []contentsRow
+	for _, t := range targets {
+		stored, live, err := j.Verify(ctx, t)
+		if err != nil {
+			return err
+		}
+		rows = append(rows, contentsRow{t.Name, stored, &live})
+	}
+	j.finish("")
+	if err := j.a.showContents(m, rows); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(rows, func(r contentsRow) bool { return *r.Cluster != r.Contents }) {
+		return &coded{exitConflict, errors.New("the cluster differs from the backup; that is expected if clients have written to it")}
+	}
+	return nil
+}

@@ -1,0 +1,234 @@
+package core
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum"
+)
+
+// A backup reads a partition in slices (docs/design/2026-12-25-backup.md). This file asks the stores and
+// compares their replies; slice.go and strong_slice.go read a slice.
+
+// ScanRequest asks for one slice of a bucket's live keys in one partition.
+type ScanRequest struct {
+	Partition uint32
+	After     []byte // exclusive; empty: from the beginning
+	Limit     int    // keys to examine, at most MaxListLimit; 0 asks only for a strong partition's log
+	// Known holds the fingerprints that the caller has for the next keys. If there are any, the slice has no
+	// values and names only the keys that differ.
+	Known []uint64
+	Since Cut // strong: that of the previous slice; zero for the first
+}
+
+// Cut is a position in the history of a strong partition.
+type Cut struct {
+	Incarnation uint64 `json:"incarnation"`
+	Index       uint64 `json:"index"`
+}
+
+// Slice answers a ScanRequest.
+type Slice struct {
+	// Rows are in key order, with their fingerprints in Gen. A row without a value must be read by its key:
+	// it differs from Known, or between the owners.
+	Rows    []Row
+	Missing []uint32 // ascending indexes of the fingerprints in Known that an owner did not find
+	End     []byte   // the last key examined
+	More    bool     // keys may follow End
+	Walked  int      // keys examined, including tombstones
+
+	// Strong buckets only. Log holds the bucket's effects after Since and up to Cut, in order. Behind means
+	// that later ones are applied already, and Rows may reflect them.
+	Log    []Row
+	Cut    Cut
+	Behind bool
+}
+
+// Fingerprint returns a hash of the row's key and version, which is never 0. Backups store it, so a change
+// would make the next incremental backup a full one.
+func (r *Row) Fingerprint() uint64 {
+	v := r.Object.Hash()
+	if s := r.Strong; s != nil {
+		v = antientropy.EntryHash(hashring.BucketID(s.Version.Incarnation), s.Version.Epoch, s.Version.Index)
+	}
+	return max(1, antientropy.EntryHash(0, hashring.Hash("", r.Key), v))
+}
+
+// scanOp asks a read quorum of an eventual partition (R1), or the primary of a strong one (R2).
+type scanOp struct {
+	c       *requests
+	id      uint64
+	origin  origin
+	req     *Request
+	bucket  hashring.BucketID
+	joint   quorum.Joint
+	untried []hashring.SID
+	asked   []hashring.SID // they have not replied yet
+	sender  hashring.SID   // the one that is asked for values
+	replies []*Slice
+}
+
+func (c *requests) startScan(to origin, r *Request, b *hashring.Bucket) {
+	p := r.Scan.Partition
+	switch {
+	case c.ring.Feature < hashring.FeatureTrust:
+		c.refuse(to, r, 0, NotSupported, "backups are not supported until all nodes are upgraded")
+		return
+	case int(p) >= len(c.ring.Partitions):
+		c.refuse(to, r, 0, InvalidArgument, "there is no such partition")
+		return
+	}
+	o, need := &scanOp{c: c, origin: to, req: r, bucket: b.ID}, 1
+	if b.Mode == hashring.Strong {
+		o.untried = []hashring.SID{c.ring.StrongPrimary(p)}
+	} else {
+		pl := c.planPartition(b, p)
+		policy, err := c.readPolicy(&pl, r)
+		if err != nil {
+			c.impossible(to, r, &pl, err)
+			return
+		}
+		o.untried, o.joint, need = slices.Clone(c.readOrder(&pl)), pl.joint, policy.Need
+	}
+	o.id = c.addOp(o)
+	c.timers.add(c.deadlineOf(r), o.id, timerDeadline)
+	for i := 0; i < need && o.askNext(); i++ {
+	}
+}
+
+// askNext asks one more place, or fails the request and returns false.
+func (o *scanOp) askNext() bool {
+	i := o.c.pickStore(o.untried)
+	if i < 0 {
+		o.finish(&Reply{Code: QuorumUnavailable, Detail: "too few of the partition's replicas can be read", RetryAfter: retryAfter})
+		return false
+	}
+	s := o.untried[i]
+	o.untried = slices.Delete(o.untried, i, i+1)
+	if o.sender.IsZero() {
+		o.sender = s
+	}
+	if o.ask(s); s == o.joint.From { // E4
+		o.ask(o.joint.To)
+	}
+	return true
+}
+
+func (o *scanOp) ask(s hashring.SID) {
+	q := o.req.Scan
+	o.asked = append(o.asked, s)
+	o.c.send(&Message{Kind: MsgSlice, To: s, ID: o.id, Partition: q.Partition, Bucket: o.bucket, Scan: q, Values: s == o.sender && len(q.Known) == 0})
+}
+
+func (o *scanOp) onMessage(m *Message) {
+	switch {
+	case m.Kind != MsgSliceReply:
+	case m.Reason != quorum.ReasonNone:
+		o.onDown(m.From)
+	case !o.replied(m.From):
+	case m.Slice == nil:
+		o.finish(&Reply{Code: Conflict, Detail: "the partition's log no longer reaches back to the previous slice; begin the partition again"})
+	default:
+		if o.replies = append(o.replies, m.Slice); len(o.asked) == 0 {
+			o.finish(&Reply{Slice: agreed(o.replies)})
+		}
+	}
+}
+
+// replied reports whether the op was waiting for s, and stops waiting.
+func (o *scanOp) replied(s hashring.SID) bool {
+	i := slices.Index(o.asked, s)
+	if i >= 0 {
+		o.asked = slices.Delete(o.asked, i, i+1)
+	}
+	return i >= 0
+}
+
+func (o *scanOp) onDown(s hashring.SID) {
+	if !o.replied(s) {
+		return
+	}
+	if s == o.sender {
+		o.sender = hashring.SID{}
+	}
+	o.askNext()
+}
+
+func (o *scanOp) onTimer(timerKind) {
+	for _, s := range o.asked {
+		if s != o.c.cfg.Self {
+			o.c.suspect(s) // so that a retry prefers another
+		}
+	}
+	o.finish(&Reply{Code: ReadTimeout, Detail: "not enough replicas had answered by the deadline"})
+}
+
+func (o *scanOp) onDurable() {}
+
+func (o *scanOp) finish(r *Reply) {
+	delete(o.c.ops, o.id)
+	r.Partition = o.req.Scan.Partition
+	o.c.answer(o.origin, r)
+}
+
+// agreed combines the replies up to the key at which the first of them ends. A row keeps its value only if
+// all replies have it in the same version.
+func agreed(replies []*Slice) *Slice {
+	if len(replies) == 1 {
+		return replies[0]
+	}
+	out := &Slice{}
+	var rows []Row
+	for _, s := range replies {
+		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
+			out.End, out.More, out.Walked = s.End, true, s.Walked
+		}
+		rows, out.Missing = append(rows, s.Rows...), append(out.Missing, s.Missing...)
+	}
+	slices.Sort(out.Missing)
+	out.Missing = slices.Compact(out.Missing)
+	slices.SortStableFunc(rows, func(a, b Row) int { return bytes.Compare(a.Key, b.Key) })
+	for len(rows) > 0 && (!out.More || bytes.Compare(rows[0].Key, out.End) <= 0) {
+		row, same := rows[0], 0
+		for ; len(rows) > 0 && bytes.Equal(rows[0].Key, row.Key); rows = rows[1:] {
+			if rows[0].Gen == row.Gen {
+				same++
+			}
+			if rows[0].Object != nil {
+				row.Object = rows[0].Object
+			}
+		}
+		if same < len(replies) {
+			row.Object = nil
+		}
+		out.Rows = append(out.Rows, row)
+	}
+	return out
+}
+
+// onSlice reads a slice as a full owner.
+func (c *requests) onSlice(m *Message) {
+	s := sliceRead{c.kernel, m}
+	owner := func() bool {
+		bucket, why := c.admit(m)
+		if why == quorum.ReasonNone {
+			why = c.checkOwner(m.Partition, bucket)
+		}
+		if why != quorum.ReasonNone {
+			s.reply(nil, why)
+		}
+		return why == quorum.ReasonNone
+	}
+	s.paced(func() {
+		if !owner() {
+			return
+		}
+		s.load(LoadRecords, 0, func(slice *Slice) {
+			if owner() { // a store that has lost its place meanwhile is dropping its records (V10)
+				s.reply(slice, quorum.ReasonNone)
+			}
+		})
+	})
+}

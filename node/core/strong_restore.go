@@ -1,0 +1,29 @@
+package core
+
+import (
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// checkRestore returns why a strong partition cannot take a restoring write, or OK.
+func checkRestore(r *Restore, b *hashring.Bucket) (Code, string) {
+	switch {
+	case r == nil:
+	case len(r.Values.Siblings) != 1 || r.Values.Siblings[0].ExpiryMS != 0 || !r.Values.Counter().Sum().Fits():
+		return InvalidArgument, "a key of a strong bucket holds one value, which does not expire and, as a counter, fits 64 bits"
+	case b.Restore.Incarnation < r.Incarnation: // its versions could repeat old ones (R5)
+		return Starting, "the primary does not know of the restore yet"
+	}
+	return OK, ""
+}
+
+// fill turns op into the restoring write.
+func (r *Restore) fill(op *strong.Op) {
+	s := &r.Values.Siblings[0]
+	op.If.IfNoneMatch, op.IfNew = true, !r.Merge
+	if s.Counter != nil {
+		op.Kind, op.Delta, op.Stripes = strong.OpIncrement, s.Counter.Sum().Low, s.Counter.Stripes
+		return
+	}
+	op.Data, op.ContentType, op.Sum = s.Value, s.ContentType, s.Sum
+}

@@ -1,0 +1,94 @@
+package core
+
+import (
+	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// strongSlice is a request for a slice, at the primary.
+type strongSlice struct {
+	sliceRead
+	c  *strongDriver
+	sp *strongPart
+	r  *strong.Replica
+}
+
+// onSlice reads a slice as the primary. It begins with a leader read, of any key, after which this store
+// has applied every write that was acknowledged before.
+func (c *strongDriver) onSlice(m *Message) {
+	s := &strongSlice{sliceRead: sliceRead{c.kernel, m}, c: c, sp: c.partitions[m.Partition]}
+	if s.sp != nil {
+		s.r = s.sp.r
+	}
+	s.paced(func() {
+		if s.begin() {
+			s.r.Read(&strong.Read{Level: strong.Leader, Bucket: m.Bucket, Key: []byte{0}, Deadline: c.now.Mono + DefaultDeadline, Waiter: s})
+		}
+	})
+}
+
+// begin starts a step of the replica, or else replies and returns false.
+func (s *strongSlice) begin() bool {
+	if s.r == nil || s.sp.r != s.r || s.c.out || !s.r.Leads() || !s.c.ring.IsStrong(s.m.Bucket) {
+		s.reply(nil, quorum.ReasonNotOwner)
+		return false
+	}
+	s.c.beginStep(s.sp)
+	s.r.KeepLog()
+	return true
+}
+
+// cut returns the replica's position.
+func (s *strongSlice) cut() Cut {
+	at := Cut{s.r.Config().Incarnation, s.r.Applied()}
+	if b, ok := s.c.ring.BucketByID(s.m.Bucket); ok {
+		at.Incarnation += b.Restore.Incarnation
+	}
+	return at
+}
+
+func (s *strongSlice) replied(r *strong.Reply) {
+	if r.Code != strong.Done {
+		s.reply(nil, quorum.ReasonNotOwner)
+		return
+	}
+	since, generation := s.m.Scan.Since, s.r.Generation()
+	if since == (Cut{}) {
+		since = s.cut()
+	}
+	s.sp.flush() // slices come from disk
+	s.c.whenDurable(s.c.lastSeq, func() {
+		s.load(LoadStrongLive, generation, func(slice *Slice) {
+			switch {
+			case !s.begin():
+			case s.r.Generation() != generation: // a snapshot replaced the data that was read
+				s.reply(nil, quorum.ReasonBuilding)
+			default:
+				s.reply(s.withLog(slice, since), quorum.ReasonNone)
+			}
+		})
+	})
+}
+
+// withLog adds the bucket's effects after since. It returns nil if the log no longer has them, or a forced
+// recovery may have replaced them.
+func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
+	now := s.cut()
+	if since.Incarnation != now.Incarnation {
+		return nil
+	}
+	for size := 0; since != now && size < sliceLogBytes && len(slice.Log) < MaxListLimit; {
+		entries, ok := s.r.AppliedAfter(since.Index)
+		if !ok {
+			return nil
+		}
+		for _, e := range entries[:min(len(entries), MaxListLimit-len(slice.Log))] {
+			since.Index, size = e.Index, size+e.Size()
+			if e.Kind == strong.Effect && e.Bucket == s.m.Bucket {
+				slice.Log = append(slice.Log, Row{Key: e.Key, Strong: e.Value})
+			}
+		}
+	}
+	slice.Cut, slice.Behind = since, since != now
+	return slice
+}

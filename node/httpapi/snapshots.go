@@ -1,0 +1,119 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/snapshot"
+)
+
+// The routes of "quorate backup". Package snapshot has their logic.
+
+// snapshotWidth is how many requests of one call run concurrently.
+const snapshotWidth = 64
+
+func (c *call) snapshotSource() {
+	c.a.refresh.wait(c.ctx) // a backup must not miss a new bucket
+	if f := c.awaitFeature(hashring.FeatureTrust, "a backup or restore"); f != nil {
+		c.fail(f)
+		return
+	}
+	ring := c.a.b.Ring()
+	if !ring.HasRing() {
+		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
+		return
+	}
+	out := snapshot.Source{Cluster: ring.Cluster, Partitions: len(ring.Partitions), Replicas: ring.Replicas, Owners: ring.Replicas, Buckets: []snapshot.Bucket{}}
+	for p := range ring.Partitions {
+		out.Owners = min(out.Owners, len(ring.Partitions[p].Replicas))
+	}
+	for _, b := range ring.Buckets {
+		out.Buckets = append(out.Buckets, snapshot.BucketOf(&b))
+	}
+	slices.SortFunc(out.Buckets, func(x, y snapshot.Bucket) int { return cmp.Compare(x.Name, y.Name) })
+	c.json(http.StatusOK, out)
+}
+
+func (c *call) scanSlice()      { c.serveSnapshot(snapshot.Scan) }
+func (c *call) readRecords()    { c.serveSnapshot(snapshot.Read) }
+func (c *call) restoreRecords() { c.serveSnapshot(snapshot.Restore) }
+
+func (c *call) serveSnapshot(kind snapshot.Call) {
+	body, f := c.snapshotResponse(kind)
+	if f == nil {
+		c.openAnswer()
+		f = c.chargeAnswer(len(body))
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.deliver(len(body), func() {
+		c.openJSON("application/octet-stream")
+		_, _ = c.Write(body) // if the client is gone, nobody is left to tell
+	})
+}
+
+func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
+	name, f := c.bucketName()
+	var common core.Request
+	if f == nil {
+		f = parseCommon(c.h, &common, &c.p)
+	}
+	var body []byte
+	if f == nil {
+		body, f = c.body(snapshot.MaxMessage)
+	}
+	if f != nil {
+		return nil, f
+	}
+	m, err := snapshot.Decode(body)
+	if err != nil {
+		return nil, api.Refuse(api.InvalidArgument, "the body is not a message of quorate backup; nothing was written")
+	}
+	c.catchUp(uint64(m.Bucket))
+	b, _, f := c.find(name)
+	if f != nil {
+		return nil, f
+	}
+	deadline := c.a.Now().Add(cmp.Or(common.Timeout, core.DefaultDeadline))
+	out, failed := snapshot.Serve(kind, b, m, func(reqs []*core.Request) ([]*core.Reply, *core.Reply) { return c.doAll(reqs, deadline) })
+	if failed != nil {
+		return nil, api.FromReply(failed)
+	}
+	if _, exists := c.a.b.Ring().BucketByID(b.ID); !exists { // shards look buckets up by name
+		return nil, api.Refuse(api.BucketNotFound, "the bucket was deleted meanwhile")
+	}
+	return out.Encode(), nil
+}
+
+// doAll is a snapshot.Shards. It starts no request after one has failed.
+func (c *call) doAll(reqs []*core.Request, deadline time.Time) ([]*core.Reply, *core.Reply) {
+	all := make([]*core.Reply, len(reqs))
+	var next atomic.Int64
+	var failed atomic.Pointer[core.Reply]
+	var wg sync.WaitGroup
+	for range min(len(reqs), snapshotWidth) {
+		wg.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(reqs)) && failed.Load() == nil; i = next.Add(1) - 1 {
+				if reqs[i].Timeout = deadline.Sub(c.a.Now()); reqs[i].Timeout <= 0 {
+					all[i] = &core.Reply{Code: core.Overloaded, Detail: "the deadline passed before all keys were served"}
+				} else {
+					all[i] = c.do(c.ctx, reqs[i])
+				}
+				if !snapshot.Answered(all[i]) {
+					failed.CompareAndSwap(nil, all[i])
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return all, failed.Load()
+}

@@ -1,0 +1,126 @@
+package snapshot
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"hash/crc32"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// Source describes a cluster to a backup or a restore.
+type Source struct {
+	Cluster    hashring.ClusterID `json:"cluster"`
+	Partitions int                `json:"partitions"`
+	Replicas   int                `json:"replicas"` // the highest n of a bucket
+	Owners     int                `json:"owners"`   // the highest r or w that can be met: fewer in a small cluster
+	Buckets    []Bucket           `json:"buckets"`  // sorted by name
+}
+
+// Bucket is a bucket's identity and settings, which have the names of /v1/buckets.
+type Bucket struct {
+	ID       hashring.BucketID `json:"id,omitempty"`
+	Name     string            `json:"name"`
+	Mode     hashring.Mode     `json:"mode"`
+	Conflict hashring.Conflict `json:"conflict,omitempty"`
+	N        int               `json:"n"`
+	R        int               `json:"r"`
+	W        int               `json:"w"`
+	Sloppy   bool              `json:"sloppy"`
+	TTLMS    int64             `json:"ttl_ms"`
+	CacheMS  int64             `json:"cache_ms"`
+	Restore  hashring.Restore  `json:"restore,omitzero"`
+}
+
+// BucketOf converts a bucket of the ring.
+func BucketOf(b *hashring.Bucket) Bucket {
+	return Bucket{b.ID, b.Name, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), b.Restore}
+}
+
+// Call names a call on one bucket. It is the last element of its route.
+type Call string
+
+const (
+	// Scan reads a slice of a partition; see core.ScanRequest and core.Slice.
+	Scan Call = "scan"
+	// Read reads the keys of Records from a majority. The response may have only the first of them.
+	Read Call = "read"
+	// Restore writes Records; see core.Restore.
+	Restore Call = "restore"
+)
+
+// Limits of a Message.
+const (
+	MaxRecords = core.MaxListLimit // in each of its lists
+	MaxMessage = 32 << 20          // bytes
+)
+
+// Message is the request or the response of a Call.
+type Message struct {
+	Bucket      hashring.BucketID `json:"bucket_id,omitempty"`   // requests: a name may be reused
+	Incarnation uint64            `json:"incarnation,omitempty"` // of a Restore
+
+	// The request of a Scan.
+	Partition uint32   `json:"partition,omitempty"`
+	After     []byte   `json:"after,omitempty"`
+	Limit     int      `json:"limit,omitempty"`
+	Since     core.Cut `json:"since,omitzero"`
+	Known     []uint64 `json:"-"`
+
+	// Its response.
+	Missing []uint32 `json:"missing,omitempty"`
+	End     []byte   `json:"end,omitempty"`
+	More    bool     `json:"more,omitempty"`
+	Walked  int      `json:"walked,omitempty"`
+	Cut     core.Cut `json:"cut,omitzero"`
+	Behind  bool     `json:"behind,omitempty"`
+	Log     []Record `json:"-"`
+
+	Records []Record `json:"-"`
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Encode returns m as a line of JSON, then Known, Records and Log, each after its length, and the CRC-32C of
+// all that.
+func (m *Message) Encode() []byte {
+	b, _ := json.Marshal(m) // it has only numbers and bytes
+	b = binary.AppendUvarint(append(b, '\n'), uint64(len(m.Known)))
+	for _, f := range m.Known {
+		b = binary.BigEndian.AppendUint64(b, f)
+	}
+	for _, list := range [][]Record{m.Records, m.Log} {
+		b = binary.AppendUvarint(b, uint64(len(list)))
+		for i := range list {
+			b = AppendRecord(b, &list[i])
+		}
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// Decode is the inverse of Encode. The records alias b. The error is ErrMalformed.
+func Decode(b []byte) (*Message, error) {
+	n, m := len(b)-crc32.Size, &Message{}
+	if n < 0 || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
+		return nil, ErrMalformed
+	}
+	line, rest, _ := bytes.Cut(b[:n], []byte{'\n'})
+	if json.Unmarshal(line, m) != nil || m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > core.MaxKey {
+		return nil, ErrMalformed
+	}
+	d := decoder{b: rest}
+	for range d.uvarint(MaxRecords) {
+		m.Known = append(m.Known, d.fixed64())
+	}
+	for _, list := range []*[]Record{&m.Records, &m.Log} {
+		for range d.uvarint(MaxRecords) {
+			*list = append(*list, d.record())
+		}
+	}
+	if d.err != nil || len(d.b) > 0 {
+		return nil, ErrMalformed
+	}
+	return m, nil
+}

@@ -1,0 +1,106 @@
+package snapshot
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"hash/crc32"
+	"math"
+	"reflect"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+var sample = Record{Key: []byte("key"), Fingerprint: 0x0102030405060708, Values: []Value{
+	{Data: []byte("value"), ContentType: "text/plain", ExpiryMS: 300},
+	{Counter: true, Sum: version.Sum{Low: -3, Wraps: 1}, Stripes: 4},
+}}
+
+// Backups must stay readable, and docs/BACKUP.md describes these bytes.
+func TestRecordFormat(t *testing.T) {
+	const want = "036b6579" + "0102030405060708" + "02" + "00ac020a746578742f706c61696e0576616c7565" + "01050204"
+	b := AppendRecord(nil, &sample)
+	if got := hex.EncodeToString(b); got != want {
+		t.Errorf("got %s", got)
+	}
+	if r, rest, err := DecodeRecord(b); err != nil || len(rest) > 0 || !reflect.DeepEqual(r, sample) {
+		t.Errorf("got %+v, %x, %v", r, rest, err)
+	}
+	for n := range b {
+		if _, _, err := DecodeRecord(b[:n]); err == nil {
+			t.Errorf("%d of %d bytes were accepted", n, len(b))
+		}
+	}
+}
+
+func TestMessageDetectsEveryFlippedBit(t *testing.T) {
+	m := &Message{Bucket: 7, After: []byte("a"), Limit: 3, Since: core.Cut{Incarnation: 1, Index: 2}, Known: []uint64{9}, Records: []Record{sample}, Log: []Record{{Key: []byte("k")}}}
+	b := m.Encode()
+	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	for i := range 8 * len(b) {
+		b[i/8] ^= 1 << (i % 8)
+		if _, err := Decode(b); err == nil {
+			t.Errorf("bit %d", i)
+		}
+		b[i/8] ^= 1 << (i % 8)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	b := (&Message{Limit: 3, Known: []uint64{9}, Records: []Record{sample}, Log: []Record{sample}}).Encode()
+	f.Add(b[:len(b)-crc32.Size])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := Decode(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
+		if err != nil {
+			return
+		}
+		if again, err := Decode(m.Encode()); err != nil || !reflect.DeepEqual(again.Records, m.Records) {
+			t.Fatalf("%+v became %+v, %v", m, again, err)
+		}
+		for _, r := range m.Records {
+			if len(r.Values) > 0 && !objectOf(r.Values, 1).Valid() {
+				t.Fatalf("%+v is not a valid object", r)
+			}
+		}
+	})
+}
+
+// R3: two copies of a restored counter are one counter, however large.
+func TestRestoredCounterJoinsToItsSum(t *testing.T) {
+	for _, sum := range []version.Sum{{}, {Low: math.MinInt64}, {Low: 5, Wraps: 1}, {Low: math.MaxInt64, Wraps: -maxWraps}} {
+		v := Value{Counter: true, Sum: sum, Stripes: 3}
+		if c := counterOf(v, hashring.MaxIncarnation).Join(counterOf(v, hashring.MaxIncarnation)); c.Sum() != sum || !c.Exists() || c.Stripes != 3 {
+			t.Errorf("%v became %+v", sum, c)
+		}
+	}
+}
+
+func TestServeRefuses(t *testing.T) {
+	b := &hashring.Bucket{ID: 7, Name: "b", Mode: hashring.Strong, Restore: hashring.Restore{Incarnation: 5}}
+	rotten := &strong.Value{Data: []byte("value"), Sum: 1}
+	shards := func([]*core.Request) ([]*core.Reply, *core.Reply) {
+		return []*core.Reply{{Strong: &core.StrongReply{Value: rotten}, Slice: &core.Slice{Log: []core.Row{{Strong: rotten}}}}}, nil
+	}
+	for name, c := range map[string]struct {
+		call Call
+		m    Message
+		want core.Code
+	}{
+		"an earlier bucket of that name": {Scan, Message{Bucket: 6}, core.BucketNotFound},
+		"a later one":                    {Scan, Message{Bucket: 8}, core.Starting},
+		"a damaged value in a slice":     {Scan, Message{Bucket: 7}, core.Internal},
+		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, core.Internal},
+		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, core.Conflict},
+		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, core.Starting},
+		"a record without values":        {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{{Key: []byte("k")}}}, core.InvalidArgument},
+	} {
+		if _, failed := Serve(c.call, b, &c.m, shards); failed == nil || failed.Code != c.want {
+			t.Errorf("%s: %+v", name, failed)
+		}
+	}
+}

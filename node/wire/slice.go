@@ -1,0 +1,89 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// The slices that backups read and the writes that restore them, since protocolBackup.
+
+func appendScan(dst []byte, q *core.ScanRequest) []byte {
+	dst = appendCut(binary.AppendUvarint(appendBytes(dst, q.After), uint64(q.Limit)), q.Since)
+	dst = binary.AppendUvarint(dst, uint64(len(q.Known)))
+	for _, f := range q.Known {
+		dst = binary.BigEndian.AppendUint64(dst, f)
+	}
+	return dst
+}
+
+func (d *decoder) scan(partition uint32) *core.ScanRequest {
+	q := &core.ScanRequest{Partition: partition, After: d.bytes(core.MaxKey), Limit: int(d.uvarintTo(core.MaxListLimit)), Since: d.cut()}
+	for range d.count(core.MaxListLimit, 8) {
+		q.Known = append(q.Known, d.u64())
+	}
+	return q
+}
+
+func appendCut(dst []byte, c core.Cut) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, c.Incarnation), c.Index)
+}
+
+func (d *decoder) cut() core.Cut { return core.Cut{Incarnation: d.uvarint(), Index: d.uvarint()} }
+
+// Flags of a slice.
+const (
+	sliceSet byte = 1 << iota
+	sliceMore
+	sliceBehind
+)
+
+// appendSlice appends s, which may be nil.
+func (sp *splitter) appendSlice(dst []byte, s *core.Slice) []byte {
+	if s == nil {
+		return append(dst, 0)
+	}
+	dst = append(dst, sliceSet|bitIf(s.More, sliceMore)|bitIf(s.Behind, sliceBehind))
+	dst = appendCut(binary.AppendUvarint(appendBytes(dst, s.End), uint64(s.Walked)), s.Cut)
+	dst = binary.AppendUvarint(dst, uint64(len(s.Missing)))
+	for _, i := range s.Missing {
+		dst = binary.AppendUvarint(dst, uint64(i))
+	}
+	return sp.appendRows(sp.appendRows(dst, s.Rows, true), s.Log, true)
+}
+
+func (d *decoder) slice() *core.Slice {
+	f := d.flags(sliceSet | sliceMore | sliceBehind)
+	if f&sliceSet == 0 {
+		if f != 0 {
+			d.fail()
+		}
+		return nil
+	}
+	s := &core.Slice{More: f&sliceMore != 0, Behind: f&sliceBehind != 0, End: d.bytes(core.MaxKey), Walked: int(d.uvarintTo(core.MaxListLimit)), Cut: d.cut()}
+	for range d.count(core.MaxListLimit, 1) {
+		s.Missing = append(s.Missing, uint32(d.uvarintTo(core.MaxListLimit-1)))
+	}
+	s.Rows, s.Log = d.rows(true, true), d.rows(true, true)
+	return s
+}
+
+func appendRestore(dst []byte, r *core.Restore) []byte {
+	return AppendObject(append(binary.AppendUvarint(dst, r.Incarnation), bitIf(r.Merge, 1)), r.Values)
+}
+
+func (d *decoder) restore() *core.Restore {
+	r := &core.Restore{Incarnation: d.uvarint(), Merge: d.flags(1) != 0, Values: d.object()}
+	if r.Values != nil && len(r.Values.Siblings) == 0 {
+		d.fail()
+	}
+	return r
+}
+
+func rowsSize(rows []core.Row) (n int) {
+	for i := range rows {
+		r := &rows[i]
+		n += 48 + len(r.Key) + len(r.Cursor) + r.Object.Size() + r.Strong.Size()
+	}
+	return n
+}
