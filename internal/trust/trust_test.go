@@ -181,38 +181,26 @@ func TestAuthorityOverwritesNothingAndKeepsFilesPrivate(t *testing.T) {
 	}
 }
 
-func TestListenerServesBothPastSilentConnections(t *testing.T) {
+func TestDetectServesBothAndLosesNoByte(t *testing.T) {
 	d := issue(ok(Create(t.TempDir())), Node, "n1")
-	l := Listen(ok(net.Listen("tcp", "127.0.0.1:0")), d.ServerConfig())
+	l := ok(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
-	dial := func() net.Conn {
-		c := ok(net.Dial("tcp", l.Addr().String()))
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	for range pendingMax + 10 {
-		dial()
-	}
-	began := time.Now()
-	for _, secure := range []bool{false, true} {
-		c := dial()
-		if secure {
-			c = tls.Client(c, d.ClientConfig())
+	for _, c := range []struct{ secure, socket bool }{{false, true}, {true, true}, {false, false}, {true, false}} {
+		client, raw := ok(net.Dial("tcp", l.Addr().String())), ok(l.Accept())
+		defer client.Close()
+		defer raw.Close()
+		if c.secure {
+			client = tls.Client(client, d.ClientConfig())
 		}
-		go func() { _, _ = c.Write([]byte("GET")) }()
-		served, got := ok(l.Accept()), make([]byte, 3)
+		if !c.socket {
+			raw = struct{ net.Conn }{raw} // cannot be peeked at
+		}
+		go func() { _, _ = client.Write([]byte("GET")) }()
+		served, got := ok(Detect(raw, d.ServerConfig())), make([]byte, 3)
 		ok(io.ReadFull(served, got))
-		if _, isTLS := served.(*tls.Conn); isTLS != secure || string(got) != "GET" {
-			t.Errorf("TLS %v: read %q from a %T", secure, got, served)
+		if _, secure := served.(*tls.Conn); secure != c.secure || string(got) != "GET" {
+			t.Errorf("%+v: read %q from a %T", c, got, served)
 		}
-		_ = served.Close()
-	}
-	if time.Since(began) > firstByteWait/2 {
-		t.Error("silent connections held up the others")
-	}
-	ok(0, l.Close())
-	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Error(err)
 	}
 }
 

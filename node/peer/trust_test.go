@@ -119,7 +119,11 @@ func TestRenewingConnectionsLosesNoMessage(t *testing.T) {
 	ca := trusttest.New(t)
 	dirs := []*trust.Dir{ca.Node("node1"), ca.Node("node2")}
 	a, b := start(t, 1, trusting(trust.Gate{Dir: dirs[0]})), start(t, 2, trusting(trust.Gate{Dir: dirs[1]}))
-	a.know(b)
+	// Only a dials. If both did, one might abandon a connection that the other has begun to use.
+	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
+	b.waitUp(a.sid)
+	a.Send(write(b.sid, 0, 100<<10))
+	b.waitMessage()
 	// Each round sends both ways on both links while all connections are replaced.
 	serials := func() (all []string) {
 		for _, l := range a.peer(b.sid).links() {
