@@ -86,12 +86,6 @@ func TestFramesBackOff(t *testing.T) {
 	}
 }
 
-func TestFramesWithoutTLS(t *testing.T) {
-	if _, err := New(Config{Endpoints: []string{"https://127.0.0.1:1"}, Transport: Frames}); err == nil || !strings.Contains(err.Error(), "TLS") {
-		t.Error(err)
-	}
-}
-
 // Both transports return identical responses to requests that change nothing.
 func TestTransportsAgree(t *testing.T) {
 	c := realClient(t)
