@@ -103,7 +103,9 @@ func TestRefused(t *testing.T) {
 		}, ErrNoDatabase, "move the directory away"},
 		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "restore the missing file"},
 		{"newer format", func(d string) {
-			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte("quorate store, format 5\nanything at all\n") })
+			edit(filepath.Join(d, identityName), func([]byte) []byte {
+				return fmt.Appendf(nil, "quorate store, format %d\nanything at all\n", FormatHot+1)
+			})
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })
