@@ -153,8 +153,11 @@ func (a *app) reach(addrs []string, conns int) (urls []string, hc *http.Client, 
 // timeoutMax is the longest deadline a node accepts.
 const timeoutMax = time.Minute
 
-func (a *app) client() (*rest.Client, error) {
-	addrs, hc, err := a.reach(a.addrs, 1)
+func (a *app) client() (*rest.Client, error) { return a.clientFor(1) }
+
+// clientFor returns a client that keeps conns connections to a node.
+func (a *app) clientFor(conns int) (*rest.Client, error) {
+	addrs, hc, err := a.reach(a.addrs, conns)
 	if err != nil {
 		return nil, err
 	}

@@ -201,7 +201,7 @@ func (a *app) backupJob(ctx context.Context, location string, cluster bool, run 
 		return &usageError{err}
 	}
 	if cluster {
-		if j.Client, err = a.client(); err != nil {
+		if j.Client, err = a.clientFor(backup.Workers); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // onClient handles a request from one of this node's front ends.
 func (c *Core) onClient(r *Request) {
 	to := origin{waiter: r.Waiter, req: r}
-	if r.Op == OpGet || r.Op == OpPut || r.Op == OpDelete {
+	if r.Op == OpGet && !r.Backup || r.Op == OpPut || r.Op == OpDelete { // a backup must not slow down for its own reads
 		to.began = c.now.Mono
 	}
 	switch {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -180,32 +181,47 @@ func agreed(replies []*Slice) *Slice {
 		return replies[0]
 	}
 	out := &Slice{}
-	var rows []Row
 	for _, s := range replies {
 		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
 			out.End, out.More, out.Walked = s.End, true, s.Walked
 		}
-		rows, out.Missing = append(rows, s.Rows...), append(out.Missing, s.Missing...)
+		out.Missing = append(out.Missing, s.Missing...)
 	}
 	slices.Sort(out.Missing)
 	out.Missing = slices.Compact(out.Missing)
-	slices.SortStableFunc(rows, func(a, b Row) int { return bytes.Compare(a.Key, b.Key) })
-	for len(rows) > 0 && (!out.More || bytes.Compare(rows[0].Key, out.End) <= 0) {
-		row, same := rows[0], 0
-		for ; len(rows) > 0 && bytes.Equal(rows[0].Key, row.Key); rows = rows[1:] {
-			if rows[0].Gen == row.Gen {
-				same++
-			}
-			if rows[0].Object != nil {
-				row.Object = rows[0].Object
-			}
-		}
-		if same < len(replies) {
-			row.Object = nil
+	rest := make([][]Row, len(replies))
+	for i, s := range replies {
+		rest[i] = s.Rows
+	}
+	for {
+		row, ok := takeLeast(rest)
+		if !ok || out.More && bytes.Compare(row.Key, out.End) > 0 {
+			return out
 		}
 		out.Rows = append(out.Rows, row)
 	}
-	return out
+}
+
+// takeLeast removes the least key from the front of each list that has it, and returns its row.
+func takeLeast(lists [][]Row) (row Row, ok bool) {
+	for _, l := range lists {
+		if len(l) > 0 && (!ok || bytes.Compare(l[0].Key, row.Key) < 0) {
+			row, ok = l[0], true
+		}
+	}
+	same := 0
+	for i, l := range lists {
+		if len(l) == 0 || !bytes.Equal(l[0].Key, row.Key) {
+			continue
+		}
+		if lists[i] = l[1:]; l[0].Gen == row.Gen {
+			same, row.Object = same+1, cmp.Or(row.Object, l[0].Object)
+		}
+	}
+	if same < len(lists) {
+		row.Object = nil
+	}
+	return row, ok
 }
 
 // onSlice reads a slice as a full owner.

@@ -7,8 +7,8 @@ import (
 
 const (
 	// scanRowCost is the pacer's surcharge in bytes for each key that a slice examines. Reading in key
-	// order costs far less than the point reads and merges that RowCost stands for.
-	scanRowCost = 256
+	// order costs less than the point reads and merges that RowCost stands for.
+	scanRowCost = RowCost / 2
 	// sliceLogBytes limits the log entries that one slice examines. It has at most MaxListLimit of them.
 	sliceLogBytes = 4 << 20
 )

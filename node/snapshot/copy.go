@@ -2,12 +2,16 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
 )
+
+// sliceKeys keeps the work for one slice, during which a shard serves no client, well under a millisecond.
+const sliceKeys = 250
 
 // ErrRestart means that a strong partition's log has a gap since the previous slice. Everything that the
 // Copy has produced is void.
@@ -27,7 +31,7 @@ type Copy struct {
 	// Row receives the records that differ from Base, in key order. Log receives the writes that a strong
 	// partition has applied meanwhile, in their order.
 	Row, Log func(Record) error
-	// Limit is the most keys in a slice; 0 means MaxRecords.
+	// Limit is the most keys in a slice; 0 means sliceKeys.
 	Limit int
 
 	known []Record // the keys of Base that follow the last slice
@@ -36,10 +40,7 @@ type Copy struct {
 
 // Run makes the copy and returns its cut, which is zero in an eventual bucket.
 func (c *Copy) Run() (core.Cut, error) {
-	most := c.Limit
-	if most == 0 {
-		most = MaxRecords
-	}
+	most := cmp.Or(c.Limit, sliceKeys)
 	var after []byte
 	for limit, more := most, true; more; {
 		s, err := c.slice(after, limit)

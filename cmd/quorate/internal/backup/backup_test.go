@@ -35,7 +35,7 @@ func newRig(t *testing.T) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t, t.Context(), &rest.Client{Addrs: c.Endpoints, HTTP: rest.NewHTTP(workers), Timeout: 20 * time.Second}, Dir(t.TempDir())}
+	r := &rig{t, t.Context(), &rest.Client{Addrs: c.Endpoints, HTTP: rest.NewHTTP(Workers), Timeout: 20 * time.Second}, Dir(t.TempDir())}
 	t.Cleanup(func() { r.client.HTTP.CloseIdleConnections(); r.must(c.Stop()) })
 	r.do("POST", "/v1/buckets", `{"name":"e"}`)
 	r.do("POST", "/v1/buckets", `{"name":"s","mode":"strong"}`)
@@ -176,15 +176,25 @@ func TestIncrementalBackups(t *testing.T) {
 	}
 }
 
-func TestLargeValuesSpanChunks(t *testing.T) {
+func TestLargeValuesAndExpiry(t *testing.T) {
 	r := newRig(t)
+	before := time.Now()
+	r.do("PUT", "/v1/kv/e/expires?ttl=1h", "v")
+	after := time.Now()
 	for i := range 24 {
 		r.do("PUT", fmt.Sprint("/v1/kv/e/large", i), strings.Repeat("x", 1<<20))
 	}
-	m := r.create(64)
+	m := r.create(65)
 	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
 	if len(m.Buckets[0].Chunks()) <= len(m.Buckets[0].Parts) || !r.equal(m, "2") {
 		t.Errorf("%+v", m.Buckets[0].Chunks())
+	}
+	src, err := r.job().source(r.ctx)
+	r.must(err)
+	got, err := r.job().caller(r.ctx, "e2")(snapshot.Read, &snapshot.Message{Bucket: findBucket(src, "e2").ID, Records: []snapshot.Record{{Key: []byte("expires")}}})
+	r.must(err)
+	if written := got.Records[0].Values[0].ExpiryMS - time.Hour.Milliseconds(); written < before.UnixMilli()-1 || written > after.UnixMilli()+1 {
+		t.Errorf("a value written at %v has become %+v", before, got.Records[0])
 	}
 }
 

@@ -15,9 +15,10 @@ import (
 	"github.com/quoratedb/quorate/node/snapshot"
 )
 
+// Workers is the number of parts in progress at a time, and so of requests.
+const Workers = 4
+
 const (
-	// workers is the number of parts in progress at a time.
-	workers = 4
 	// patience is how long one request is retried. It covers a failover or the restart of a node.
 	patience = 2 * time.Minute
 	// The pause between attempts doubles from pauseMin to pauseMax.
@@ -111,7 +112,7 @@ func (j *Job) caller(ctx context.Context, bucket string) func(snapshot.Call, *sn
 // eachPart calls do for the parts from to to-1 of a bucket, several at a time, until one fails.
 func eachPart(ctx context.Context, bucket string, from, to int, do func(ctx context.Context, part int) error) error {
 	g, inner := errgroup.WithContext(ctx)
-	g.SetLimit(workers)
+	g.SetLimit(Workers)
 	for p := from; p < to && inner.Err() == nil; p++ {
 		g.Go(func() error {
 			if err := do(inner, p); err != nil {

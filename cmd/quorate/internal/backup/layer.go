@@ -23,11 +23,11 @@ const (
 // The options are valid, so the constructors cannot fail.
 var (
 	compressor = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(workers), zstd.WithEncoderLevel(zstd.SpeedFastest))
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(Workers), zstd.WithEncoderLevel(zstd.SpeedFastest))
 		return e
 	})
 	decompressor = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(workers), zstd.WithDecoderMaxMemory(chunkBytes+snapshot.MaxMessage))
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(Workers), zstd.WithDecoderMaxMemory(chunkBytes+snapshot.MaxMessage))
 		return d
 	})
 )

@@ -91,10 +91,13 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 		return refuse("is the one that was backed up" + orMerge)
 	}
 	err := j.eachRecord(ctx, src, b, func(snapshot.Record) error { return errNotEmpty })
-	if errors.Is(err, errNotEmpty) {
-		return refuse("is not empty" + orMerge)
+	switch {
+	case !errors.Is(err, errNotEmpty):
+		return state, err
+	case b.Restore.Left > 0:
+		return refuse("is partly restored from " + b.Restore.Source + " (to continue, name that backup with --id and repeat the other flags)")
 	}
-	return state, err
+	return refuse("is not empty" + orMerge)
 }
 
 var errNotEmpty = errors.New("not empty")
