@@ -23,7 +23,7 @@ import (
 // W17: one cluster is backed up again and again, under load and faults. The last backup is restored into a
 // cluster of another size, under faults too. Both use node/snapshot, as the command does.
 
-var backupSeeds = flag.Int("backup-seeds", 3, "seeds of TestBackupAndRestore")
+var backupSeeds = flag.Int("backup-seeds", 8, "seeds of TestBackupAndRestore")
 
 // operator runs blocking code inside a World, as a coroutine that sleeps until events wake it.
 type operator struct {
@@ -32,6 +32,7 @@ type operator struct {
 	sleep  func(struct{}) bool
 	resume func() (struct{}, bool)
 	done   bool
+	failed *core.Reply // the last failure of a call
 }
 
 // operate starts a cluster with clients and faults, and runs it until work has returned.
@@ -68,7 +69,7 @@ func operate(t *testing.T, o Options, work func(*operator)) {
 		w.runUntil(w.now+settleBound, func() bool { return op.done })
 	})
 	if w.failed() || !op.done {
-		t.Fatalf("seed %d with %d nodes: done %v at %v: %v", o.Seed, o.Nodes, op.done, w.now, w.violations)
+		t.Fatalf("seed %d with %d nodes: done %v at %v: %v; last failure: %+v", o.Seed, o.Nodes, op.done, w.now, w.violations, op.failed)
 	}
 }
 
@@ -89,21 +90,30 @@ func (op *operator) fail(format string, args ...any) {
 	op.w.violate(Violation{Check: "backup", Kind: "W17", Detail: fmt.Sprintf(format, args...)})
 }
 
+// send hands a request to n. then gets the reply, or nil if that is lost.
+func (op *operator) send(n *node, r core.Request, then func(*core.Reply)) {
+	w := op.w
+	c := &call{client: &client{id: len(w.load.clients) + 1}, node: n, req: &r, op: -1, began: w.now, ring: n.ring}
+	c.then = func() { then(c.reply) }
+	r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
+	w.after(core.DefaultDeadline+replyGrace, event{kind: evGiveUp, p: c})
+	n.shards[int(n.ring.PartitionOf(hashring.Hash(r.Bucket, r.Key)))%len(n.shards)].take(core.Event{Request: &r})
+}
+
 // shards is the snapshot.Shards of node n.
 func (op *operator) shards(n *node) snapshot.Shards {
 	return func(reqs []*core.Request) (all []*core.Reply, failed *core.Reply) {
 		w, open := op.w, len(reqs)
 		all = make([]*core.Reply, len(reqs))
 		for i, r := range reqs {
-			c := &call{client: &client{id: len(w.load.clients) + 1}, node: n, req: r, op: -1, began: w.now, ring: n.ring}
-			c.then = func() {
-				if all[i], open = c.reply, open-1; open == 0 {
+			if other := w.nodes[op.rand.IntN(len(w.nodes))]; r.Restore != nil && other.up && other.bucketKnown(r.Bucket) != nil {
+				op.send(other, *r, func(*core.Reply) {}) // an earlier attempt that is still under way
+			}
+			op.send(n, *r, func(reply *core.Reply) {
+				if all[i], open = reply, open-1; open == 0 {
 					w.do(0, func() { op.resume() })
 				}
-			}
-			r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
-			w.after(core.DefaultDeadline+replyGrace, event{kind: evGiveUp, p: c})
-			n.shards[int(n.ring.PartitionOf(hashring.Hash(r.Bucket, r.Key)))%len(n.shards)].take(core.Event{Request: r})
+			})
 		}
 		op.wait()
 		for _, r := range all {
@@ -138,6 +148,7 @@ func (op *operator) caller(bucket string) func(snapshot.Call, *snapshot.Message)
 			case failed.Code == core.Conflict && kind == snapshot.Scan:
 				return nil, snapshot.ErrRestart
 			}
+			op.failed = failed
 		}
 	}
 }

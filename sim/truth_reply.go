@@ -25,7 +25,7 @@ func (t *truth) delivered(n *node, m *core.Message) {
 	case core.MsgRead:
 		reply = core.MsgReadReply
 	case core.MsgForward:
-		if m.Request != nil && m.Request.Bucket == strongBucket {
+		if m.Request != nil && t.w.auth.state.Buckets[m.Request.Bucket].Mode == hashring.Strong {
 			return // strong partitions have their own epochs
 		}
 		reply = core.MsgForwarded

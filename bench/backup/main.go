@@ -43,6 +43,7 @@ func main() { command.Main("backup", run) }
 
 type testbed struct {
 	bin, dir, mode string
+	to             string // the backups' location
 	keys, size     int
 	q              *servers.Quorate
 }
@@ -54,6 +55,7 @@ func run(ctx context.Context, args []string) (err error) {
 	fs.StringVar(&tb.mode, "mode", "eventual", "eventual or strong")
 	fs.StringVar(&tb.bin, "quorate", "", "measure this quorate binary instead of building one")
 	fs.StringVar(&tb.dir, "dir", "", "parent of the data directories (default: the system's temporary directory)")
+	fs.StringVar(&tb.to, "to", "", "an empty location for the backups; their syncs delay the nodes' on the same disk (default: beside the data)")
 	loaded := fs.Bool("load", true, "measure the clients' p99 during the first backup")
 	if err := fs.Parse(args); err != nil {
 		return err
@@ -160,7 +162,7 @@ type outcome struct {
 }
 
 func (tb *testbed) backup(ctx context.Context, verb string) (o outcome, err error) {
-	cmd := exec.CommandContext(ctx, tb.bin, "backup", verb, filepath.Join(tb.dir, "backups"), "--bucket", "data", "-o", "json", "--addrs", strings.Join(tb.q.Addrs(), ","))
+	cmd := exec.CommandContext(ctx, tb.bin, "backup", verb, cmp.Or(tb.to, filepath.Join(tb.dir, "backups")), "--bucket", "data", "-o", "json", "--addrs", strings.Join(tb.q.Addrs(), ","))
 	cmd.Stderr = os.Stderr
 	began := time.Now()
 	text, err := cmd.Output()

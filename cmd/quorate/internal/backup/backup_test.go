@@ -35,7 +35,7 @@ func newRig(t *testing.T) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t, t.Context(), &rest.Client{Addrs: c.Endpoints, HTTP: rest.NewHTTP(Workers), Timeout: 20 * time.Second}, Dir(t.TempDir())}
+	r := &rig{t, t.Context(), &rest.Client{Addrs: c.Endpoints, HTTP: rest.NewHTTP(Workers, nil), Timeout: 20 * time.Second}, Dir(t.TempDir())}
 	t.Cleanup(func() { r.client.HTTP.CloseIdleConnections(); r.must(c.Stop()) })
 	r.do("POST", "/v1/buckets", `{"name":"e"}`)
 	r.do("POST", "/v1/buckets", `{"name":"s","mode":"strong"}`)
