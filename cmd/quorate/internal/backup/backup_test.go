@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"path"
@@ -363,4 +364,12 @@ func FuzzDecodeManifest(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestMain(m *testing.M) {
+	// The tests mostly wait for their nodes to start, so all of them run at once unless a flag says otherwise.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
+	}
+	m.Run()
 }
