@@ -23,10 +23,9 @@ func (s sliceRead) reply(slice *Slice, why quorum.Reason) {
 	s.k.send(&Message{Kind: MsgSliceReply, To: s.m.From, ID: s.m.ID, Partition: s.m.Partition, Slice: slice, Reason: why})
 }
 
-// paced calls do when the pacer allows it.
-func (s sliceRead) paced(do func()) { s.k.pay(antientropy.ClassBackup, s.estimate(), do) }
-
-func (s sliceRead) estimate() int64 { return int64(s.m.Scan.Limit) * scanRowCost }
+// paced calls do when the pacer allows it. The rows are charged afterwards: many slices are empty, and a
+// refund would not wake those that wait.
+func (s sliceRead) paced(do func()) { s.k.pay(antientropy.ClassBackup, scanRowCost, do) }
 
 // load reads the slice. It calls then if that succeeds, and replies otherwise.
 func (s sliceRead) load(kind LoadKind, generation uint64, then func(*Slice)) {
@@ -80,6 +79,6 @@ func (s sliceRead) compare(l *Loaded) *Slice {
 			out.Missing = append(out.Missing, uint32(i))
 		}
 	}
-	s.k.pace.charge(antientropy.ClassBackup, int64(cost)-s.estimate())
+	s.k.pace.charge(antientropy.ClassBackup, int64(cost))
 	return out
 }
