@@ -178,9 +178,9 @@ func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 // welcome returns the table of nodes and the example requests.
 func (d *demo) welcome() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
+	fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
 	for i, p := range d.first() {
-		fmt.Fprintf(&b, "%-5s %-22s %-17s %-17s %-8d %s\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid(), p.log)
+		fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %-8d %s\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid(), p.log)
 	}
 	b.WriteString("\nAny node accepts any request:\n")
 	for _, line := range d.curls() {
