@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // guardPorts puts a guard in front of the client ports, unless the node runs without --trust.
@@ -15,7 +16,7 @@ func (n *Node) guardPorts(p *ports, reg prometheus.Registerer) {
 	}
 	p.guard = guard.New(guard.Config{Trust: n.trust, Ring: n.membership.Ring, Refresh: n.membership.Refresh, Log: n.log,
 		Required: func() bool { return !n.acceptsPlain() }})
-	reg.MustRegister(p.guard)
+	reg.MustRegister(httpapi.AccessMetrics{Guard: p.guard})
 	for _, l := range []*net.Listener{&p.api, &p.frames} {
 		if *l != nil {
 			*l = p.guard.Listen(*l)

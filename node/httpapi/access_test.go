@@ -182,7 +182,7 @@ func newGuarded(t *testing.T) *guarded {
 	log := slog.New(slog.NewTextHandler(g, &slog.HandlerOptions{Level: slog.LevelError}))
 	gate := guard.New(guard.Config{Trust: issue(g.ca, trust.Node, "n1"), Ring: g.b.Ring, Refresh: g.b.RefreshRing, Now: now, Log: log,
 		Required: func() bool { return !g.optional.Load() }})
-	g.b.reg.MustRegister(gate)
+	g.b.reg.MustRegister(AccessMetrics{gate})
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	g.addr = l.Addr().String()
 	server := NewServer(New(g.b, Options{Guard: gate, Profile: true, Now: now, Log: log}))
