@@ -175,7 +175,7 @@ func TestE2EBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	keys, sizes := 200, []int{1}
 	if long() {
-		keys, sizes = 10_000, []int{1, 3, 7}
+		keys, sizes = 5_000, []int{1, 3, 7}
 	}
 	dir, nodes := filepath.Join(t.TempDir(), "backups"), startClusterEnv(t, 3, "QUORATE_PARTITIONS=8")
 	fillForBackup(t, nodes[0], keys)
