@@ -184,6 +184,8 @@ func agreed(replies []*Slice) *Slice {
 	for _, s := range replies {
 		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
 			out.End, out.More, out.Walked = s.End, true, s.Walked
+		} else if !out.More {
+			out.Walked = max(out.Walked, s.Walked)
 		}
 		out.Missing = append(out.Missing, s.Missing...)
 	}

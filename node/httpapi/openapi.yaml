@@ -1666,7 +1666,7 @@ components:
             properties:
               source: {type: string, maxLength: 128, description: The backup and its bucket.}
               incarnation: {type: integer, format: int64, minimum: 0, description: Added to the first number of a strong bucket's ETags. It never decreases.}
-              merge: {type: boolean}
+              merge: {type: boolean, description: Restored values replace tombstones.}
               left: {type: integer, minimum: 0, description: Parts of the backup that are not restored yet.}
         resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}
     NewBucket:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/bits"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quoratedb/quorate/node/core"
@@ -113,7 +114,7 @@ func (j *Job) Verify(ctx context.Context, t Target) (inBackup, inCluster Content
 	}
 	start := time.Now()
 	stored, live := &root{start: start}, &root{start: start}
-	if err := j.eachRecord(ctx, src, b, live.add); err != nil {
+	if _, err := j.eachRecord(ctx, src, b, live.add); err != nil {
 		return inBackup, inCluster, err
 	}
 	first := live.tierOf(time.Now().Add(clockMargin).UnixMilli()) + 1
@@ -122,16 +123,23 @@ func (j *Job) Verify(ctx context.Context, t Target) (inBackup, inCluster Content
 }
 
 // eachRecord calls f, concurrently, with the records of a bucket in the cluster. Writes that a strong bucket
-// applies meanwhile may be left out.
-func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.Bucket, f func(snapshot.Record) error) error {
-	return eachPart(ctx, b.Name, 0, src.Partitions, func(ctx context.Context, p int) error {
+// applies meanwhile may be left out. walked reports whether there was any key, even a deleted or expired one
+// in an eventual bucket.
+func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.Bucket, f func(snapshot.Record) error) (walked bool, err error) {
+	var found atomic.Bool
+	err = eachPart(ctx, b.Name, 0, src.Partitions, func(ctx context.Context, p int) error {
 		call := j.caller(ctx, b.Name)
 		c := snapshot.Copy{Bucket: *b, Partition: uint32(p), Row: f, Log: func(snapshot.Record) error { return nil },
 			Call: func(kind snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
 				m.Since.Incarnation, m.Since.Index = 0, 0 // without the log, a failover cannot void the copy
-				return call(kind, m)
+				reply, err := call(kind, m)
+				if err == nil && reply.Walked > 0 {
+					found.Store(true)
+				}
+				return reply, err
 			}}
 		_, err := c.Run()
 		return err
 	})
+	return found.Load(), err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
 )
 
@@ -44,7 +45,7 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 		j.Parts.Add(int64(states[i].Left))
 	}
 	for i, t := range targets { // all at once, so that an interrupted restore shows in every bucket
-		if err := j.begin(ctx, src, t, states[i]); err != nil {
+		if err := j.begin(ctx, src, t, states[i], merge); err != nil {
 			return fmt.Errorf("bucket %s: %w", t.Name, err)
 		}
 	}
@@ -56,7 +57,17 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 		if b == nil {
 			return fmt.Errorf("bucket %s was %w in the cluster after it was created", t.Name, ErrNotFound)
 		}
-		if err := j.fill(ctx, b, t.From, states[i]); err != nil {
+		wanted := func(context.Context, []byte) (bool, error) { return true, nil }
+		if merge {
+			if err := j.mergeStripes(ctx, b, t.From, states[i].Incarnation); err != nil {
+				return err
+			}
+			wanted = func(_ context.Context, key []byte) (bool, error) {
+				_, _, stripe := core.SplitStripeKey(key)
+				return !stripe, nil
+			}
+		}
+		if err := j.fill(ctx, b, t.From, states[i], wanted); err != nil {
 			return err
 		}
 	}
@@ -67,6 +78,9 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Target, merge bool) (hashring.Restore, error) {
 	b := findBucket(src, t.Name)
 	state := hashring.Restore{Source: m.ID + "/" + t.From.Name, Merge: merge, Left: uint32(len(t.From.Parts))}
+	if merge { // Merge does not tell them apart: a restore into an emptied bucket has it too
+		state.Source += " (merge)"
+	}
 	if b == nil {
 		state.Incarnation = newIncarnation(t.From, 0, time.Now())
 		return state, nil
@@ -79,20 +93,22 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 	switch old := b.Restore; {
 	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict:
 		return refuse("has another mode or conflict setting than the backup")
-	case old.Source == state.Source && old.Merge == merge && old.Left > 0 && old.Left <= state.Left:
+	case old.Source == state.Source && old.Left > 0 && old.Left <= state.Left:
 		j.Note("bucket %s: continuing with %d of %d parts left", t.Name, old.Left, state.Left)
 		return old, nil
 	case merge:
 		return state, nil
-	case old.Source == state.Source && !old.Merge:
+	case old.Source == state.Source:
 		j.Note("bucket %s has already been restored from this backup", t.Name)
 		return old, nil
 	case src.Cluster == m.Cluster && b.ID == t.From.ID:
 		return refuse("is the one that was backed up" + orMerge)
 	}
-	err := j.eachRecord(ctx, src, b, func(snapshot.Record) error { return errNotEmpty })
+	walked, err := j.eachRecord(ctx, src, b, func(snapshot.Record) error { return errNotEmpty })
 	switch {
 	case !errors.Is(err, errNotEmpty):
+		// The tombstones of an emptied bucket must not keep keys out. A strong bucket does not report its own.
+		state.Merge = walked || b.Mode == hashring.Strong
 		return state, err
 	case b.Restore.Left > 0:
 		return refuse("is partly restored from " + b.Restore.Source + " (to continue, name that backup with --id and repeat the other flags)")
@@ -117,7 +133,7 @@ func newIncarnation(from *Bucket, own uint64, now time.Time) uint64 {
 
 // begin records the restore in its bucket, and creates that if necessary. A bucket that exists keeps its
 // settings, because somebody has chosen them. That is not true of the default bucket.
-func (j *Job) begin(ctx context.Context, src *snapshot.Source, t Target, state hashring.Restore) error {
+func (j *Job) begin(ctx context.Context, src *snapshot.Source, t Target, state hashring.Restore, merge bool) error {
 	old, b := findBucket(src, t.Name), t.From.Bucket
 	change := map[string]any{"restore": state}
 	switch {
@@ -130,7 +146,7 @@ func (j *Job) begin(ctx context.Context, src *snapshot.Source, t Target, state h
 		return j.sendJSON(ctx, http.MethodPost, "/v1/buckets", b)
 	case old.Restore == state:
 		return nil
-	case t.Name == hashring.DefaultBucket && !state.Merge:
+	case t.Name == hashring.DefaultBucket && !merge:
 		b.Name, b.N = t.Name, old.N
 		j.fit(&b, t.From, src)
 		change["r"], change["w"], change["sloppy"], change["ttl_ms"], change["cache_ms"] = b.R, b.W, b.Sloppy, b.TTLMS, b.CacheMS
@@ -150,8 +166,30 @@ func (j *Job) fit(b *snapshot.Bucket, from *Bucket, src *snapshot.Source) {
 	}
 }
 
+// filter reports whether a key is to be restored.
+type filter func(ctx context.Context, key []byte) (bool, error)
+
+// mergeStripes restores the stripes of the counters that the bucket lacks. An old stripe would change the sum
+// of one that it has. It runs before the counters' own keys are restored, so it can be repeated.
+func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket, incarnation uint64) error {
+	lacked := func(ctx context.Context, key []byte) (bool, error) {
+		counter, _, stripe := core.SplitStripeKey(key)
+		if !stripe {
+			return false, nil
+		}
+		m, err := j.caller(ctx, b.Name)(snapshot.Read, &snapshot.Message{Bucket: b.ID, Records: []snapshot.Record{{Key: counter}}})
+		if err == nil && len(m.Records) != 1 {
+			err = snapshot.ErrMalformed
+		}
+		return err == nil && len(m.Records[0].Values) == 0, err
+	}
+	return eachPart(ctx, b.Name, 0, len(from.Parts), func(ctx context.Context, p int) error {
+		return j.restorePart(ctx, b, from.Parts[p], incarnation, lacked)
+	})
+}
+
 // fill writes the parts that are left, and records its progress in the bucket.
-func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state hashring.Restore) error {
+func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state hashring.Restore, wanted filter) error {
 	n := len(from.Parts)
 	var mu sync.Mutex // guards state, done and progress
 	done, progress := make([]bool, n), j.newSaver()
@@ -159,7 +197,7 @@ func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state 
 		return j.sendJSON(ctx, http.MethodPatch, "/v1/buckets/"+b.Name, map[string]any{"restore": state})
 	}
 	return eachPart(ctx, b.Name, n-int(state.Left), n, func(ctx context.Context, p int) error {
-		if err := j.restorePart(ctx, b, from.Parts[p], state.Incarnation); err != nil {
+		if err := j.restorePart(ctx, b, from.Parts[p], state.Incarnation, wanted); err != nil {
 			return err
 		}
 		j.Done.Add(1)
@@ -175,7 +213,7 @@ func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state 
 	})
 }
 
-func (j *Job) restorePart(ctx context.Context, b *snapshot.Bucket, part *Part, incarnation uint64) error {
+func (j *Job) restorePart(ctx context.Context, b *snapshot.Bucket, part *Part, incarnation uint64, wanted filter) error {
 	call, size := j.caller(ctx, b.Name), 0
 	batch := &snapshot.Message{Bucket: b.ID, Incarnation: incarnation}
 	send := func() (err error) {
@@ -187,6 +225,9 @@ func (j *Job) restorePart(ctx context.Context, b *snapshot.Bucket, part *Part, i
 		return err
 	}
 	err := readPart(j.Store, part, dataSuffix).each(ctx, func(r snapshot.Record) error {
+		if ok, err := wanted(ctx, r.Key); !ok {
+			return err
+		}
 		batch.Records, size = append(batch.Records, r), size+r.Size()
 		if len(batch.Records) < batchRecords && size < batchBytes {
 			return nil

@@ -1,0 +1,44 @@
+package backup
+
+import "testing"
+
+// R4: a bucket whose keys were all deleted is empty, whether or not their tombstones have been purged.
+func TestRestoreIntoEmptiedBuckets(t *testing.T) {
+	r := newRig(t)
+	m := r.create(40)
+	r.do("POST", "/v1/buckets", `{"name":"e2"}`)
+	r.do("POST", "/v1/buckets", `{"name":"s2","mode":"strong"}`)
+	for _, b := range buckets {
+		r.do("PUT", "/v1/kv/"+b+"2/k1", "a trial")
+		r.do("DELETE", "/v1/kv/"+b+"2/k1", "")
+	}
+	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
+	r.want("2", "k1", "v1")
+
+	r.do("DELETE", "/v1/kv/e2/k1", "")
+	r.do("DELETE", "/v1/kv/s2/k1", "")
+	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false)) // it has finished before
+	r.want("2", "k1", "absent")
+}
+
+// R4: a merge restores a striped counter as a whole, or leaves it as it is.
+func TestMergeOfStripedCounters(t *testing.T) {
+	r := newRig(t)
+	add := func(key, body string) {
+		for _, b := range buckets {
+			r.do("POST", "/v1/counter/"+b+"/"+key, body)
+		}
+	}
+	for range 8 {
+		add("deleted", `{"delta":10,"stripes":4}`)
+		add("renewed", `{"delta":10,"stripes":4}`)
+	}
+	m, err := r.job().Create(r.ctx, buckets, false)
+	r.must(err)
+	r.each("DELETE", "deleted", "")
+	r.each("DELETE", "renewed", "")
+	add("renewed", `{"delta":1,"stripes":4}`)
+	r.must(r.job().Restore(r.ctx, m, targets(m, ""), true))
+	r.want("", "deleted", "80")
+	r.want("", "renewed", "1")
+}
