@@ -119,7 +119,7 @@ func (op *operator) shards(n *node) snapshot.Shards {
 		for _, r := range all {
 			if r == nil {
 				return nil, &core.Reply{Code: core.Internal}
-			} else if !snapshot.Answered(r) {
+			} else if !r.Answered() {
 				return nil, r
 			}
 		}

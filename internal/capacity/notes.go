@@ -37,7 +37,7 @@ func (m model) unknown(p *Plan) []string {
 	return applicable([]note{
 		{true, "Keys are taken to be equally popular, and values to be of one size and without siblings. Clients use HTTP and any node."},
 		{true, "Latency is a rough estimate from nodes that shared one machine. It leaves out reads from disk and mass deletes."},
-		{!m.w.large(), "Small values of random bytes have taken up to 1.6 times the planned records and index."},
+		{!m.w.large(), "Small values have taken up to 1.6 times the planned records and index."},
 		{m.c.Machine.Cores > coresTested, fmt.Sprintf("Throughput is taken to grow in proportion to the cores. No node with more than %d has been measured.", coresTested)},
 		{p.Peak.Keys > keysMeasured, "No node with more than 2 million keys has been measured. Compaction and disk reads are extrapolated, and their processor time and the memory for table indexes are left out."},
 		{p.Cluster.Nodes > nodesTested, fmt.Sprintf("No cluster of more than %d nodes has been tested.", nodesTested)},

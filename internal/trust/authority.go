@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -19,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/atomicfile"
 )
 
 const (
@@ -249,16 +250,8 @@ type file struct {
 // writeFiles replaces each file atomically, in order, with mode 0600.
 func writeFiles(dir string, files ...file) error {
 	for _, f := range files {
-		tmp, err := os.CreateTemp(dir, "."+f.name)
-		if err != nil {
+		if err := atomicfile.Write(filepath.Join(dir, f.name), f.text); err != nil {
 			return err
-		}
-		_, err = tmp.Write(f.text)
-		if err = errors.Join(err, tmp.Sync(), tmp.Close()); err == nil {
-			err = os.Rename(tmp.Name(), filepath.Join(dir, f.name))
-		}
-		if err != nil {
-			return errors.Join(err, os.Remove(tmp.Name()))
 		}
 	}
 	return nil

@@ -175,7 +175,7 @@ func (o *readRound) answered(r *Reply) {
 		replies = append(replies, *r)
 		s.answer(rd.origin, &replies[len(replies)-1])
 	}
-	if n := len(replies); n > 0 && r.isResult() {
+	if n := len(replies); n > 0 && r.Answered() {
 		s.stats.Reads += uint64(n - 1)
 		s.cache(o, r)
 		if n > 1 {
@@ -184,8 +184,8 @@ func (o *readRound) answered(r *Reply) {
 	}
 }
 
-// isResult reports whether a read has succeeded, with or without a value.
-func (r *Reply) isResult() bool { return r.Code == OK || r.Code == KeyNotFound }
+// Answered reports whether a request has succeeded. A read that finds no value has.
+func (r *Reply) Answered() bool { return r.Code == OK || r.Code == KeyNotFound }
 
 // includes reports whether the reply meets a request's Quorate-Read-After.
 func (r *Reply) includes(req *Request) bool {

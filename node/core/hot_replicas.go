@@ -39,7 +39,7 @@ func (o *readRound) askReplica(first time.Duration) {
 func (o *readRound) replicaAnswered(r *Reply) bool {
 	s := o.s
 	o.replicas = false
-	if !r.isResult() || r.Strong == nil { // without Strong, the bucket was recreated in the other mode
+	if !r.Answered() || r.Strong == nil { // without Strong, the bucket was recreated in the other mode
 		o.kind.key.primaryUntil = s.now.Mono + replicaPause
 		s.start(origin{round: o}, o.req, o.deadline)
 		return false

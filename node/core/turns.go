@@ -134,7 +134,7 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	}
 	k.turns.release(to.reserved)
 	switch {
-	case !r.isResult(): // errors reveal no size
+	case !r.Answered(): // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil:
 		k.turns.observe(bytesOf(nil, r.Strong.Value))

@@ -108,7 +108,7 @@ func (c *call) doAll(reqs []*core.Request, deadline time.Time) ([]*core.Reply, *
 				} else {
 					all[i] = c.do(c.ctx, reqs[i])
 				}
-				if !snapshot.Answered(all[i]) {
+				if !all[i].Answered() {
 					failed.CompareAndSwap(nil, all[i])
 				}
 			}

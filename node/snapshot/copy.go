@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// sliceKeys keeps the work for one slice, during which a shard serves no client, well under a millisecond.
+// sliceKeys bounds the work for one slice, during which a shard serves no client.
 const sliceKeys = 250
 
 // ErrRestart means that a strong partition's log has a gap since the previous slice. Everything that the

@@ -14,9 +14,6 @@ import (
 // Shards carries out requests concurrently. It returns their replies, or else one reply that is not Answered.
 type Shards func([]*core.Request) (all []*core.Reply, failed *core.Reply)
 
-// Answered reports whether a request has succeeded.
-func Answered(r *core.Reply) bool { return r.Code == core.OK || r.Code == core.KeyNotFound }
-
 const (
 	readWidth = 16      // keys that a Read reads at a time
 	readBytes = 4 << 20 // its response ends with the record that exceeds this

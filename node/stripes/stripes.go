@@ -136,13 +136,11 @@ func (c *call) askAll(n uint8, change func(r *core.Request, stripe uint8)) (all 
 		})
 	}
 	wg.Wait()
-	if i := slices.IndexFunc(all, func(r *core.Reply) bool { return !answered(r) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(r *core.Reply) bool { return !r.Answered() }); i >= 0 {
 		return nil, all[i]
 	}
 	return all, nil
 }
-
-func answered(r *core.Reply) bool { return r.Code == core.OK || r.Code == core.KeyNotFound }
 
 // rowOf returns what a read has found.
 func rowOf(req *core.Request, rep *core.Reply) core.ListRow {

@@ -131,7 +131,7 @@ func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
 	head := call.ask(req.Key, func(r *core.Request) {
 		*r = core.Request{Op: core.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
 	})
-	if !answered(head) {
+	if !head.Answered() {
 		return failure(head, core.NotApplied)
 	}
 	stripes, done := rowOf(req, head).Stripes(), *head
