@@ -559,8 +559,12 @@ func TestLimitsOfTokens(t *testing.T) {
 func TestRevocationEndsAStream(t *testing.T) {
 	g := newGuarded(t)
 	secret := g.token(access.Token{Name: "lister"}, "list:*")
-	g.b.reply = func(*core.Request) *core.Reply { // a listing without end
+	pages := 0
+	g.b.reply = func(*core.Request) *core.Reply { // a long listing, which ends so that a failure does not hang
 		g.revoke("lister")
+		if pages++; pages == 100 {
+			return &core.Reply{List: &core.ListPage{Complete: true}}
+		}
 		return &core.Reply{List: &core.ListPage{Complete: true, Next: []byte("k")}}
 	}
 	req := must(http.NewRequest("GET", "https://"+g.addr+"/v1/kv/fixed", nil))

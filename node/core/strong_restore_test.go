@@ -1,0 +1,34 @@
+package core
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// A primary that does not know of a restore would give its writes versions that the old cluster has used (R5).
+func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
+	const incarnation = 1000
+	w := newStrongWorldAt(t, "abc", 3, hashring.FeatureTrust, 0)
+	w.active()
+	restore := func() *Reply {
+		values := &version.Object{Siblings: []version.Sibling{{}}} // an empty value, whose checksum is 0
+		return w.do(w.primary(w.partition("s", "k")), &Request{Op: OpPut, Bucket: "s", Key: []byte("k"), Restore: &Restore{Incarnation: incarnation, Values: values}})
+	}
+	w.expect("before the ring has the restore", w.show(restore()), "starting not_applied")
+
+	s := *w.ring.State
+	s.Version, s.Buckets = s.Version+1, maps.Clone(s.Buckets)
+	b := s.Buckets["s"]
+	b.Restore.Incarnation = incarnation
+	s.Buckets["s"] = b
+	w.ring = hashring.NewRing(&s)
+	w.push()
+	w.run(100 * time.Millisecond)
+	if r := restore(); r.Code != OK || r.Strong.Version.Incarnation < incarnation {
+		t.Fatalf("afterwards: %v, %+v", r.Code, r.Strong)
+	}
+}
