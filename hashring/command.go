@@ -106,6 +106,9 @@ const FeatureHot uint16 = 10
 // FeatureTrust adds the trust mode, tokens, and what backups and restores need.
 const FeatureTrust uint16 = 11
 
+// FeatureExpiry adds expiry and atomic batches in strong buckets, lists in reverse, and watches.
+const FeatureExpiry uint16 = 12
+
 // FeatureNonce adds a per-boot nonce to registrations (Store.Nonce, Register.ExpectsNonce). Below this
 // level a nonce is refused, because older binaries cannot decode it and all nodes must reach the same
 // state.

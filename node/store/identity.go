@@ -22,11 +22,13 @@ import (
 //   - 3: the ring is also saved incrementally (hashring.FeatureMoves).
 //   - 4: writes go to the log (D8, hashring.FeatureLog).
 //   - 5: records may hold counters (E14, hashring.FeatureHot).
+//   - 6: strong values and log entries may hold an expiry or a batch (hashring.FeatureExpiry).
 const (
-	Format      = 2
-	FormatMoves = 3
-	FormatLog   = 4
-	FormatHot   = 5
+	Format       = 2
+	FormatMoves  = 3
+	FormatLog    = 4
+	FormatHot    = 5
+	FormatExpiry = 6
 )
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
@@ -98,9 +100,9 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if !ok || !is || err != nil {
 		return damaged(0, "the first line names no format")
 	}
-	if format > FormatHot {
+	if format > FormatExpiry {
 		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads up to %d; upgrade quorate, or choose another directory",
-			ErrNewerFormat, format, FormatHot)
+			ErrNewerFormat, format, FormatExpiry)
 	}
 	body, sum, ok := strings.Cut(rest, "\n")
 	at := len(b) - len(rest) + len(body) + 1

@@ -104,7 +104,7 @@ func TestRefused(t *testing.T) {
 		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "restore the missing file"},
 		{"newer format", func(d string) {
 			edit(filepath.Join(d, identityName), func([]byte) []byte {
-				return fmt.Appendf(nil, "quorate store, format %d\nanything at all\n", FormatHot+1)
+				return fmt.Appendf(nil, "quorate store, format %d\nanything at all\n", FormatExpiry+1)
 			})
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
 		{"broken identity", func(d string) {

@@ -149,6 +149,8 @@ func sealed(body []byte) []byte {
 func (s *Store) formatFor(st *hashring.State) error {
 	format := uint16(Format)
 	switch {
+	case st.Feature >= hashring.FeatureExpiry:
+		format = FormatExpiry
 	case st.Feature >= hashring.FeatureHot:
 		format = FormatHot
 	case st.Feature >= hashring.FeatureLog:

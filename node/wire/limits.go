@@ -19,7 +19,7 @@ import (
 const (
 	// ProtocolMin and ProtocolMax are the message versions this binary supports. Peers exchange them in
 	// the handshake.
-	ProtocolMin, ProtocolMax uint16 = 2, 11
+	ProtocolMin, ProtocolMax uint16 = 2, 12
 	// protocolConvergence added exchanges, purge rounds and marks. Older messages are unchanged, so a
 	// cluster can be upgraded node by node.
 	protocolConvergence uint16 = 3
@@ -38,6 +38,8 @@ const (
 	protocolHot uint16 = 10
 	// protocolBackup added slices and restoring writes (hashring.FeatureTrust).
 	protocolBackup uint16 = 11
+	// protocolExpiry added what hashring.FeatureExpiry needs.
+	protocolExpiry uint16 = 12
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )

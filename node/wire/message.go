@@ -178,7 +178,7 @@ func DecodeMessage(b []byte) (core.Message, error) {
 		return core.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
 	v := uint16(b[0])
-	if v != protocolOf(m.Kind) && v != protocolStrong && v != protocolUnless && v != protocolHot && v != protocolBackup {
+	if v != protocolOf(m.Kind) && v != protocolStrong && v < protocolUnless {
 		return core.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
 	}
 	d.head(&m)
