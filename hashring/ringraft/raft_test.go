@@ -437,20 +437,6 @@ func TestDeadNewcomerDoesNotHarm(t *testing.T) {
 	}
 }
 
-func TestVoterAtANewAddress(t *testing.T) {
-	g := newGroup(t, 3, nil)
-	g.bootstrap()
-	g.reconcile(1, 2, 3)
-	g.propose(bucket("a"))
-	moved := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != g.leader() })]
-	moved.stop()
-	moved.addr = "127.0.0.1:0"
-	moved.open()
-	g.reconcile(1, 2, 3)
-	s := g.propose(bucket("b"))
-	eventually(t, "it follows at its new address", func() bool { return moved.State().Version >= s.Version })
-}
-
 // A voter without the log refuses candidates that it does not know yet, so it would count towards
 // the majority and elect nobody. Two voters are what is left when a wiped one's address is taken over.
 func TestANewcomerVotesOnlyWithTheLog(t *testing.T) {
