@@ -126,7 +126,7 @@ func gone(req *core.Request, why error) *core.Reply {
 
 // fate returns o for a write, and OutcomeNone otherwise.
 func fate(req *core.Request, o core.Outcome) core.Outcome {
-	if req.Op == core.OpPut || req.Op == core.OpDelete || req.Op == core.OpIncrement {
+	if req.Op.Writes() {
 		return o
 	}
 	return core.OutcomeNone

@@ -154,7 +154,7 @@ func (e *engine) StrongCompletion(p uint32, generation uint64, id strong.Request
 	return nil, nil
 }
 
-// loadStrong reads a slice of a snapshot: values by bucket and key, or completions by timestamp.
+// loadStrong reads a slice of a snapshot: values by bucket and key, completions by timestamp, or keys by expiry.
 func (r *rows) loadStrong(l *core.Load) core.Loaded {
 	type place struct {
 		at  []byte
@@ -171,6 +171,13 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 			at := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[8:], Value: v}})
 		}
+	} else if l.Part == strong.PartExpiries {
+		for k, v := range s.values { // order-free: sorted below
+			if at := binary.BigEndian.AppendUint64(nil, uint64(v.ExpiryMS)); v.ExpiryMS != 0 {
+				at = append(binary.BigEndian.AppendUint64(at, uint64(k.bucket)), k.key...)
+				all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[16:], Value: &strong.Value{ExpiryMS: v.ExpiryMS}}})
+			}
+		}
 	} else {
 		for id, c := range s.done { // order-free: sorted below
 			all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(id.StampMS)), id.Nonce[:]...), strong.Row{Done: c}})
@@ -186,7 +193,7 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 			out.More = true
 			break
 		}
-		if v := all[i].row.Value; v != nil {
+		if v := all[i].row.Value; l.Part == strong.PartValues {
 			size += len(v.Data)
 			if s.rotten[recordKey{all[i].row.Bucket, string(all[i].row.Key)}] {
 				return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}

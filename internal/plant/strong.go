@@ -68,6 +68,11 @@ const (
 	StrongLeaseDrift         Bug = "strong-lease-drift"         // S11: clock drift is ignored
 	StrongLeaseMono          Bug = "strong-lease-mono"          // S11: a lease is measured by a clock that stops in suspend
 	StrongLeaseOldClock      Bug = "strong-lease-old-clock"     // S11: a lease is checked with a time from before the read arrived
+	StrongTTLFromLog         Bug = "strong-ttl-from-log"        // X1: a ttl counts from the log's time, which may have stood still
+	StrongExpiryUnlogged     Bug = "strong-expiry-unlogged"     // X2: a primary treats an overdue key as absent without logging its expiry
+	StrongExpiryUncommitted  Bug = "strong-expiry-uncommitted"  // X2: a read reports an expiry before it is committed
+	StrongOverdueServed      Bug = "strong-overdue-served"      // X3: a read that bypasses the primary returns an overdue value
+	StrongNoSweep            Bug = "strong-no-sweep"            // X4: keys that no request touches never expire
 	StrongLeaseKept          Bug = "strong-lease-kept"          // S11: a primary uses a lease that it released in a handover
 	StrongLeaseOneSet        Bug = "strong-lease-one-set"       // S11: in a joint epoch one set suffices for a lease
 )

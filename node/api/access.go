@@ -12,7 +12,7 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 	switch req.Op {
 	case core.OpGet, core.OpInspect:
 		verb = access.Read
-	case core.OpPut, core.OpDelete, core.OpIncrement:
+	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
 		verb = access.Write
 	case core.OpList: // its start and cursor can only narrow the prefix
 		verb, key = access.List, req.List.Prefix

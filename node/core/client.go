@@ -78,6 +78,8 @@ func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 		c.refuse(to, r, pl.partition, ContextInvalid, "the context belongs to another bucket or key")
 	case r.Context.Counter != nil && c.ring.Feature < hashring.FeatureHot: // older owners could not decode it
 		c.refuse(to, r, pl.partition, ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet")
+	case r.Op == OpExpire, r.TTL == KeepTTL, r.Op == OpIncrement && r.TTL != 0 && r.TTL != Forever:
+		c.refuse(to, r, pl.partition, NotSupported, "only a strong bucket can change or keep a key's ttl, or let a counter expire")
 	case r.OwnerOnly && !owner:
 		reply := refusal(r, pl.partition, NotOwner, "this node does not own the key's partition")
 		reply.Owners = pl.full

@@ -104,6 +104,12 @@ func (d *disk) loadStrong(l Load) Loaded {
 		for k, row := range g.values {
 			all = append(all, place{[]byte(k), row})
 		}
+	} else if l.Part == strong.PartExpiries {
+		for k, row := range g.values {
+			if row.Value.ExpiryMS != 0 {
+				all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(row.Value.ExpiryMS)), k...), row})
+			}
+		}
 	} else {
 		for id, done := range g.done {
 			at := append(binary.BigEndian.AppendUint64(nil, uint64(id.StampMS)), id.Nonce[:]...)

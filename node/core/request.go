@@ -23,7 +23,10 @@ const (
 
 // Forever is the longest TTL. It disables expiry, whatever the bucket's default. Older builds take it
 // literally, as a hundred years.
-const Forever = 100 * 365 * 24 * time.Hour
+const Forever = strong.Forever
+
+// KeepTTL, as the TTL of a put in a strong bucket, keeps the key's expiry. A new key gets the bucket's default.
+const KeepTTL = strong.KeepTTL
 
 // Op is the operation that a client requests.
 type Op uint8
@@ -36,7 +39,15 @@ const (
 	OpList
 	OpIncrement // of a counter
 	OpScan      // one slice of a partition, for a backup
+	// OpExpire gives a key of a strong bucket the request's TTL, and a new version. The reply is KeyNotFound
+	// if the key has no value and the request no condition.
+	OpExpire
 )
+
+// Writes reports whether the operation changes a key.
+func (op Op) Writes() bool {
+	return op == OpPut || op == OpDelete || op == OpIncrement || op == OpExpire
+}
 
 // Level is the consistency level of a read in a strong bucket (PROTOCOLS.md, 3.4).
 type Level uint8
@@ -85,7 +96,7 @@ type Request struct {
 
 	R, W, PW  Count
 	Sloppy    Tri
-	TTL       time.Duration // 0: the bucket's default
+	TTL       time.Duration // 0: the bucket's default. An increment applies it only to a new counter
 	Timeout   time.Duration // deadline from arrival, 0: DefaultDeadline
 	OwnerOnly bool          // Quorate-Route: owner
 
@@ -228,6 +239,7 @@ type StrongReply struct {
 	Count   int64         // OpIncrement: the new value
 	Level   Level         // reads: the level actually used
 	Applied uint64        // reads: the log index of the state that was read
+	TTL     time.Duration // reads: how long Value has left, in whole milliseconds and at least one; 0: it does not expire
 	Hot     bool          // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
 	Again   bool          // writes: an earlier copy of the request had already been applied
 }
@@ -281,4 +293,4 @@ type ListRow struct {
 // needsMajority reports whether the request ignores the bucket's r and w.
 func (r *Request) needsMajority() bool { return r.Backup || r.Restore != nil }
 
-func (r *Request) isWrite() bool { return r.Op == OpPut || r.Op == OpDelete || r.Op == OpIncrement }
+func (r *Request) isWrite() bool { return r.Op.Writes() }

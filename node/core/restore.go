@@ -15,7 +15,7 @@ type Restore struct {
 	// Merge lets the write replace a tombstone.
 	Merge bool
 	// Values has the values as siblings, oldest first. Their dots only keep that order. A strong bucket
-	// takes one value without an expiry.
+	// takes one value.
 	Values *version.Object
 }
 

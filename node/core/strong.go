@@ -26,6 +26,7 @@ type strongDriver struct {
 	spread        strongSpread
 	led           *topk.Sketch // the requests that it serves as primary, by key (strong_hot.go)
 	beats         beats
+	sweeps        sweeps
 	flushes       fifo[pendingFlush] // partitions with deferred rows, oldest first
 	deferredBytes int                // total size of those rows
 
@@ -153,7 +154,7 @@ func (c *strongDriver) reportDamage(sp *strongPart, err error) {
 const strongBootShift = 40
 
 func (c *strongDriver) replicaNow() strong.Now {
-	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot}
+	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot, ClusterMS: c.now.ClusterMS}
 }
 
 // distrustAll tells all replicas that the ring marks this store as suspect, which is permanent (D2).
@@ -235,8 +236,13 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 	}
 	c.sendAll(sp.id, out.Sends)
 	for i := range out.Loads {
-		c.loadSnapshot(sp, &out.Loads[i])
+		if l := &out.Loads[i]; l.Part == strong.PartExpiries {
+			c.sweeps.waiting.push(sweepSlice{sp, *l})
+		} else {
+			c.loadSlice(sp, l)
+		}
 	}
+	c.startSweeps()
 	c.report(sp, out.Proposals)
 	if out.WantRing != 0 { // this is an epoch; its ring version is unknown
 		c.wantRing(c.ring.Version+1, hashring.SID{})
@@ -268,14 +274,17 @@ func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 	}
 }
 
-// loadSnapshot reads a slice for a snapshot. MaxLoads does not apply: the replica limits these loads itself,
-// and a receiver waits for each.
-func (c *strongDriver) loadSnapshot(sp *strongPart, l *strong.Load) {
+// loadSlice reads a slice for a replica. MaxLoads does not apply: the replica limits these loads itself, and
+// waits for each.
+func (c *strongDriver) loadSlice(sp *strongPart, l *strong.Load) {
 	token := l.Token
 	load := Load{Kind: LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
 	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
 		c.load(load, func(in *Loaded) {
+			if load.Part == strong.PartExpiries {
+				c.sweeps.running--
+			}
 			c.beginStep(sp)
 			sp.r.Loaded(token, in.Strong, in.Next, in.More, in.Err)
 		})

@@ -29,6 +29,9 @@ func (c *strongDriver) deliver(replies []strong.Reply) {
 // replied handles the local replica's reply, and retries elsewhere if the replica refused the request.
 func (o *strongOp) replied(r *strong.Reply) {
 	again := false
+	if o.mayBeOverdue(r) {
+		r.Code = strong.Redirect
+	}
 	switch r.Code {
 	case strong.NotPrimary, strong.Corrupt:
 		again = true // a damaged replica no longer leads
@@ -112,7 +115,7 @@ func (o *strongOp) end(r *Reply) {
 
 // refusesAllCopies reports whether a refusal is logged, and so applies to every copy of the request (3.5).
 func refusesAllCopies(code Code) bool {
-	return code == PreconditionFailed || code == Conflict || code == IdempotencyMismatch
+	return code == PreconditionFailed || code == KeyNotFound || code == Conflict || code == IdempotencyMismatch
 }
 
 // verdicts maps the replica's final codes to API codes.
@@ -126,6 +129,7 @@ var verdicts = [strong.CodeCount]struct {
 	strong.NotCounter:         {Conflict, notCounterDetail},
 	strong.CounterRange:       {Conflict, overflowDetail},
 	strong.Striped:            {Conflict, stripedDetail},
+	strong.StripesExpire:      {Conflict, "a striped counter cannot expire, but the counter or its bucket has a ttl"},
 	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
 	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},
@@ -148,6 +152,8 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 		return o.readOutcome(out, r)
 	case o.req.Restore != nil && r.Code == strong.PreconditionFailed:
 		return &Reply{Outcome: Applied, NothingWritten: true, Epoch: r.Epoch}
+	case o.req.Op == OpExpire && o.req.If.IsZero() && r.Code == strong.PreconditionFailed:
+		out.Code, out.Outcome, out.Detail = KeyNotFound, NotApplied, "the key has no value"
 	case r.Outcome == strong.OK:
 		out.Outcome, out.Shared = Applied, o.shared && !r.Again
 		c.countCommit(o)
@@ -191,7 +197,7 @@ func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
 		return out
 	}
 	out.Receipt.Acks, out.Receipt.Owners = out.Receipt.Need, out.Receipt.Need
-	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied}
+	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: o.c.remaining(r.Value)}
 	if !r.Value.Live() {
 		out.Code, out.Detail = KeyNotFound, "the key has no value"
 	}

@@ -30,10 +30,11 @@ type deferredWrites struct {
 }
 
 type deferredRow struct {
-	at         *staged
-	generation uint64
-	row        strong.Row
-	size       int
+	at          *staged
+	generation  uint64
+	row         strong.Row
+	size        int
+	oldExpiryMS int64 // of the value that the engine has for the key
 }
 
 // pendingFlush is a scheduled flush.
@@ -64,7 +65,7 @@ func (sp *strongPart) deferWrite(w *strong.Write) {
 	r.value, r.done = w.Row.Value, w.Row.Done
 	if r.deferred == 0 {
 		r.refs++ // keeps it in the overlay until the flush
-		h.rows = append(h.rows, deferredRow{at: r})
+		h.rows = append(h.rows, deferredRow{at: r, oldExpiryMS: w.OldExpiryMS})
 		r.deferred = len(h.rows)
 	}
 	row := &h.rows[r.deferred-1]
@@ -90,7 +91,7 @@ func (sp *strongPart) flush() {
 		if w.row.Done != nil {
 			kind = strong.PutCompletion
 		}
-		b := sp.addToBatch(strong.Write{Kind: kind, Generation: w.generation, Row: w.row})
+		b := sp.addToBatch(strong.Write{Kind: kind, Generation: w.generation, Row: w.row, OldExpiryMS: w.oldExpiryMS})
 		w.at.deferred = 0
 		w.at.refs--
 		c.overlay.push(w.at, b.Seq, w.size)

@@ -74,8 +74,10 @@ func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
 		c.refuse(to, r, p, InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
 	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != Unset:
 		c.refuse(to, r, p, InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
-	case r.TTL != 0:
-		c.refuse(to, r, p, NotSupported, "values of a strong bucket do not expire")
+	case c.ring.Feature < hashring.FeatureExpiry && r.asksExpiry():
+		c.refuse(to, r, p, NotSupported, "a ttl in a strong bucket is not supported until all nodes are upgraded")
+	case r.Restore.expiryMS() != 0 && r.Restore.expiryMS() <= c.now.ClusterMS:
+		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
 		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no strong configuration yet")
 	case r.OwnerOnly && !c.servesLocally(sp, r):
@@ -151,6 +153,8 @@ func strongKind(op Op) strong.OpKind {
 		return strong.OpDelete
 	case OpIncrement:
 		return strong.OpIncrement
+	case OpExpire:
+		return strong.OpExpire
 	}
 	return strong.OpPut
 }
@@ -229,7 +233,10 @@ func (o *strongOp) submit() {
 	if r := o.req; r.isWrite() {
 		o.shared = o.c.sharesStep(o.origin.queued)
 		op := &strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
-			If: r.If, ID: r.StrongID, Incarnation: bucket.Restore.Incarnation, Deadline: o.deadline, Waiter: o}
+			TTL: r.TTL, DefaultTTL: bucket.TTL, If: r.If, ID: r.StrongID, Incarnation: bucket.Restore.Incarnation, Deadline: o.deadline, Waiter: o}
+		if IsStripe(r.Key) { // it lasts as long as its counter
+			op.DefaultTTL = 0
+		}
 		if r.Restore != nil {
 			r.Restore.fill(op)
 		}

@@ -67,7 +67,7 @@ func (o *strongOp) stepRead() {
 		o.c.wantRing(o.c.ring.Version+1, hashring.SID{})
 		o.wait()
 		return
-	case out.Reply != nil && out.Reply.Code == strong.Redirect:
+	case out.Reply != nil && (out.Reply.Code == strong.Redirect || o.mayBeOverdue(out.Reply)):
 		o.c.forgetPeeks(o)
 		o.q, o.level = nil, LevelLeader
 		o.try()

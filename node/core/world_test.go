@@ -388,7 +388,7 @@ func (w *world) answered(n *wnode, c *call, r *Reply) {
 	if c.reply != nil {
 		w.t.Fatalf("%s answered twice: %+v, then %+v", n.name, c.reply, r)
 	}
-	isWrite := c.req.Op == OpPut || c.req.Op == OpDelete || c.req.Op == OpIncrement
+	isWrite := c.req.Op.Writes()
 	if isWrite != (r.Outcome != OutcomeNone) || isWrite && r.Code == OK && r.Outcome != Applied || r.Outcome == Applied && r.Code != OK {
 		w.t.Fatalf("op %d: %v with outcome %q", c.req.Op, r.Code, r.Outcome)
 	}

@@ -25,6 +25,7 @@ const (
 	KindValue    Kind = 10 // generation, bucket, key -> value of strong mode
 	KindDone     Kind = 11 // generation, stamp, nonce -> completion record of strong mode
 	KindPack     Kind = 12 // number -> log entries of any partitions
+	KindExpiry   Kind = 13 // generation, expiry, bucket, key -> nothing; one for each KindValue with an expiry (X4)
 	KindMeta     Kind = 15
 )
 
@@ -86,6 +87,10 @@ func appendDoneKey(dst []byte, p uint32, generation uint64, id strong.RequestID)
 	return append(dst, id.Nonce[:]...)
 }
 
+func appendExpiryKey(dst []byte, p uint32, generation uint64, expiryMS int64, b hashring.BucketID, key []byte) []byte {
+	return appendBucketKey(binary.BigEndian.AppendUint64(appendGeneration(dst, p, KindExpiry, generation), uint64(expiryMS)), b, key)
+}
+
 func appendMetaKey(dst []byte, what byte, rest ...byte) []byte {
 	return append(append(appendHead(dst, NoPartition, KindMeta), what), rest...)
 }
@@ -110,7 +115,8 @@ type Key struct {
 	Meta      []byte // KindMeta
 
 	Index      uint64           // KindEntry; the number of a KindPack
-	Generation uint64           // KindValue, KindDone
+	Generation uint64           // KindValue, KindDone, KindExpiry
+	ExpiryMS   int64            // KindExpiry
 	ID         strong.RequestID // KindDone
 }
 
@@ -163,6 +169,11 @@ func DecodeKey(b []byte) (k Key, err error) {
 			return Key{}, ErrKey
 		}
 		k.Generation, rest = binary.BigEndian.Uint64(rest), rest[8:]
+	case KindExpiry:
+		if len(rest) < 16 {
+			return Key{}, ErrKey
+		}
+		k.Generation, k.ExpiryMS, rest = binary.BigEndian.Uint64(rest), int64(binary.BigEndian.Uint64(rest[8:])), rest[16:]
 	case KindRecord:
 	default:
 		return Key{}, ErrKey

@@ -33,9 +33,11 @@ func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
 			c.key = appendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
 			c.value = wire.AppendStrongValue(c.value[:0], w.Row.Value)
 			c.batch.Put(c.key, c.value)
+			c.indexExpiry(w)
 		case strong.DropValue:
 			c.key = appendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
 			c.batch.Delete(c.key)
+			c.indexExpiry(w)
 		case strong.PutCompletion:
 			c.key = appendDoneKey(c.key[:0], p, w.Generation, w.Row.Done.ID)
 			c.value = wire.AppendCompletion(c.value[:0], w.Row.Done)
@@ -43,12 +45,25 @@ func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
 		case strong.Expire:
 			c.garbage = append(c.garbage, expired(p, w.Generation, w.StampMS))
 		case strong.DropGeneration:
-			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation), generation(p, KindDone, w.Generation))
+			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation), generation(p, KindDone, w.Generation), generation(p, KindExpiry, w.Generation))
 		default:
 			return fmt.Errorf("unknown kind of strong write %d", w.Kind)
 		}
 	}
 	return nil
+}
+
+// indexExpiry moves a key's KindExpiry row if a write changes its expiry.
+func (c *commit) indexExpiry(w *core.StrongWrite) {
+	expiryMS := w.Row.Value.Expiry()
+	if w.OldExpiryMS != 0 && w.OldExpiryMS != expiryMS {
+		c.key = appendExpiryKey(c.key[:0], w.Partition, w.Generation, w.OldExpiryMS, w.Row.Bucket, w.Row.Key)
+		c.batch.Delete(c.key)
+	}
+	if expiryMS != 0 {
+		c.key = appendExpiryKey(c.key[:0], w.Partition, w.Generation, expiryMS, w.Row.Bucket, w.Row.Key)
+		c.batch.Put(c.key, nil)
+	}
 }
 
 // StrongSaved returns the durable state of a strong partition, or the zero value if there is none. It also
@@ -83,7 +98,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", core.ErrCorrupt, first, out.Hard.Base.Index)
 	}
 	var left []garbage
-	for _, k := range []Kind{KindValue, KindDone} {
+	for _, k := range []Kind{KindValue, KindDone, KindExpiry} {
 		all, err := s.generations(p, k)
 		if err != nil {
 			return out, err

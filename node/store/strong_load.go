@@ -11,13 +11,16 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// loadStrong reads a slice of a generation's values or completion records. The cursor is the part of a
+// loadStrong reads a slice of a generation's values, completion records or expiries. The cursor is the part of a
 // row's key after the generation.
 func (s *Store) loadStrong(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	kind := KindValue
-	if l.Part == strong.PartCompletions {
+	switch l.Part {
+	case strong.PartCompletions:
 		kind = KindDone
+	case strong.PartExpiries:
+		kind = KindExpiry
 	}
 	prefix := appendGeneration(nil, l.Partition, kind, l.Generation)
 	r := util.Range{Start: prefix, Limit: upper(prefix)}
@@ -51,6 +54,9 @@ func strongRow(key, value []byte) (strong.Row, error) {
 	k, err := DecodeKey(key)
 	if err != nil {
 		return strong.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+	}
+	if k.Kind == KindExpiry {
+		return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: &strong.Value{ExpiryMS: k.ExpiryMS}}, nil
 	}
 	if k.Kind == KindDone {
 		c, err := wire.DecodeCompletion(value)

@@ -26,7 +26,7 @@ type garbage struct {
 	start, limit []byte // the key range [start, limit)
 }
 
-// garbageKey identifies a range of garbage. Each generation has two.
+// garbageKey identifies a range of garbage. Each generation has three.
 type garbageKey struct {
 	partition  uint32
 	kind       Kind

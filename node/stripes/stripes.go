@@ -56,7 +56,7 @@ func Spread(req *core.Request) bool { return req.Stripes != 0 || forges(req) }
 // forges reports whether a client's request would store something under a stripe's key. Reads and deletes
 // may name such a key: it may be from before stripes existed.
 func forges(req *core.Request) bool {
-	return (req.Op == core.OpPut || req.Op == core.OpIncrement) && core.IsStripe(req.Key) && req.Restore == nil
+	return req.Op.Writes() && req.Op != core.OpDelete && core.IsStripe(req.Key) && req.Restore == nil
 }
 
 // Unfinished reports whether a shard's reply has met a striped counter. It must then go to Finish, not to

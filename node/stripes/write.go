@@ -75,6 +75,8 @@ func (c *Counters) check(req *core.Request) (hashring.BucketID, *core.Reply) {
 		return refuse(core.NotSupported, "stripes are not supported until all nodes are upgraded")
 	case len(req.Key) > MaxKey:
 		return refuse(core.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
+	case req.TTL != 0 && req.TTL != core.Forever:
+		return refuse(core.InvalidArgument, "a striped counter cannot expire, so it takes no ttl")
 	case !req.If.IsZero():
 		return refuse(core.InvalidArgument, "a striped counter has no single version, so it takes no condition")
 	}

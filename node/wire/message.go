@@ -59,11 +59,17 @@ func protocolFor(m *core.Message) uint16 {
 			return protocolUnless
 		}
 	case core.MsgForward:
+		if m.Request.Op == core.OpExpire {
+			return protocolExpiry
+		}
 		if m.Request.Restore != nil {
 			return protocolBackup
 		}
 		strong = strongRequest(m.Request)
 	case core.MsgForwarded:
+		if m.Reply != nil && m.Reply.Strong != nil && m.Reply.Strong.TTL != 0 {
+			return protocolExpiry
+		}
 		if m.Reply != nil && m.Reply.Shared {
 			return protocolHot
 		}

@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -153,7 +152,7 @@ func (d *decoder) sibling(s *version.Sibling) {
 	s.HLC = version.HLC(d.u64())
 	s.Tombstone = f&sibTombstone != 0
 	if f&sibExpiry != 0 {
-		s.ExpiryMS = int64(d.nonZero(d.uvarintTo(math.MaxInt64)))
+		s.ExpiryMS = d.expiryMS()
 	}
 	if f&sibRequest != 0 {
 		s.Request = d.id16()

@@ -45,7 +45,8 @@ const (
 	rpsCount
 	rpsApplied
 	rpsAgain
-	rpsKnown = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain
+	rpsTTL   // since protocolExpiry
+	rpsKnown = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain | rpsTTL
 )
 
 // strongReply reports whether a reply uses any field or code of strong buckets.
@@ -57,7 +58,7 @@ func strongReply(r *core.Reply) bool {
 
 func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	f := bitIf(!s.Version.IsZero(), rpsVersion) | bitIf(s.Value != nil, rpsValue) | bitIf(s.Count != 0, rpsCount) |
-		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain)
+		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain) | bitIf(s.TTL != 0, rpsTTL)
 	dst = append(dst, f, byte(s.Level))
 	if f&rpsVersion != 0 {
 		dst = appendVersion(dst, s.Version)
@@ -67,6 +68,9 @@ func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	}
 	if f&rpsApplied != 0 {
 		dst = binary.AppendUvarint(dst, s.Applied)
+	}
+	if f&rpsTTL != 0 {
+		dst = binary.AppendUvarint(dst, uint64(s.TTL))
 	}
 	if f&rpsValue != 0 {
 		dst = sp.appendStrongValue(dst, s.Value)
@@ -87,6 +91,9 @@ func (d *decoder) strongReply() *core.StrongReply {
 	}
 	if f&rpsApplied != 0 {
 		s.Applied = d.nonZero(d.uvarint())
+	}
+	if f&rpsTTL != 0 {
+		s.TTL = d.positiveDuration()
 	}
 	if f&rpsValue != 0 {
 		s.Value = d.strongValue()

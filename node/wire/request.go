@@ -151,12 +151,12 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 func (d *decoder) request(strong bool) *core.Request {
 	ops, known := core.OpList, reqKnown
 	if strong {
-		ops, known = core.OpIncrement, reqKnown|reqStrong
+		ops, known = core.OpExpire, reqKnown|reqStrong
 	}
 	r := &core.Request{Op: core.Op(d.upTo(byte(ops)))}
 	f := d.flags(known)
 	isList := f&reqList != 0
-	if r.Op == 0 || isList != (r.Op == core.OpList) || f&reqValues != 0 && !isList {
+	if r.Op == 0 || r.Op == core.OpScan || isList != (r.Op == core.OpList) || f&reqValues != 0 && !isList {
 		d.fail()
 		return nil
 	}

@@ -13,9 +13,10 @@ import (
 
 // Flags of an entry; the lowest two bits are its kind.
 const (
-	entryKind byte = 3
-	entryDone byte = 4
-	entryOld  byte = 8 // effects only
+	entryKind      byte = 3
+	entryDone      byte = 4
+	entryOld       byte = 8  // effects only
+	entryOldExpiry byte = 16 // likewise; since hashring.FeatureExpiry
 )
 
 // Flags of a value.
@@ -24,20 +25,25 @@ const (
 	valCounter
 	valContentType
 	valStripes // since hashring.FeatureHot
-	valKnown   = valTombstone | valCounter | valContentType | valStripes
+	valExpiry  // since hashring.FeatureExpiry
+	valKnown   = valTombstone | valCounter | valContentType | valStripes | valExpiry
 )
 
 // appendEntry appends e without its index. The version of an effect and of its completion record is the
 // entry's position, so only the incarnation is encoded. A barrier has only epoch and time; a refusal adds
 // its completion record.
 func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
-	f := byte(e.Kind) | bitIf(e.Done != nil, entryDone) | bitIf(e.Kind == strong.Effect && e.Old != 0, entryOld)
+	f := byte(e.Kind) | bitIf(e.Done != nil, entryDone) | bitIf(e.Kind == strong.Effect && e.Old != 0, entryOld) |
+		bitIf(e.Kind == strong.Effect && e.OldExpiryMS != 0, entryOldExpiry)
 	dst = append(dst, f)
 	dst = binary.AppendVarint(binary.AppendUvarint(dst, e.Epoch), e.TimeMS)
 	if e.Kind == strong.Effect {
 		dst = appendBytes(binary.AppendUvarint(dst, uint64(e.Bucket)), e.Key)
 		if f&entryOld != 0 {
 			dst = binary.BigEndian.AppendUint64(dst, e.Old)
+		}
+		if f&entryOldExpiry != 0 {
+			dst = binary.AppendUvarint(dst, uint64(e.OldExpiryMS))
 		}
 		dst = binary.AppendUvarint(dst, e.Value.Version.Incarnation)
 		dst = sp.appendValueBody(dst, e.Value)
@@ -56,7 +62,7 @@ type effect struct {
 
 // entry decodes the entry at index into space. It returns nil if the entry is malformed.
 func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
-	f := d.flags(entryKind | entryDone | entryOld)
+	f := d.flags(entryKind | entryDone | entryOld | entryOldExpiry)
 	e := &space.entry
 	kind := strong.Kind(f & entryKind)
 	if kind == strong.Effect {
@@ -69,6 +75,9 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 		if f&entryOld != 0 {
 			e.Old = d.nonZero(d.u64())
 		}
+		if f&entryOldExpiry != 0 {
+			e.OldExpiryMS = d.expiryMS()
+		}
 		e.Value.Version = strong.Version{Incarnation: d.uvarint(), Epoch: e.Epoch, Index: index}
 		d.valueBody(e.Value)
 	}
@@ -78,7 +87,7 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 			e.Done.Version = e.Value.Version
 		}
 	}
-	if kind == 0 || f&entryOld != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
+	if kind == 0 || f&(entryOld|entryOldExpiry) != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
 		d.fail() // a refusal must have a completion record, and a barrier must not
 	}
 	if d.bad {
@@ -109,8 +118,11 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	if v.Tombstone {
 		return append(dst, valTombstone)
 	}
-	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "", valContentType) | bitIf(v.Stripes != 0, valStripes)
+	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "", valContentType) | bitIf(v.Stripes != 0, valStripes) | bitIf(v.ExpiryMS != 0, valExpiry)
 	dst = append(dst, f)
+	if f&valExpiry != 0 {
+		dst = binary.AppendUvarint(dst, uint64(v.ExpiryMS))
+	}
 	if f&valStripes != 0 {
 		dst = append(dst, v.Stripes)
 	}
@@ -129,6 +141,9 @@ func (d *decoder) valueBody(v *strong.Value) {
 		return
 	}
 	v.Counter = f&valCounter != 0
+	if f&valExpiry != 0 {
+		v.ExpiryMS = d.expiryMS()
+	}
 	if f&valStripes != 0 {
 		v.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
 	}
@@ -138,6 +153,9 @@ func (d *decoder) valueBody(v *strong.Value) {
 	v.Sum = d.u32()
 	v.Data = d.bytes(core.MaxValue)
 }
+
+// expiryMS reads a time above zero.
+func (d *decoder) expiryMS() int64 { return int64(d.nonZero(d.uvarintTo(math.MaxInt64))) }
 
 // appendCompletion appends c. Callers omit the version if the enclosing entry implies it.
 func appendCompletion(dst []byte, c *strong.Completion, version bool) []byte {
@@ -251,12 +269,13 @@ func DecodeCompletion(b []byte) (*strong.Completion, error) {
 const (
 	hardDiverged byte = 1 << iota
 	hardLease         // an upper bound on granted leases follows, in nanoseconds
+	hardExpires       // since hashring.FeatureExpiry
 )
 
 // AppendHard appends the stored form of a partition's hard row.
 func AppendHard(dst []byte, h *strong.Hard) []byte {
 	from := len(dst)
-	dst = append(dst, StrongFormat, bitIf(h.Diverged, hardDiverged)|bitIf(h.Lease != 0, hardLease))
+	dst = append(dst, StrongFormat, bitIf(h.Diverged, hardDiverged)|bitIf(h.Lease != 0, hardLease)|bitIf(h.Expires, hardExpires))
 	for _, v := range [...]uint64{h.Promised, h.Base.Epoch, h.Base.Index, h.Commit, h.Applied, h.Generation} {
 		dst = binary.AppendUvarint(dst, v)
 	}
@@ -274,8 +293,8 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	if err != nil {
 		return strong.Hard{}, err
 	}
-	f := d.flags(hardDiverged | hardLease)
-	h := strong.Hard{Diverged: f&hardDiverged != 0, Promised: d.uvarint(), Base: strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
+	f := d.flags(hardDiverged | hardLease | hardExpires)
+	h := strong.Hard{Diverged: f&hardDiverged != 0, Expires: f&hardExpires != 0, Promised: d.uvarint(), Base: strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
 		Commit: d.uvarint(), Applied: d.uvarint(), Generation: d.uvarint(), LogTimeMS: d.varint(), Sum: d.u64()}
 	if f&hardLease != 0 {
 		h.Lease = d.positiveDuration()

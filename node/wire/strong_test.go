@@ -28,6 +28,7 @@ func genStrongVersion(t *rapid.T) strong.Version {
 func genStrongValue(t *rapid.T) *strong.Value {
 	v := &strong.Value{Version: genStrongVersion(t), Tombstone: rapid.Bool().Draw(t, "tombstone")}
 	if !v.Tombstone {
+		v.ExpiryMS = rapid.Int64Min(0).Draw(t, "expiry")
 		v.Stripes = rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes")
 		v.Counter, v.Data = rapid.Bool().Draw(t, "counter"), bytesOf(t, "data", 0, 40)
 		v.ContentType, v.Sum = rapid.StringN(0, 20, 80).Draw(t, "type"), rapid.Uint32().Draw(t, "sum")
@@ -53,7 +54,7 @@ func genEntry(t *rapid.T, at strong.Position) *strong.Entry {
 	}
 	if e.Kind == strong.Effect {
 		e.Bucket, e.Key, e.Value = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), bytesOf(t, "key", 1, 30), genStrongValue(t)
-		e.Old = rapid.Uint64().Draw(t, "old")
+		e.Old, e.OldExpiryMS = rapid.Uint64().Draw(t, "old"), rapid.Int64Min(0).Draw(t, "old expiry")
 		e.Value.Version.Epoch, e.Value.Version.Index = e.Epoch, e.Index
 		if e.Done != nil {
 			e.Done.Version = e.Value.Version
@@ -165,11 +166,14 @@ func genStrongRequest(t *rapid.T, r *core.Request) {
 	if r.Op != core.OpList && yes("increment") {
 		r.Op = core.OpIncrement
 	}
+	if r.Op != core.OpList && yes("expire") {
+		r.Op = core.OpExpire
+	}
 }
 
 func genStrongReply(t *rapid.T, r *core.Reply) {
 	r.Strong = &core.StrongReply{Version: genStrongVersion(t), Count: rapid.Int64().Draw(t, "count"), Level: core.Level(rapid.IntRange(0, int(core.LevelLease)).Draw(t, "level")),
-		Applied: rapid.Uint64().Draw(t, "applied"), Again: rapid.Bool().Draw(t, "again")}
+		Applied: rapid.Uint64().Draw(t, "applied"), Again: rapid.Bool().Draw(t, "again"), TTL: genLasting(t, "ttl")}
 	if rapid.Bool().Draw(t, "value there") {
 		r.Strong.Value = genStrongValue(t)
 	}
@@ -264,7 +268,7 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 		}
 		e, v, c := genEntry(t, genPosition(t)), genStrongValue(t), genCompletion(t)
 		h := strong.Hard{Promised: 7, Base: genPosition(t), Commit: rapid.Uint64().Draw(t, "commit"), Applied: 3, LogTimeMS: rapid.Int64().Draw(t, "time"), Generation: 9,
-			Sum: rapid.Uint64().Draw(t, "sum"), Diverged: rapid.Bool().Draw(t, "diverged"), Lease: genLasting(t, "lease")}
+			Sum: rapid.Uint64().Draw(t, "sum"), Diverged: rapid.Bool().Draw(t, "diverged"), Lease: genLasting(t, "lease"), Expires: rapid.Bool().Draw(t, "expires")}
 		row(AppendStrongEntry(nil, e), e, func(b []byte) (any, error) { return DecodeStrongEntry(b) })
 		row(AppendStrongValue(nil, v), v, func(b []byte) (any, error) { return DecodeStrongValue(b) })
 		row(AppendCompletion(nil, c), c, func(b []byte) (any, error) { return DecodeCompletion(b) })
@@ -327,9 +331,9 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33}, {strong.Entry{}, 9}, {strong.Value{}, 7}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 9}, {strong.Condition{}, 4},
+		{strong.Message{}, 33}, {strong.Entry{}, 10}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 10}, {strong.Condition{}, 4},
 		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3},
-		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 7}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 33},
+		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 8}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 33},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

@@ -29,13 +29,14 @@ func (r *Replica) apply() {
 	}
 	for r.hard.Applied < upto {
 		e := r.log.cached(r.hard.Applied + 1)
-		r.effectIn(r.hard.Generation, e)
+		r.effectIn(r.hard.Generation, e, e.OldExpiryMS)
 		r.log.applied(e)
 		r.hard.Applied, r.hardMoved = e.Index, true
 		r.hard.LogTimeMS = max(r.hard.LogTimeMS, e.TimeMS)
 		if e.Kind == Effect {
 			r.hard.Sum += SumOf(e.Bucket, e.Key, e.Value) - e.Old
 			r.scrubApplied(e)
+			r.sweepApplied(e.Value)
 		}
 		r.compareSum()
 	}
@@ -44,11 +45,11 @@ func (r *Replica) apply() {
 
 // effectIn stages an entry's writes in a generation, lazily if it is the current one. A snapshot's
 // generation gets no tombstones: they are dropped along with their entries (dropTombstones), and the log
-// will start after those entries.
-func (r *Replica) effectIn(generation uint64, e *Entry) {
+// will start after those entries. oldExpiryMS is that of the value which the generation has for the key.
+func (r *Replica) effectIn(generation uint64, e *Entry, oldExpiryMS int64) {
 	lazy := generation == r.hard.Generation
 	if e.Kind == Effect {
-		w := Write{Kind: PutValue, Generation: generation, Row: Row{Bucket: e.Bucket, Key: e.Key, Value: e.Value}, Lazy: lazy}
+		w := Write{Kind: PutValue, Generation: generation, Row: Row{Bucket: e.Bucket, Key: e.Key, Value: e.Value}, OldExpiryMS: oldExpiryMS, Lazy: lazy}
 		if e.Value.Tombstone && !lazy {
 			w.Kind, w.Row.Value = DropValue, nil
 		}

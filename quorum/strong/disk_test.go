@@ -88,6 +88,12 @@ func (d *disk) load(l Load) (rows []Row, next []byte, more bool) {
 		for k, row := range s.values {
 			all = append(all, place{[]byte(k), row})
 		}
+	} else if l.Part == PartExpiries {
+		for k, row := range s.values {
+			if row.Value.ExpiryMS != 0 {
+				all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(row.Value.ExpiryMS)), k...), row})
+			}
+		}
 	} else {
 		for id, c := range s.done {
 			at := append(binary.BigEndian.AppendUint64(nil, uint64(id.StampMS)), id.Nonce[:]...)

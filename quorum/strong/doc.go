@@ -41,5 +41,6 @@
 //	                        └ Hard.Applied: values of Hard.Generation
 //
 // A store that is too far behind for the log pulls a snapshot (snapshot.go). A restarted primary
-// never resumes its epoch; it asks for a new one (AskOut). For leases, see lease.go.
+// never resumes its epoch; it asks for a new one (AskOut). For leases, see lease.go,
+// and for values that expire, expiry.go.
 package strong

@@ -46,6 +46,8 @@ type lead struct {
 	began, checkedAt time.Duration
 	heard            []contact
 
+	sweep sweep
+
 	pend  []pending // sequenced operations, by index
 	waits []waiter  // requests that need a confirmation round
 	// Rounds are sent up to round and confirmed up to done. wanted: a request is waiting for the next one.

@@ -12,6 +12,7 @@ type Options struct {
 	CommitDelay time.Duration
 	Doubt       time.Duration // 0: 30 s. Time allowed for a scrub to show which of two differing stores is wrong
 	Window      time.Duration // 0: 10 min. How long a request id is remembered
+	Sweep       time.Duration // 0: 500 ms. The least time between two searches for overdue keys, unless they pile up
 	// Lease is the duration of the leases that this store grants and asks for, from LeaseLeast to
 	// LeaseMost. 0: no leases.
 	Lease time.Duration
@@ -58,6 +59,7 @@ func (o Options) withDefaults() Options {
 	or(&o.CommitDelay, 25*time.Millisecond)
 	or(&o.Doubt, 30*time.Second)
 	or(&o.Window, 10*time.Minute)
+	or(&o.Sweep, 500*time.Millisecond)
 	or(&o.LogEntries, 8192)
 	or(&o.LogBytes, 32<<20)
 	or(&o.CutEntries, 256)

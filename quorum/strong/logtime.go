@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// The log's time decides which request ids are still remembered, and nothing else (3.5). It is stored in
-// the entries, so all stores agree on it. It never goes back, so an expired id stays expired however wrong
+// The log's time decides which request ids are still remembered (3.5) and which keys are overdue (3.8). It
+// is stored in the entries, so all stores agree on it. It never goes back, so an expired id stays expired however wrong
 // a clock was (S12).
 //
 // It must not follow one wrong clock: a log that is a day ahead would reject every id for a day. So it is

@@ -52,6 +52,9 @@ const (
 	PartValues      Part = iota // values by bucket and key
 	PartCompletions             // completion records
 	PartLog                     // entries applied while the first two were read
+	// PartExpiries is in no snapshot. It is the keys that have an expiry, ordered by it. Their values need
+	// only ExpiryMS, and a cursor begins with that, big-endian.
+	PartExpiries
 )
 
 // Row is one item of a snapshot: a key with its value, or a completion record.

@@ -14,6 +14,8 @@ const (
 	OpPut OpKind = iota + 1
 	OpDelete
 	OpIncrement
+	// OpExpire writes the key's value again with another expiry. It fails like IfPresent.
+	OpExpire
 )
 
 // MaxMatches bounds the versions in one Condition. Clients usually give one.
@@ -51,6 +53,10 @@ type Op struct {
 	Stripes     uint8 // an increment raises the value's Stripes to it; other writes are refused if the value has more
 	If          Condition
 	IfNew       bool // a tombstone fails the condition too
+	// TTL is how long the new value lives: a duration, Forever, KeepTTL, or 0 for DefaultTTL. An increment
+	// keeps the expiry of a counter that exists. ExpiryMS, if set, is the expiry itself.
+	TTL, DefaultTTL time.Duration
+	ExpiryMS        int64
 	// Incarnation is the bucket's, which is added to the partition's in the new version (R5).
 	Incarnation uint64
 	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
@@ -95,6 +101,9 @@ func (o *Op) digest() uint64 {
 	}
 	for _, v := range o.If.Or {
 		version(v)
+	}
+	if o.TTL != 0 && o.TTL != Forever { // before hashring.FeatureExpiry both were 0
+		word(uint64(o.TTL))
 	}
 	return h
 }
@@ -155,11 +164,12 @@ const (
 	Corrupt                 // no: a local record is damaged
 	Redirect                // no: this replica cannot show that it is current; ask the primary
 	Striped                 // no: the key holds a striped counter
+	StripesExpire           // no: a striped counter would have an expiry
 	CodeCount
 )
 
 var codeNames = [CodeCount]string{"done", "not_primary", "precondition_failed", "not_counter", "counter_range", "id_mismatch", "id_stamp",
-	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect", "striped"}
+	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect", "striped", "stripes_expire"}
 
 func (c Code) String() string {
 	if c < CodeCount {

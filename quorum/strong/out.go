@@ -42,6 +42,9 @@ type Write struct {
 	Generation uint64
 	Row        Row
 	StampMS    int64
+	// OldExpiryMS is the expiry of the value that PutValue or DropValue replaces, so that the storage can keep
+	// PartExpiries without a read.
+	OldExpiryMS int64
 	// Lazy marks the result of applying an entry. The log can reproduce it, so it may become durable after
 	// the step's batch: in order with other lazy writes, and no later than the next non-lazy write other
 	// than PutEntry. Reads see it at once.

@@ -15,7 +15,7 @@ type waiter struct {
 	round    uint64
 	index    uint64 // must be applied
 	reply    Reply
-	read     *Read // executed when the waiter is answered
+	read     *Read // executed when the waiter is ready
 	to       hashring.SID
 	id       uint64 // of a read-index request
 	deadline time.Duration
@@ -28,7 +28,7 @@ func (r *Replica) Read(q *Read) {
 	leading := r.lead != nil && r.lead.phase == leading
 	switch {
 	case q.Level == Stale && r.cfg.Holds(r.self) && r.trusted():
-		r.readHere(q, reply)
+		r.reply(r.readHere(q, reply))
 	case q.Level != Stale && q.Deadline <= r.now.Mono:
 		reply.Code = Timeout
 		r.reply(reply)
@@ -45,23 +45,42 @@ func (r *Replica) Read(q *Read) {
 	}
 }
 
-// readHere answers a read from the applied values.
-func (r *Replica) readHere(q *Read, reply Reply) {
+// readHere completes the reply to a read from the applied values.
+func (r *Replica) readHere(q *Read, reply Reply) Reply {
 	v, err := r.store.Value(r.hard.Generation, q.Bucket, q.Key)
 	if plant.Is(plant.StrongReadsOverlay) {
 		v, _, err = r.current(q.Bucket, q.Key)
 	}
+	return r.found(reply, v, r.hard.Applied, err)
+}
+
+// found completes the reply to a read with the key's value as of an index.
+func (r *Replica) found(reply Reply, v *Value, index uint64, err error) Reply {
 	if err != nil {
 		r.damaged(err)
-		reply.Code = Corrupt
-		r.reply(reply)
-		return
+		return Reply{Waiter: reply.Waiter, Outcome: No, Code: Corrupt}
 	}
-	reply.Outcome, reply.Code, reply.Value, reply.Applied = OK, Done, v, r.hard.Applied
+	reply.Outcome, reply.Code, reply.Value, reply.Applied = OK, Done, v, index
 	if v != nil {
 		reply.Version = v.Version
 	}
-	r.reply(reply)
+	return reply
+}
+
+// execute reads the key of a waiter that is ready. If the value is overdue, the answer is the entry that
+// replaces it, so the waiter must wait for that entry too (X2).
+func (r *Replica) execute(w *waiter) {
+	q := w.read
+	w.reply.Lease = w.lease
+	w.read, w.reply = nil, r.readHere(q, w.reply)
+	if !r.overdue(w.reply.Value) {
+		return
+	}
+	v, index, err := r.unexpired(q.Bucket, q.Key)
+	w.reply, w.lease = r.found(w.reply, v, index, err), false
+	if !plant.Is(plant.StrongExpiryUncommitted) {
+		w.index = index
+	}
 }
 
 // wait queues w for the next round. It also waits for the barrier, because until then this primary does
@@ -110,15 +129,19 @@ func (r *Replica) refuse(op *Op, reply Reply, saw uint64) {
 func (r *Replica) settleWaits() {
 	l := r.lead
 	for i := range l.waits {
-		if w := &l.waits[i]; w.lease && !r.leased() {
+		w := &l.waits[i]
+		if w.lease && !r.leased() {
 			w.lease = false
 			w.joinRound(l)
 			r.wake(r.now.Mono)
 		}
+		if w.read != nil && r.ready(w) {
+			r.execute(w)
+		}
 	}
 	l.waits = slices.DeleteFunc(l.waits, func(w waiter) bool {
 		switch {
-		case (w.lease || w.round <= l.done) && w.index <= r.hard.Applied:
+		case r.ready(&w):
 			r.answerWait(w)
 		case r.due(w.deadline, 0):
 			r.giveUpWait(w, Timeout)
@@ -129,20 +152,20 @@ func (r *Replica) settleWaits() {
 	})
 }
 
+func (r *Replica) ready(w *waiter) bool {
+	return (w.lease || w.round <= r.lead.done) && w.index <= r.hard.Applied
+}
+
 func (r *Replica) answerWait(w waiter) {
 	if !plant.Is(plant.StrongNoBarrierWait) {
 		assert.That(r.lead.active, "S10", "an answer before the barrier")
 	}
-	switch {
-	case !w.to.IsZero():
-		r.pushCommit(w.to)
-		r.send(w.to, &Message{Kind: MsgReadIndexReply, Epoch: r.lead.epoch, ID: w.id, Match: w.index})
-	case w.read != nil:
-		w.reply.Lease = w.lease
-		r.readHere(w.read, w.reply)
-	default:
+	if w.to.IsZero() {
 		r.reply(w.reply)
+		return
 	}
+	r.pushCommit(w.to)
+	r.send(w.to, &Message{Kind: MsgReadIndexReply, Epoch: r.lead.epoch, ID: w.id, Match: w.index})
 }
 
 // pushCommit sends the commit index to a waiting store now rather than with the next Append.
@@ -264,7 +287,7 @@ func (r *Replica) settleValidated() {
 		case !r.trusted():
 			return r.redirect(w.q)
 		case w.known && (r.hard.Applied >= w.index || plant.Is(plant.StrongIndexIgnored)):
-			r.readHere(w.q, Reply{Waiter: w.q.Waiter})
+			r.reply(r.readHere(w.q, Reply{Waiter: w.q.Waiter}))
 		case r.due(w.q.Deadline, 0):
 			return r.redirect(w.q)
 		default:

@@ -34,6 +34,7 @@ type Replica struct {
 	lead       *lead    // nil unless primary
 	orphans    []orphan // see deposed.go
 	rounds     uint64   // confirmation rounds since the process started
+	expired    uint64   // expiries appended since then
 	forfeit    bool     // named primary, but must not lead this epoch (S3)
 	handing    bool     // asking for a successor (handTo, if set) while still leading
 	handTo     hashring.SID
@@ -207,6 +208,7 @@ func (r *Replica) Finish() Out {
 	if r.scrub.hurry {
 		r.Scrub()
 	}
+	r.sweepNext()
 	r.compact()
 	r.pull()
 	r.pullSnapshot()
@@ -259,6 +261,9 @@ func (r *Replica) stage() {
 func (r *Replica) kept() uint64 { return min(r.hard.Applied, r.durable) }
 
 func (r *Replica) write(w Write) {
+	if w.Row.Value.Expiry() != 0 {
+		r.hard.Expires = true // staged with the applied index, or below
+	}
 	if !w.Lazy {
 		r.out.Staged = true
 		if w.Kind != PutEntry && !plant.Is(plant.StrongCarriesHalf) {

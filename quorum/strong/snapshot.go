@@ -88,6 +88,10 @@ func (r *Replica) Loaded(token uint64, rows []Row, next []byte, more bool, err e
 		r.scrubbed(rows, next, more, err)
 		return
 	}
+	if r.lead != nil && token == r.lead.sweep.token {
+		r.swept(rows, more, err)
+		return
+	}
 	for i, s := range r.serving {
 		if s.token != token {
 			continue
@@ -211,15 +215,16 @@ func (r *Replica) installLog(m *Message) {
 	in := r.install
 	for _, e := range m.Entries {
 		assert.That(e.Index == in.at.Index+1, "S9", "entry %v of a snapshot at %v", e.At(), in.at)
+		var old *Value
 		if e.Kind == Effect {
-			old, err := r.store.Value(in.generation, e.Bucket, e.Key)
-			if err != nil {
+			var err error
+			if old, err = r.store.Value(in.generation, e.Bucket, e.Key); err != nil {
 				r.dropInstall()
 				return
 			}
 			in.sum += SumOf(e.Bucket, e.Key, e.Value) - SumOf(e.Bucket, e.Key, old)
 		}
-		r.effectIn(in.generation, e)
+		r.effectIn(in.generation, e, old.Expiry())
 		in.at, in.logTimeMS = e.At(), max(in.logTimeMS, e.TimeMS)
 	}
 	if in.at.Index < in.until && !plant.Is(plant.StrongSnapshotFuzzy) {

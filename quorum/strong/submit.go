@@ -109,15 +109,15 @@ func (r *Replica) admit(op *Op) Code {
 // the log. A refusal reveals state too. Without an id it waits for commit and confirmation, like a read.
 // With an id it is logged, so that a delayed copy of the request cannot succeed later.
 func (r *Replica) evaluate(op *Op, reply Reply) {
-	old, index, err := r.current(op.Bucket, op.Key)
+	old, index, err := r.unexpired(op.Bucket, op.Key)
 	if err != nil {
 		r.damaged(err)
 		reply.Code = Corrupt
 		r.reply(reply)
 		return
 	}
-	value, count, code := op.effect(old)
-	e := &Entry{Kind: Effect, Bucket: op.Bucket, Key: op.Key, Value: value, Old: SumOf(op.Bucket, op.Key, old)}
+	value, count, code := op.effect(old, r.expiryOf(op, old))
+	e := effectOn(op.Bucket, op.Key, old, value)
 	if code != Done {
 		reply.Code, reply.Value = code, old
 		if old.Live() { // a condition cannot match a tombstone's version
@@ -142,8 +142,8 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 }
 
 // effect returns the new value, or the reason to refuse the operation.
-func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
-	if (!o.If.Holds(old) || o.IfNew && old != nil) && !plant.Is(plant.StrongNoCondition) {
+func (o *Op) effect(old *Value, expiryMS int64) (v *Value, count int64, code Code) {
+	if (!o.If.Holds(old) || o.IfNew && old != nil) && !plant.Is(plant.StrongNoCondition) || o.Kind == OpExpire && !old.Live() {
 		return nil, 0, PreconditionFailed
 	}
 	if o.Kind != OpIncrement && old.Live() && old.Stripes > o.Stripes {
@@ -153,14 +153,18 @@ func (o *Op) effect(old *Value) (v *Value, count int64, code Code) {
 	case OpDelete:
 		return &Value{Tombstone: true}, 0, Done
 	case OpIncrement:
-		return o.increment(old)
+		return o.increment(old, expiryMS)
+	case OpExpire:
+		again := *old
+		again.ExpiryMS = expiryMS
+		return &again, 0, Done
 	}
-	return &Value{Data: o.Data, ContentType: o.ContentType, Sum: o.Sum}, 0, Done
+	return &Value{Data: o.Data, ContentType: o.ContentType, Sum: o.Sum, ExpiryMS: expiryMS}, 0, Done
 }
 
 // increment adds to a counter; an absent counter is 0. Followers receive only the result, so nothing is
 // added twice.
-func (o *Op) increment(old *Value) (*Value, int64, Code) {
+func (o *Op) increment(old *Value, expiryMS int64) (*Value, int64, Code) {
 	var n int64
 	stripes := o.Stripes
 	if old.Live() {
@@ -173,8 +177,11 @@ func (o *Op) increment(old *Value) (*Value, int64, Code) {
 	if o.Delta > 0 && n > math.MaxInt64-o.Delta || o.Delta < 0 && n < math.MinInt64-o.Delta {
 		return nil, 0, CounterRange
 	}
+	if stripes != 0 && expiryMS != 0 { // the stripes are in other partitions, and could not expire with it
+		return nil, 0, StripesExpire
+	}
 	n += o.Delta
-	return &Value{Counter: true, Stripes: stripes, Data: strconv.AppendInt(nil, n, 10)}, n, Done
+	return &Value{Counter: true, Stripes: stripes, Data: strconv.AppendInt(nil, n, 10), ExpiryMS: expiryMS}, n, Done
 }
 
 // await keeps a reply until its entry is applied.

@@ -23,6 +23,9 @@ func SumOf(b hashring.BucketID, key []byte, v *Value) uint64 {
 	h = mix(h, v.Version.Incarnation)
 	h = mix(h, v.Version.Epoch)
 	h = mix(h, v.Version.Index)
+	if v.ExpiryMS != 0 {
+		h = mix(h, uint64(v.ExpiryMS))
+	}
 	return mix(h, uint64(v.Sum)<<32|uint64(len(v.Data)))
 }
 

@@ -10,11 +10,13 @@ import (
 
 // Now is the time of a step. Mono is monotonic within a process and drives deadlines and retries. WallMS
 // is Unix milliseconds and only stamps log entries. Boot keeps running during a suspend and is read after
-// all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off.
+// all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off. ClusterMS is
+// the cluster time (E8), from which a TTL counts.
 type Now struct {
-	Mono   time.Duration
-	WallMS int64
-	Boot   time.Duration
+	Mono      time.Duration
+	WallMS    int64
+	Boot      time.Duration
+	ClusterMS int64
 }
 
 // Position identifies a log entry. Logs are compared by their last position, never by length alone (3.2).
@@ -61,6 +63,7 @@ type Value struct {
 	Data        []byte
 	ContentType string
 	Sum         uint32 // CRC-32C of Data, computed by the front end and checked by every reader
+	ExpiryMS    int64  // in Unix milliseconds of the log's time; 0: never
 }
 
 // Live reports whether v is neither nil nor a tombstone.
@@ -99,7 +102,13 @@ type Entry struct {
 	Key          []byte
 	Value        *Value      // Effect: its Version is this entry's position
 	Old          uint64      // Effect: SumOf the replaced value, so that applying needs no read
+	OldExpiryMS  int64       // Effect: the ExpiryMS of that value, likewise
 	Done         *Completion // set if the request has an id
+}
+
+// effectOn returns the entry that replaces a key's newest value, old, with v.
+func effectOn(b hashring.BucketID, key []byte, old, v *Value) *Entry {
+	return &Entry{Kind: Effect, Bucket: b, Key: key, Value: v, Old: SumOf(b, key, old), OldExpiryMS: old.Expiry()}
 }
 
 // At returns the entry's position.
@@ -167,6 +176,8 @@ type Hard struct {
 	Diverged bool
 	// Lease is the longest lease that this store may have granted (S11).
 	Lease time.Duration
+	// Expires means that a value with an expiry has been stored. Other partitions are never swept.
+	Expires bool
 }
 
 // Header is the part of an entry that always stays in memory.

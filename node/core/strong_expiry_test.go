@@ -1,0 +1,120 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+func newExpiryWorld(t *testing.T, partitions int) *strongWorld {
+	w := newStrongWorldAt(t, "abc", partitions, hashring.FeatureExpiry, 0)
+	w.active()
+	return w
+}
+
+// ask sends a request for the key k of bucket s through node c.
+func (w *strongWorld) askKey(r Request) *Reply {
+	r.Bucket, r.Key = "s", []byte("k")
+	return w.do(w.node("c"), &r)
+}
+
+// left returns the key's remaining ttl, rounded to seconds, or why there is none.
+func (w *strongWorld) left() string {
+	r := w.askKey(Request{Op: OpGet})
+	if r.Code != OK {
+		return r.Code.String()
+	}
+	return r.Strong.TTL.Round(time.Second).String()
+}
+
+func TestWhichWritesChangeTheExpiry(t *testing.T) {
+	w := newExpiryWorld(t, 1)
+	for i, step := range []struct {
+		r    Request
+		want string
+	}{
+		{Request{Op: OpExpire, TTL: time.Minute}, "key_not_found not_applied key_not_found"},
+		{Request{Op: OpExpire, TTL: time.Minute, If: strong.Condition{IfPresent: true}}, "precondition_failed not_applied key_not_found"},
+		{Request{Op: OpPut, TTL: KeepTTL}, "ok applied 0s"},
+		{Request{Op: OpPut, TTL: time.Minute}, "ok applied 1m0s"},
+		{Request{Op: OpPut, TTL: KeepTTL}, "ok applied 1m0s"},
+		{Request{Op: OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
+		{Request{Op: OpExpire, TTL: Forever}, "ok applied 0s"},
+		{Request{Op: OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
+		{Request{Op: OpPut}, "ok applied 0s"},
+		{Request{Op: OpDelete}, "ok applied key_not_found"},
+		{Request{Op: OpIncrement, Delta: 1, TTL: time.Minute}, "ok applied 1m0s"},
+		{Request{Op: OpIncrement, Delta: 1, TTL: time.Hour}, "ok applied 1m0s"},
+		{Request{Op: OpIncrement, Delta: 1}, "ok applied 1m0s"},
+		{Request{Op: OpIncrement, Stripes: 4}, "conflict not_applied 1m0s"},
+		{Request{Op: OpExpire, TTL: Forever}, "ok applied 0s"},
+		{Request{Op: OpIncrement, Stripes: 4}, "ok applied 0s"},
+		{Request{Op: OpExpire, TTL: time.Hour}, "conflict not_applied 0s"},
+	} {
+		r := w.askKey(step.r)
+		w.expect(fmt.Sprint("step ", i), fmt.Sprint(r.Code, r.Outcome, " ", w.left()), step.want)
+	}
+}
+
+func TestATTLWaitsForItsFeatureLevel(t *testing.T) {
+	w := newStrongWorldAt(t, "abc", 1, hashring.FeatureExpiry-1, 0)
+	w.active()
+	for _, r := range []Request{{Op: OpPut, TTL: time.Minute}, {Op: OpPut, TTL: KeepTTL}, {Op: OpExpire, TTL: Forever}} {
+		w.expect("an older cluster", w.askKey(r).Code.String(), "not_supported")
+	}
+	w.expect("no expiry", w.askKey(Request{Op: OpPut, TTL: Forever}).Code.String(), "ok")
+}
+
+// Each read comes after the expiry and before the next sweep, which a key that expired earlier has delayed.
+func TestNoLinearizableReadReturnsAnOverdueValue(t *testing.T) {
+	for _, level := range []Level{LevelLeader, LevelLease, LevelQuorum, LevelReplica, LevelStale} {
+		w := newExpiryWorld(t, 1)
+		w.do(w.node("a"), &Request{Op: OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second})
+		w.askKey(Request{Op: OpPut, TTL: 1100 * time.Millisecond})
+		w.run(1200 * time.Millisecond)
+		want := KeyNotFound
+		if level == LevelStale {
+			want = OK
+		}
+		if r := w.askKey(Request{Op: OpGet, Level: level}); r.Code != want {
+			t.Errorf("level %d: %v, want %v", level, r.Code, want)
+		}
+	}
+}
+
+// liveOnDisk counts the values in all stores.
+func (w *strongWorld) liveOnDisk() (n int) {
+	for _, node := range w.nodes {
+		for _, part := range node.disk.strong {
+			for _, row := range part.gen(part.hard.Generation).values {
+				if row.Value.Live() {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}
+
+func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
+	const keys = 1500 // several slices in each partition
+	w := newExpiryWorld(t, 2)
+	for i := range keys {
+		w.do(w.node("a"), &Request{Op: OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute})
+	}
+	w.askKey(Request{Op: OpPut, TTL: time.Hour})
+	w.run(3 * time.Second)
+	for _, n := range w.nodes {
+		w.crash(n, false)
+	}
+	w.expect("before", fmt.Sprint(w.liveOnDisk()), fmt.Sprint(3*(keys+1)))
+	w.run(time.Minute)
+	for _, n := range w.nodes {
+		w.start(n, true)
+	}
+	w.run(maxDeferTime + time.Second)
+	w.expect("after", fmt.Sprint(w.liveOnDisk()), "3")
+}
