@@ -158,7 +158,7 @@ func TestCounterRange(t *testing.T) {
 		code      Code
 	}{{math.MaxInt64 - 1, 1, Done}, {math.MaxInt64, 1, CounterRange}, {math.MinInt64, -1, CounterRange}, {math.MinInt64, math.MaxInt64, Done}, {0, math.MinInt64, Done}, {-1, math.MinInt64, CounterRange}} {
 		zero, _, _ := (&Op{Kind: OpIncrement, Delta: c.from}).effect(nil, 0)
-		if _, sum, code := (&Op{Kind: OpIncrement, Delta: c.add}).effect(zero); code != c.code || code == Done && sum != c.from+c.add {
+		if _, sum, code := (&Op{Kind: OpIncrement, Delta: c.add}).effect(zero, 0); code != c.code || code == Done && sum != c.from+c.add {
 			t.Errorf("%d + %d: %d %v", c.from, c.add, sum, code)
 		}
 	}
