@@ -12,8 +12,11 @@ import (
 // ListOptions selects the keys that List returns. The zero value selects the whole bucket.
 type ListOptions struct {
 	Prefix string // only keys with this prefix
-	Start  string // first key, inclusive
-	Values bool   // include values
+	Start  string // only keys from this one upwards
+	End    string // only keys below this one; empty means no limit
+	// Reverse returns the same keys in descending order.
+	Reverse bool
+	Values  bool // include values
 	// Limit is the maximum number of keys; 0 means no limit.
 	Limit int
 	// PageSize is the number of keys per request, at most 1,000. The default is 1,000, or 100 with Values.
@@ -47,7 +50,8 @@ type pageJSON struct {
 		Context     Context       `json:"context"`
 	} `json:"keys"`
 	Cursor   string `json:"cursor"`
-	Complete bool   `json:"complete"`
+	Complete *bool  `json:"complete"` // on the last page; older nodes send it on all
+	Partial  bool   `json:"partial"`
 }
 
 // List iterates over a bucket's keys in byte order. It reads one replica of each partition, so it may miss
@@ -62,7 +66,7 @@ func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 				yield(Item{}, f)
 				return
 			}
-			complete = complete && page.Complete
+			complete = complete && !page.Partial && (page.Complete == nil || *page.Complete)
 			for i := range page.Keys {
 				item, err := page.item(i)
 				if !yield(item, err) || err != nil {
@@ -100,7 +104,11 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	}
 	set("prefix", o.Prefix)
 	set("start", o.Start)
+	set("end", o.End)
 	set("cursor", cursor)
+	if o.Reverse {
+		q.Set("reverse", "true")
+	}
 	if o.Values {
 		q.Set("values", "true")
 	}

@@ -398,6 +398,14 @@ func TestBatch(t *testing.T) {
 	if n != 25 {
 		t.Errorf("%d keys, want 25", n)
 	}
+	for item, err := range b.List(ctx, ListOptions{Start: "k010", End: "k035", Reverse: true, PageSize: 10}) {
+		if n--; err != nil || item.Key != fmt.Sprintf("k%03d", 10+n) {
+			t.Fatalf("in reverse, %d: %+v %v", n, item, err)
+		}
+	}
+	if n != 0 {
+		t.Errorf("%d keys are missing in reverse", n)
+	}
 	for range b.List(ctx, ListOptions{}) {
 		break // stopping early is allowed
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/core"
@@ -36,7 +35,7 @@ func (e *engine) load(l *core.Load) core.Loaded {
 func (r *rows) loadRecords(l *core.Load) core.Loaded {
 	var found []core.Row
 	for k, o := range r.records { // order-free: sorted below
-		if k.bucket != l.Bucket || !strings.HasPrefix(k.key, string(l.Prefix)) || k.key < string(l.Start) || l.After != nil && k.key <= string(l.After) {
+		if k.bucket != l.Bucket || !l.Selects(k.key) {
 			continue
 		}
 		if r.corrupt[k] {
@@ -44,7 +43,7 @@ func (r *rows) loadRecords(l *core.Load) core.Loaded {
 		}
 		found = append(found, core.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
-	slices.SortFunc(found, func(a, b core.Row) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(found, l.Compare)
 	return cutSlice(l, found)
 }
 

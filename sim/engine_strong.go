@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
@@ -216,7 +215,7 @@ func (r *rows) loadStrongLive(l *core.Load) core.Loaded {
 		if r.strong.gens[l.Generation].rotten[k] {
 			return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}
 		}
-		if k.bucket != l.Bucket || !v.Live() || !strings.HasPrefix(k.key, string(l.Prefix)) || k.key < string(l.Start) || l.After != nil && k.key <= string(l.After) {
+		if k.bucket != l.Bucket || !v.Live() || !l.Selects(k.key) {
 			continue
 		}
 		if l.Brief {
@@ -226,7 +225,7 @@ func (r *rows) loadStrongLive(l *core.Load) core.Loaded {
 		}
 		found = append(found, core.Row{Bucket: k.bucket, Key: []byte(k.key), Strong: v})
 	}
-	slices.SortFunc(found, func(a, b core.Row) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(found, l.Compare)
 	n, size := 0, 0
 	for n < len(found) && (n == 0 || (l.MaxRows <= 0 || n < l.MaxRows) && (l.MaxBytes <= 0 || size < l.MaxBytes)) {
 		size += len(found[n].Key) + len(found[n].Strong.Data)

@@ -398,6 +398,9 @@ func (l *load) fits(w *World, c *call, r *core.Reply) {
 	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
 		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
 	}
+	if r.List != nil && !pageFits(&c.req.List, r.List.Rows) {
+		w.violate(Violation{Check: "answers", Kind: "LIST", Detail: fmt.Sprintf("a page of %d keys is too long, out of order or outside its range", len(r.List.Rows))})
+	}
 	shows := isWrite || c.req.Op == core.OpGet
 	if c.key != nil && shows && (r.Code == core.OK || r.Code == core.KeyNotFound) && r.Context.IsZero() {
 		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d returned %v without a context, so the client's next write would overwrite concurrent writes", c.req.Op, r.Code)})

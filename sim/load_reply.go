@@ -121,3 +121,17 @@ func (c *client) keep(kt *keyTruth, t *token) {
 	}
 	c.tokens[kt] = t
 }
+
+// pageFits reports whether rows are within the limit and the range of a list, and in its order.
+func pageFits(l *core.ListRequest, rows []core.ListRow) bool {
+	last := string(l.After)
+	for i := range rows {
+		key := string(rows[i].Key)
+		follows := last == "" || l.Reverse && key < last || !l.Reverse && key > last
+		if !follows || key < string(l.Start) || len(l.End) > 0 && key >= string(l.End) {
+			return false
+		}
+		last = key
+	}
+	return len(rows) <= l.Limit
+}

@@ -48,7 +48,7 @@ var eventualWorkloads = []workload{
 	{"stale_map", "W16", "send requests to any node, which may forward them using an old ring", staleMap},
 	{"pile", "", "add siblings until the limit is reached (F71)", pile},
 	{"retries", "", "send one write to two nodes with the same request id", retries},
-	{"survey", "", "list and inspect keys", survey},
+	{"survey", "", "list ranges of keys in both directions, and inspect keys", survey},
 }
 
 func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
@@ -347,5 +347,13 @@ func survey(o *order) {
 		return
 	}
 	o.req.Op = core.OpList
-	o.req.List = core.ListRequest{Limit: 1 + o.r.IntN(50), Values: o.r.IntN(2) == 0}
+	o.req.List = core.ListRequest{Limit: 1 + o.r.IntN(50), Values: o.r.IntN(2) == 0, Reverse: o.r.IntN(2) == 0}
+	for _, bound := range []*[]byte{&o.req.List.Start, &o.req.List.End, &o.req.List.After} {
+		if o.r.IntN(4) == 0 {
+			*bound = o.req.Key
+		}
+	}
+	if _, ok := o.w.auth.state.Buckets[strongBucket]; ok && o.r.IntN(4) == 0 {
+		o.req.Bucket = strongBucket
+	}
 }

@@ -112,7 +112,7 @@ var sample = canned{
 	},
 	"GET /v1/kv/default": func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("cursor") == "" {
-			_, _ = io.WriteString(w, `{"keys":[{"key":"a","etag":"\"1\"","hlc":"1"},{"key":"b\nc","etag":"\"2\"","hlc":"1","siblings":2}],"cursor":"c1","complete":true,"r":1}`)
+			_, _ = io.WriteString(w, `{"keys":[{"key":"a","etag":"\"1\"","hlc":"1"},{"key":"b\nc","etag":"\"2\"","hlc":"1","siblings":2}],"cursor":"c1","r":1}`)
 			return
 		}
 		_, _ = io.WriteString(w, `{"keys":[{"key64":"_w","etag":"\"3\"","hlc":"1"}],"complete":true,"r":1}`)
@@ -316,6 +316,19 @@ func TestListLimitSaysThatMoreFollows(t *testing.T) {
 	}
 	if r = invoke(t, "", nil, "list", "--limit", "2", "-o", "json", "--addrs", srv.URL); !strings.Contains(r.out, `"more": true`) {
 		t.Fatalf("%+v", r)
+	}
+}
+
+func TestListRepeatsItsRangeAndNoticesAPartialPage(t *testing.T) {
+	var asked recorder
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asked.add(r.URL.RawQuery)
+		jsonReply(fmt.Sprintf(`{"keys":[{"key":"k"}],"cursor":"c%d","partial":true}`, len(asked.all())))(w, r)
+	}))
+	defer srv.Close()
+	r := invoke(t, "", nil, "list", "--start", "a", "--end", "z", "--reverse", "--limit", "2", "--addrs", srv.URL)
+	if got := strings.Join(asked.all(), " "); r.code != exitUnavailable || got != "end=z&limit=2&reverse=true&start=a cursor=c1&end=z&limit=1&reverse=true&start=a" {
+		t.Fatalf("%s: %+v", got, r)
 	}
 }
 

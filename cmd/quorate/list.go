@@ -20,9 +20,8 @@ import (
 const listPageSize = 1000
 
 type listPage struct {
-	Keys     []json.RawMessage `json:"keys"`
-	Cursor   string            `json:"cursor"`
-	Complete bool              `json:"complete"`
+	Keys []json.RawMessage `json:"keys"`
+	rest.ListStatus
 }
 
 type listRow struct {
@@ -35,12 +34,13 @@ type listRow struct {
 
 // listing iterates over a bucket page by page.
 type listing struct {
-	a                     *app
-	bucket, prefix, start string
-	limit                 int // 0 means no limit
-	values                bool
-	incomplete            bool
-	more                  bool
+	a               *app
+	bucket, prefix  string
+	start, end      string
+	limit           int // 0 means no limit
+	values, reverse bool
+	incomplete      bool
+	more            bool
 }
 
 func newList(a *app) *cobra.Command {
@@ -49,6 +49,7 @@ func newList(a *app) *cobra.Command {
 		Long: `List the keys of a bucket in order, reading one replica of each partition. Raw output has
 one key per line. Keys that are not UTF-8 appear as key64:BASE64URL. If a partition cannot
 be read, the command reports that the list is incomplete and exits with code 5.`,
+		Example: "  quorate list --start 2026-03 --end 2026-04\n  quorate list --prefix log/ --reverse --limit 10",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if l.limit < 0 {
 				return usagef("--limit: %d is negative", l.limit)
@@ -58,7 +59,9 @@ be read, the command reports that the list is incomplete and exits with code 5.`
 	f := c.Flags()
 	f.StringVarP(&l.bucket, "bucket", "b", "default", "bucket")
 	f.StringVar(&l.prefix, "prefix", "", "list only keys with this prefix")
-	f.StringVar(&l.start, "start", "", "start at this key")
+	f.StringVar(&l.start, "start", "", "list only keys from this one upwards")
+	f.StringVar(&l.end, "end", "", "list only keys below this one")
+	f.BoolVar(&l.reverse, "reverse", false, "list the same keys in descending order")
 	f.IntVar(&l.limit, "limit", listPageSize, "maximum number of keys; 0 means no limit")
 	f.BoolVar(&l.values, "values", false, "include the values")
 	a.clientFlags(c, asTable)
@@ -88,7 +91,7 @@ func (l *listing) run(ctx context.Context) error {
 		return err
 	}
 	if a.output == asTable || a.output == asJSON {
-		doc := map[string]any{"keys": items(rows), "complete": !l.incomplete, "more": l.more}
+		doc := map[string]any{"keys": items(rows), "complete": !l.incomplete && !l.more, "partial": l.incomplete, "more": l.more}
 		if err := a.show(view{doc: doc, table: g.String}); err != nil {
 			return err
 		}
@@ -109,7 +112,7 @@ func (l *listing) pages(ctx context.Context, each func([]json.RawMessage) error)
 		if err != nil {
 			return err
 		}
-		l.incomplete = l.incomplete || !page.Complete
+		l.incomplete = l.incomplete || page.Incomplete()
 		if err := each(page.Keys); err != nil {
 			return err
 		}
@@ -138,8 +141,10 @@ func (l *listing) page(ctx context.Context, cursor string, left int) (*listPage,
 	}
 	set("prefix", l.prefix)
 	set("cursor", cursor)
-	if cursor == "" {
-		set("start", l.start)
+	set("start", l.start)
+	set("end", l.end)
+	if l.reverse {
+		q.Set("reverse", "true")
 	}
 	if l.values {
 		q.Set("values", "true")

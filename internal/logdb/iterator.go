@@ -7,7 +7,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
-// Iterator walks forward over a range of a snapshot. It is not safe for concurrent use.
+// Iterator walks over a range of a snapshot in one direction. It is not safe for concurrent use.
 type Iterator struct {
 	db      *DB
 	owned   *Snapshot // released with the iterator, or nil
@@ -15,6 +15,7 @@ type Iterator struct {
 	buffers [2]cursor
 	tree    iterator.Iterator
 
+	reverse  bool
 	started  bool
 	key, row []byte
 }
@@ -27,6 +28,13 @@ func (db *DB) NewIterator(r *util.Range) *Iterator {
 	}
 	it := s.NewIterator(r)
 	it.owned = s
+	return it
+}
+
+// NewReverseIterator is like NewIterator, but Next moves from the last key to the first. It cannot Seek.
+func (db *DB) NewReverseIterator(r *util.Range) *Iterator {
+	it := db.NewIterator(r)
+	it.reverse = true
 	return it
 }
 
@@ -44,7 +52,7 @@ func (s *Snapshot) NewIterator(r *util.Range) *Iterator {
 	}
 	it := &Iterator{db: s.db, start: bounds.Start, tree: s.tree.NewIterator(&bounds, nil)}
 	for i, b := range s.buffers {
-		it.buffers[i] = cursor{view: b, limit: bounds.Limit}
+		it.buffers[i] = cursor{view: b, start: bounds.Start, limit: bounds.Limit}
 	}
 	return it
 }
@@ -62,12 +70,23 @@ func (it *Iterator) Seek(key []byte) bool {
 	return it.settle()
 }
 
+func (it *Iterator) last() bool {
+	it.started = true
+	for i := range it.buffers {
+		it.buffers[i].last()
+	}
+	it.tree.Last()
+	return it.settle()
+}
+
 // Next moves to the next key; the first call moves to the first key. If it returns false, check Error.
 func (it *Iterator) Next() bool {
-	if !it.started {
+	switch {
+	case !it.started && it.reverse:
+		return it.last()
+	case !it.started:
 		return it.Seek(it.start)
-	}
-	if it.key == nil {
+	case it.key == nil:
 		return false
 	}
 	it.skip()
@@ -77,22 +96,38 @@ func (it *Iterator) Next() bool {
 // skip moves all sources past the current key. The tree is last, since it reuses its key.
 func (it *Iterator) skip() {
 	for i := range it.buffers {
-		if c := &it.buffers[i]; bytes.Equal(c.key, it.key) {
+		switch c := &it.buffers[i]; {
+		case !bytes.Equal(c.key, it.key):
+		case it.reverse:
+			c.prev()
+		default:
 			c.next()
 		}
 	}
-	if bytes.Equal(it.tree.Key(), it.key) {
+	switch {
+	case !bytes.Equal(it.tree.Key(), it.key):
+	case it.reverse:
+		it.tree.Prev()
+	default:
 		it.tree.Next()
 	}
 }
 
-// settle finds the smallest key that is not deleted. For equal keys the newest source wins.
+// notAfter reports whether the iterator reaches key a no later than key b.
+func (it *Iterator) notAfter(a, b []byte) bool {
+	if it.reverse {
+		a, b = b, a
+	}
+	return bytes.Compare(a, b) <= 0
+}
+
+// settle finds the nearest key that is not deleted. For equal keys the newest source wins.
 func (it *Iterator) settle() bool {
 	for ; it.tree.Error() == nil; it.skip() {
 		it.key, it.row = it.tree.Key(), it.tree.Value()
 		var from *cursor
 		for i := len(it.buffers) - 1; i >= 0; i-- {
-			if c := &it.buffers[i]; c.key != nil && (it.key == nil || bytes.Compare(c.key, it.key) <= 0) {
+			if c := &it.buffers[i]; c.key != nil && (it.key == nil || it.notAfter(c.key, it.key)) {
 				from, it.key = c, c.key
 			}
 		}

@@ -134,7 +134,7 @@ func (m model) check(r reader) error {
 	return nil
 }
 
-// checkRange also covers absent keys, seeks and reversed ranges.
+// checkRange also covers absent keys, seeks, empty ranges and reverse order.
 func (m model) checkRange(db *DB, from, to, seek string) error {
 	_, has := m[seek]
 	if v, err := db.Get([]byte(seek)); err != nil || has != (v != nil) {
@@ -149,6 +149,22 @@ func (m model) checkRange(db *DB, from, to, seek string) error {
 	}
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("[%s, %s) from %s: %q, want %q", from, to, seek, got, want)
+	}
+	return errors.Join(it.Error(), m.checkReverse(db, max(from, seek), to, want))
+}
+
+func (m model) checkReverse(db *DB, from, to string, want []string) error {
+	it := db.NewReverseIterator(&util.Range{Start: []byte(from), Limit: []byte(to)})
+	defer it.Release()
+	var got []string
+	for it.Next() {
+		if v, err := it.Value(); err != nil || string(v) != m[string(it.Key())] {
+			return fmt.Errorf("in reverse, %s is %.20q: %w", it.Key(), v, err)
+		}
+		got = append(got, string(it.Key()))
+	}
+	if slices.Reverse(got); !slices.Equal(got, want) {
+		return fmt.Errorf("[%s, %s) in reverse: %q, want %q", from, to, got, want)
 	}
 	return it.Error()
 }

@@ -63,6 +63,19 @@ func (b *buffer) groupFrom(prefix uint64) *group {
 	return nil
 }
 
+// groupBefore returns the last group before prefix, or nil.
+func (b *buffer) groupBefore(prefix uint64) *group {
+	if b == nil {
+		return nil
+	}
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if i := b.groupIndex(prefix); i > 0 {
+		return b.ordered[i-1]
+	}
+	return nil
+}
+
 // sort returns the group's keys in order. It sorts only those that are new since the last
 // call, and does not hold up the writer.
 func (b *buffer) sort(g *group) ([]ref, entries) {
@@ -90,15 +103,17 @@ func (e entries) search(sorted []ref, key []byte) int {
 	return i
 }
 
-// cursor walks over the keys of a view in order, deleted ones included.
+// cursor walks over the keys of a view in order, deleted ones included. It moves either with seek and
+// next, or with last and prev.
 type cursor struct {
 	view
+	start []byte // inclusive
 	limit []byte // exclusive
 	key   []byte // nil at the end
 
 	entries   entries
 	rest      []ref  // of the current group
-	nextGroup uint64 // prefix
+	nextGroup uint64 // the groups before this prefix lie behind next, and ahead of prev
 }
 
 func (c *cursor) seek(key []byte) {
@@ -127,6 +142,38 @@ func (c *cursor) next() {
 			return
 		}
 		if c.rest = c.rest[1:]; r < c.end {
+			c.key = c.entries.key(r)
+			return
+		}
+	}
+}
+
+func (c *cursor) last() {
+	c.rest, c.nextGroup = nil, prefixOf(c.limit)+1
+	if c.enterGroupBefore() {
+		c.rest = c.rest[:c.entries.search(c.rest, c.limit)]
+	}
+	c.prev()
+}
+
+func (c *cursor) enterGroupBefore() bool {
+	g := c.buffer.groupBefore(c.nextGroup)
+	if g == nil || g.prefix < prefixOf(c.start) {
+		return false
+	}
+	c.rest, c.entries = c.buffer.sort(g)
+	c.nextGroup = g.prefix
+	return true
+}
+
+func (c *cursor) prev() {
+	c.key = nil
+	for len(c.rest) > 0 || c.enterGroupBefore() {
+		r := c.rest[len(c.rest)-1]
+		if bytes.Compare(c.entries.key(r), c.start) < 0 {
+			return
+		}
+		if c.rest = c.rest[:len(c.rest)-1]; r < c.end {
 			c.key = c.entries.key(r)
 			return
 		}

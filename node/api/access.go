@@ -14,7 +14,7 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 		verb = access.Read
 	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
 		verb = access.Write
-	case core.OpList: // its start and cursor can only narrow the prefix
+	case core.OpList: // its start, end and cursor can only narrow the prefix
 		verb, key = access.List, req.List.Prefix
 		if req.List.Values && !rules.Allow(access.Read, req.Bucket, key) {
 			return access.Deny(access.Read)

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -135,12 +134,11 @@ func (d *disk) loadStrong(l Load) Loaded {
 func (d *disk) loadStrongLive(l Load) Loaded {
 	out := Loaded{Token: l.Token}
 	for _, row := range d.strongPart(l.Partition).gen(l.Generation).values {
-		k := string(row.Key)
-		if row.Bucket == l.Bucket && row.Value.Live() && strings.HasPrefix(k, string(l.Prefix)) && k >= string(l.Start) && (l.After == nil || k > string(l.After)) {
+		if row.Bucket == l.Bucket && row.Value.Live() && l.Selects(string(row.Key)) {
 			out.Rows = append(out.Rows, Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
 		}
 	}
-	slices.SortFunc(out.Rows, func(a, b Row) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(out.Rows, l.Compare)
 	if len(out.Rows) > l.MaxRows {
 		out.Rows, out.More = out.Rows[:l.MaxRows], true
 	}

@@ -127,9 +127,7 @@ func (d *disk) load(l Load) Loaded {
 	}
 	if l.Kind == LoadRecords {
 		for k, o := range d.records {
-			in := k.partition == l.Partition && k.bucket == l.Bucket && strings.HasPrefix(k.key, string(l.Prefix)) &&
-				k.key >= string(l.Start) && (l.After == nil || k.key > string(l.After))
-			if !in {
+			if k.partition != l.Partition || k.bucket != l.Bucket || !l.Selects(k.key) {
 				continue
 			}
 			if d.corrupt[k] {
@@ -153,7 +151,7 @@ func (d *disk) load(l Load) Loaded {
 		if l.Kind == LoadHints {
 			return bytes.Compare(a.Cursor, b.Cursor)
 		}
-		return bytes.Compare(a.Key, b.Key)
+		return l.Compare(a, b)
 	})
 	n := 0
 	for size := 0; n < len(rows) && n < l.MaxRows && (n == 0 || size < l.MaxBytes); n++ {

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -148,7 +149,7 @@ const (
 	// starting after After. It fills Loaded.Strong, Next and More.
 	LoadStrong
 	// LoadStrongLive reads the live values of one bucket and generation in key order, with the options of
-	// LoadRecords (Prefix, Start, After, Brief). Rows have Key and Strong.
+	// LoadRecords (Prefix, Start, After, End, Reverse, Brief). Rows have Key and Strong.
 	LoadStrongLive
 )
 
@@ -162,6 +163,8 @@ type Load struct {
 	Prefix    []byte
 	Start     []byte // records: inclusive key
 	After     []byte // records: exclusive key; hints, strong values: bucket id (big-endian) and key; nil: from the start
+	End       []byte // records: exclusive upper bound; empty: none
+	Reverse   bool   // records: the same keys, from the last to the first
 	Target    hashring.SID
 	MaxRows   int
 	MaxBytes  int
@@ -177,6 +180,15 @@ type Load struct {
 	Part       strong.Part // strong
 	Generation uint64      // strong, strong live
 }
+
+// Selects reports whether a key is within the bounds of a load of records or live values.
+func (l *Load) Selects(key string) bool {
+	return strings.HasPrefix(key, string(l.Prefix)) && key >= string(l.Start) && (l.After == nil || key > string(l.After)) &&
+		(len(l.End) == 0 || key < string(l.End))
+}
+
+// Compare orders two rows as such a load returns them.
+func (l *Load) Compare(a, b Row) int { return compareKeys(a.Key, b.Key, l.Reverse) }
 
 // LoadSliceBytes bounds one slice of a load.
 const LoadSliceBytes = 256 << 10

@@ -51,6 +51,10 @@ type listPart struct {
 }
 
 func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
+	if r.List.Ranged() && c.ring.Feature < hashring.FeatureExpiry {
+		c.refuse(to, r, 0, NotSupported, "lists with an end or in reverse are not supported until all nodes are upgraded")
+		return
+	}
 	o := &listOp{c: c, origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
 	n := len(c.ring.Partitions)
 	o.parts = make([]listPart, n)
@@ -102,8 +106,15 @@ func (o *listOp) ask(i int) {
 	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
 	p.from, p.since = p.owners[0], o.c.now.Mono
 	l := &o.req.List
-	o.c.send(&Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
-		Cursor: p.cursor, Limit: uint32(o.slice), Values: l.Values})
+	m := &Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
+		End: l.End, Reverse: l.Reverse, Limit: uint32(o.slice), Values: l.Values}
+	switch {
+	case !l.Reverse:
+		m.Cursor = p.cursor
+	case p.cursor != nil && (len(l.End) == 0 || bytes.Compare(p.cursor, l.End) < 0):
+		m.End = p.cursor
+	}
+	o.c.send(m)
 }
 
 // onScan replies with one slice of the partition's live keys.
@@ -123,9 +134,7 @@ func (c *requests) onScan(m *Message) {
 		c.send(reply)
 		return
 	}
-	l := Load{Kind: LoadRecords, Partition: m.Partition, Bucket: bucket.ID, Prefix: m.Prefix, Start: m.Key, After: m.Cursor,
-		MaxRows: int(min(m.Limit, MaxListLimit)), MaxBytes: LoadSliceBytes, Brief: !m.Values}
-	c.load(l, func(l *Loaded) {
+	c.load(scanLoad(LoadRecords, m), func(l *Loaded) {
 		if l.Err != nil {
 			reply.Reason = quorum.ReasonCorrupt
 			c.send(reply)
@@ -170,6 +179,9 @@ func (o *listOp) onMessage(m *Message) {
 	}
 	if _, _, ok := SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
 		p.cursor = StripeKey(nil, MaxStripes)
+		if o.req.List.Reverse {
+			p.cursor = []byte(StripePrefix)
+		}
 	}
 	o.settle()
 }
@@ -218,25 +230,25 @@ func (o *listOp) askShort() (short bool) {
 	return short
 }
 
-// merge moves the smallest keys to the page. It returns true when the page is finished, and false when a
+// merge moves the next keys to the page. It returns true when the page is finished, and false when a
 // partition needs another slice.
 func (o *listOp) merge() bool {
 	for !o.full() {
-		least := -1
+		next := -1
 		for i := range o.parts {
 			p := &o.parts[i]
 			switch {
 			case len(p.rows) == 0 && p.more:
 				return false
-			case len(p.rows) > 0 && (least < 0 || bytes.Compare(p.rows[0].Key, o.parts[least].rows[0].Key) < 0):
-				least = i
+			case len(p.rows) > 0 && (next < 0 || compareKeys(p.rows[0].Key, o.parts[next].rows[0].Key, o.req.List.Reverse) < 0):
+				next = i
 			}
 		}
-		if least < 0 {
+		if next < 0 {
 			return true
 		}
-		row := o.parts[least].rows[0]
-		o.parts[least].rows = o.parts[least].rows[1:]
+		row := o.parts[next].rows[0]
+		o.parts[next].rows = o.parts[next].rows[1:]
 		if IsStripe(row.Key) {
 			continue
 		}

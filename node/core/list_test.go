@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/quoratedb/quorate/hashring"
 )
 
@@ -281,5 +283,72 @@ func TestListsJumpOverStripes(t *testing.T) {
 	}
 	if got, _ := w.pages("x", ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
 		t.Errorf("%q in %d scans", got, scans)
+	}
+	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
+	scans = 0
+	slices.Reverse(keys)
+	if got, _ := w.pages("x", ListRequest{Limit: 3, Reverse: true}, "strict"); !slices.Equal(got, keys) || scans != 2 {
+		t.Errorf("in reverse: %q in %d scans", got, scans)
+	}
+}
+
+// Whatever its bounds, direction and page size, a list is a part of the sorted keys.
+func TestListsAgainstAModel(t *testing.T) {
+	eventual, strong := newWorld(t, "abcde", 3), newStrongWorld(t, "abcde", 3)
+	strong.active()
+	for bucket, w := range map[string]*world{"strict": eventual, "s": strong.world} {
+		w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
+		var keys []string
+		for i := range 125 { // all strings of one to three of these bytes
+			key := ""
+			for ; i > 0; i /= 5 {
+				key += []string{"", "\x00", "a", "b", "\xff"}[i%5]
+			}
+			if key != "" {
+				keys = append(keys, key)
+			}
+		}
+		slices.Sort(keys)
+		var live []string
+		for i, key := range slices.Compact(keys) {
+			w.put("a", bucket, key, key)
+			if i%7 == 3 {
+				w.del("a", bucket, key)
+			} else {
+				live = append(live, key)
+			}
+		}
+		w.run(time.Second)
+		bound := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 'a', 'b', 0xff}), 0, 2)
+		rapid.Check(t, func(t *rapid.T) {
+			l := ListRequest{Start: bound.Draw(t, "start"), End: bound.Draw(t, "end"), Reverse: rapid.Bool().Draw(t, "reverse"),
+				Limit: rapid.IntRange(1, 100).Draw(t, "limit"), Values: bucket == "strict" && rapid.Bool().Draw(t, "values")}
+			if rapid.Bool().Draw(t, "narrow") {
+				l.Prefix = bound.Draw(t, "prefix")
+			}
+			if after := bound.Draw(t, "after"); len(after) == 2 { // a cursor may lie outside the range
+				l.After = after
+			}
+			want := slices.DeleteFunc(slices.Clone(live), func(k string) bool {
+				seen := l.After != nil && (k == string(l.After) || k > string(l.After) == l.Reverse)
+				return seen || !strings.HasPrefix(k, string(l.Prefix)) || k < string(l.Start) || len(l.End) > 0 && k >= string(l.End)
+			})
+			if l.Reverse {
+				slices.Reverse(want)
+			}
+			if got, _ := w.pages("e", l, bucket); !slices.Equal(got, want) {
+				t.Fatalf("%s: %q, want %q", bucket, got, want)
+			}
+		})
+	}
+}
+
+func TestListRangesNeedTheirFeatureLevel(t *testing.T) {
+	w := newWorld(t, "abc", 1)
+	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry - 1 })
+	for _, l := range []ListRequest{{Limit: 1, End: []byte("k")}, {Limit: 1, Reverse: true}} {
+		if r := w.do(w.node("a"), &Request{Op: OpList, Bucket: "strict", List: l}); r.Code != NotSupported {
+			t.Errorf("%+v: %v", l, r.Code)
+		}
 	}
 }

@@ -1,5 +1,7 @@
 package core
 
+import "bytes"
+
 // load asks the driver to run a read in the background, and calls then with the result.
 func (k *kernel) load(l Load, then func(*Loaded)) {
 	l.Token = k.nextID()
@@ -44,4 +46,18 @@ func (k *kernel) preload(l Load, then func()) {
 	}
 	l.Kind, l.MaxRows, l.MaxBytes, l.Brief = LoadObjects, len(l.Keys), maxWarmed, true
 	k.load(l, func(*Loaded) { then() })
+}
+
+// scanLoad returns the load that a MsgScan asks for.
+func scanLoad(kind LoadKind, m *Message) Load {
+	return Load{Kind: kind, Partition: m.Partition, Bucket: m.Bucket, Prefix: m.Prefix, Start: m.Key, After: m.Cursor, End: m.End,
+		Reverse: m.Reverse, MaxRows: int(min(m.Limit, MaxListLimit)), MaxBytes: LoadSliceBytes, Brief: !m.Values}
+}
+
+// compareKeys orders keys as a listing in the given direction does.
+func compareKeys(a, b []byte, reverse bool) int {
+	if reverse {
+		return bytes.Compare(b, a)
+	}
+	return bytes.Compare(a, b)
 }

@@ -100,6 +100,9 @@ type Message struct {
 	Rows   []Row  // scan reply, hint page, hint done (without objects)
 	More   bool   // scan reply, hint page; hint notice: unused
 
+	End     []byte // scan: exclusive upper bound; empty: none
+	Reverse bool   // scan: from End downwards
+
 	Scan  *ScanRequest // slice
 	Slice *Slice       // slice reply
 

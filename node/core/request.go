@@ -126,11 +126,16 @@ type Request struct {
 
 // ListRequest asks for one ordered page over all partitions.
 type ListRequest struct {
-	Prefix, Start []byte // Start is inclusive
-	After         []byte // exclusive, from a cursor; nil: none
+	Prefix, Start []byte // Start is the inclusive lower bound
+	End           []byte // exclusive upper bound; empty: none. Needs hashring.FeatureExpiry
+	Reverse       bool   // the same keys in descending order. Needs hashring.FeatureExpiry
+	After         []byte // the last key of the previous page; nil: none
 	Limit         int    // 1..MaxListLimit
 	Values        bool   // large values may end the page before Limit
 }
+
+// Ranged reports whether the request has an end or is in reverse.
+func (l *ListRequest) Ranged() bool { return len(l.End) > 0 || l.Reverse }
 
 // Outcome is the fate of a write.
 type Outcome uint8
@@ -274,7 +279,7 @@ func (s ReplicaState) String() string {
 	return [...]string{"present", "tombstone", "absent", "unreachable", "suspect", "building"}[s]
 }
 
-// ListPage is one page of a listing, in key order.
+// ListPage is one page of a listing, in its order.
 type ListPage struct {
 	Rows []ListRow
 	// Next is the last key of the page when there may be more, else nil.

@@ -23,8 +23,8 @@ func (c *strongDriver) onScan(m *Message) {
 	generation := sp.r.Generation()
 	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
-		l := Load{Kind: LoadStrongLive, Partition: m.Partition, Bucket: m.Bucket, Generation: generation, Prefix: m.Prefix, Start: m.Key, After: m.Cursor,
-			MaxRows: int(min(m.Limit, MaxListLimit)), MaxBytes: LoadSliceBytes, Brief: !m.Values}
+		l := scanLoad(LoadStrongLive, m)
+		l.Generation = generation
 		c.load(l, func(l *Loaded) {
 			switch {
 			case l.Err != nil:

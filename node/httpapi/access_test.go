@@ -410,7 +410,7 @@ func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 	g := newGuarded(t)
 	g.b.answer(&core.Reply{List: &core.ListPage{Complete: true}})
 	secret := g.allowing("list,write:fixed/in/", "read:fixed/in/open/")
-	for query, status := range map[string]int{"": 403, "prefix=in": 403, "start=in/": 403, "prefix=in/": 200, "prefix=in/&values=true": 403, "prefix=in/open/&values=true": 200} {
+	for query, status := range map[string]int{"": 403, "prefix=in": 403, "start=in/": 403, "start=in/&end=in0": 403, "end=in0&reverse": 403, "prefix=in/": 200, "prefix=in/&values=true": 403, "prefix=in/open/&values=true": 200} {
 		g.expect(status, g.tls, secret, "GET /v1/kv/fixed?"+query, "")
 	}
 	g.b.answer(okReply(object(sibling(1, 1, 1000, "text/plain", "v"))))

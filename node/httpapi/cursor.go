@@ -3,41 +3,62 @@ package httpapi
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 )
 
-const cursorVersion = 1
+// The first byte of a cursor.
+const (
+	cursorWhole   = 1
+	cursorPartial = 2 // since hashring.FeatureExpiry
+)
 
-// cursorText encodes a list position as base64url: version, bucket id, last key seen, CRC-32C. The id
-// invalidates the cursor if the bucket is deleted and re-created.
-func cursorText(id hashring.BucketID, last []byte) string {
-	b := binary.AppendUvarint([]byte{cursorVersion}, uint64(id))
-	b = append(b, last...)
-	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, api.Checksum(b)))
+// listCursor is the position of a listing between two pages.
+type listCursor struct {
+	last    []byte // the last key seen
+	partial bool   // a page so far has lacked a partition
 }
 
-// parseCursor returns the last key seen.
-func parseCursor(text string, id hashring.BucketID) ([]byte, *api.Fault) {
+// text encodes the cursor as base64url: its first byte, the bucket id, the last key and a checksum. The id
+// invalidates the cursor if the bucket is deleted and re-created.
+func (c listCursor) text(id hashring.BucketID, of *core.ListRequest) string {
+	b := []byte{cursorWhole}
+	if c.partial {
+		b[0] = cursorPartial
+	}
+	b = append(binary.AppendUvarint(b, uint64(id)), c.last...)
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, cursorSum(b, of)))
+}
+
+// cursorSum is the CRC-32C of a cursor. For a list with an end or in reverse it also covers the direction and
+// the range, so that a client that forgets one of them gets an error instead of other keys. The cursor of any
+// other list has always worked without its prefix and start.
+func cursorSum(body []byte, of *core.ListRequest) uint32 {
+	if of.Ranged() {
+		body = fmt.Appendf(slices.Clip(body), "%t %x %x %x", of.Reverse, of.Prefix, of.Start, of.End)
+	}
+	return api.Checksum(body)
+}
+
+// parseCursor undoes text.
+func parseCursor(text string, id hashring.BucketID, of *core.ListRequest) (listCursor, *api.Fault) {
 	const most = 1 + binary.MaxVarintLen64 + core.MaxKey + 4
-	bad := api.Refuse(api.InvalidArgument, "the cursor is invalid or belongs to another bucket")
+	bad := api.Refuse(api.InvalidArgument, "the cursor is invalid or belongs to another list; repeat the bucket, prefix, start, end and reverse of the first page")
 	if base64.RawURLEncoding.DecodedLen(len(text)) > most {
-		return nil, bad
+		return listCursor{}, bad
 	}
 	b, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || len(b) < 1+1+1+4 || b[0] != cursorVersion {
-		return nil, bad
+	if err != nil || len(b) < 1+1+1+4 || b[0] != cursorWhole && b[0] != cursorPartial {
+		return listCursor{}, bad
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	of, n := binary.Uvarint(body[1:])
-	if api.Checksum(body) != sum || n <= 0 || hashring.BucketID(of) != id {
-		return nil, bad
+	bucket, n := binary.Uvarint(body[1:])
+	if cursorSum(body, of) != sum || n <= 0 || hashring.BucketID(bucket) != id || api.CheckKey(body[1+n:]) != nil {
+		return listCursor{}, bad
 	}
-	last := body[1+n:]
-	if api.CheckKey(last) != nil {
-		return nil, bad
-	}
-	return last, nil
+	return listCursor{last: body[1+n:], partial: b[0] == cursorPartial}, nil
 }

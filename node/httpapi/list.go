@@ -41,13 +41,20 @@ type listRow struct {
 	Context string `json:"context,omitempty"`
 }
 
+// listStatus says how a page or a stream ends.
+type listStatus struct {
+	// Cursor continues the listing. It is absent at its end.
+	Cursor string `json:"cursor,omitempty"`
+	// Complete takes the place of Cursor at the end. It is true if no page of the listing was partial.
+	Complete *bool `json:"complete,omitempty"`
+	// Partial is true if some partition could not be read for this response.
+	Partial bool `json:"partial,omitempty"`
+}
+
 // listPage is the JSON form of a page.
 type listPage struct {
 	Keys []listRow `json:"keys"`
-	// Cursor continues after this page. It is absent on the last page.
-	Cursor string `json:"cursor,omitempty"`
-	// Complete is false when some partition could not be read.
-	Complete bool `json:"complete"`
+	listStatus
 	// R is always 1: one replica of each partition was read.
 	R int `json:"r"`
 	// NowMS is the cluster time by which expired values were omitted, in Unix milliseconds. Only pages with
@@ -57,21 +64,21 @@ type listPage struct {
 
 // listEnd is the last line of a stream. A stream without it was truncated.
 type listEnd struct {
-	End      bool     `json:"end"`
-	Complete bool     `json:"complete"`
-	Cursor   string   `json:"cursor,omitempty"`  // the client's limit was reached
-	Problem  *problem `json:"problem,omitempty"` // why the stream ends early
+	End bool `json:"end"`
+	listStatus
+	Problem *problem `json:"problem,omitempty"` // why the stream ends early
 }
 
 // lister walks a bucket page by page.
 type lister struct {
-	c        *call
-	req      core.Request
-	bucket   *hashring.Bucket
-	left     int // rows still wanted; below zero: all
-	complete bool
-	next     []byte // last key, nil at the end
-	nowMS    int64  // of the last reply
+	c       *call
+	req     core.Request
+	bucket  *hashring.Bucket
+	left    int        // rows still wanted; below zero: all
+	from    listCursor // the client's
+	partial bool
+	next    []byte // last key, nil at the end
+	nowMS   int64  // of the last reply
 }
 
 func (c *call) list() {
@@ -84,7 +91,7 @@ func (c *call) list() {
 		l.stream()
 		return
 	}
-	page := listPage{Keys: []listRow{}, Complete: true, R: 1}
+	page := listPage{Keys: []listRow{}, R: 1}
 	for bytes := 0; l.left > 0 && bytes < valuesBytes; {
 		rows, f := l.page()
 		if f != nil {
@@ -99,15 +106,27 @@ func (c *call) list() {
 			break
 		}
 	}
-	page.Complete = l.complete
+	page.listStatus = l.status()
 	if l.req.List.Values {
 		page.NowMS = l.nowMS
 	}
-	if l.next != nil {
-		page.Cursor = cursorText(l.bucket.ID, l.next)
-	}
 	l.label()
 	c.json(http.StatusOK, page)
+}
+
+// status describes the end of the response.
+func (l *lister) status() listStatus {
+	s := listStatus{Partial: l.partial}
+	missed := l.partial || l.from.partial
+	// Older nodes and their clients expect "complete" on every page, and only cursors without the mark.
+	upgrading := len(olderThan(l.c.a.b.Ring(), hashring.FeatureExpiry)) > 0
+	if l.next != nil {
+		s.Cursor = listCursor{last: l.next, partial: missed && !upgrading}.text(l.bucket.ID, &l.req.List)
+	}
+	if l.next == nil || upgrading {
+		s.Complete = new(!missed)
+	}
+	return s
 }
 
 // label marks the listing of a strong bucket as stale: it shows what one replica of each partition has
@@ -119,7 +138,7 @@ func (l *lister) label() {
 }
 
 func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
-	l = &lister{c: c, left: defaultListLimit, complete: true}
+	l = &lister{c: c, left: defaultListLimit}
 	stream = accepts(c.h, typeNDJSON)
 	if stream {
 		l.left = -1
@@ -142,6 +161,9 @@ func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
 	c.openAnswer()
 	if f = l.parse(stream); f == nil {
 		f = c.permit(&l.req)
+	}
+	if f == nil && l.req.List.Ranged() {
+		f = c.awaitFeature(hashring.FeatureExpiry, "a list with an end or in reverse")
 	}
 	return l, stream, f
 }
@@ -172,17 +194,22 @@ func (l *lister) parse(stream bool) (f *api.Fault) {
 	}
 	prefix, _ := q.get(paramPrefix)
 	start, hasStart := q.get(paramStart)
-	if len(prefix) > core.MaxKey || len(start) > core.MaxKey {
-		return api.Refuse(api.KeyTooLong, "prefix and start must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
+	end, _ := q.get(paramEnd)
+	if max(len(prefix), len(start), len(end)) > core.MaxKey {
+		return api.Refuse(api.KeyTooLong, "prefix, start and end must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
 	}
-	l.req.List.Prefix = []byte(prefix)
+	l.req.List.Prefix, l.req.List.End = []byte(prefix), []byte(end)
 	if hasStart {
 		l.req.List.Start = []byte(start)
 	}
+	if l.req.List.Reverse, f = q.boolean(paramReverse); f != nil {
+		return f
+	}
 	if v, given := q.get(paramCursor); given {
-		if l.req.List.After, f = parseCursor(v, l.bucket.ID); f != nil {
+		if l.from, f = parseCursor(v, l.bucket.ID, &l.req.List); f != nil {
 			return f
 		}
+		l.req.List.After = l.from.last
 	}
 	l.req.List.Values, f = q.boolean(paramValues)
 	return f
@@ -207,7 +234,7 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 	if rep.List == nil {
 		return nil, api.Refuse(api.Internal, "the listing returned no page")
 	}
-	l.complete = l.complete && rep.List.Complete
+	l.partial = l.partial || !rep.List.Complete
 	l.next, l.nowMS = rep.List.Next, rep.AtMS
 	l.req.List.After = l.next
 	rows, held := make([]listRow, 0, len(rep.List.Rows)), 0
@@ -335,11 +362,12 @@ func (l *lister) stream() {
 			rows, f = l.page()
 		}
 	}
-	end := listEnd{End: true, Complete: l.complete && f == nil}
+	end := listEnd{End: true, listStatus: l.status()}
 	if f != nil {
 		c.code, end.Problem = f.Code, c.problem(f)
-	} else if l.next != nil {
-		end.Cursor = cursorText(l.bucket.ID, l.next)
+		end.Cursor, end.Complete = "", new(false)
+	} else if end.Complete == nil { // the last line always has it
+		end.Complete = new(false)
 	}
 	c.deliver(0, func() { _ = enc.Encode(end) })
 }

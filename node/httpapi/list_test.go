@@ -24,13 +24,18 @@ import (
 func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 	slices.Sort(keys)
 	b.reply = func(req *core.Request) *core.Reply {
+		keys, after := slices.Clone(keys), req.List.After
+		if req.List.Reverse {
+			slices.Reverse(keys)
+		}
 		if req.Op != core.OpList || req.List.Limit < 1 || req.List.Limit > core.MaxListLimit {
 			t.Errorf("request %+v", req)
 		}
 		page := &core.ListPage{Complete: true}
 		for _, k := range keys {
 			switch {
-			case !strings.HasPrefix(k, string(req.List.Prefix)), k < string(req.List.Start), req.List.After != nil && k <= string(req.List.After):
+			case !strings.HasPrefix(k, string(req.List.Prefix)), k < string(req.List.Start), len(req.List.End) > 0 && k >= string(req.List.End),
+				after != nil && (k == string(after) || k > string(after) == req.List.Reverse):
 				continue
 			case len(page.Rows) == req.List.Limit:
 				page.Next = page.Rows[len(page.Rows)-1].Key
@@ -68,7 +73,7 @@ func TestListPages(t *testing.T) {
 	target := "/v1/kv/default"
 	for pages := 0; ; pages++ {
 		page := decodeInto[listPage](t, r.want(200, "", "GET", target, ""))
-		if !page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
+		if !*page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
 			t.Errorf("page %+v", page)
 		}
 		got = append(got, names(page.Keys)...)
@@ -91,6 +96,88 @@ func TestListPages(t *testing.T) {
 	r.want(400, "invalid_argument", "GET", "/v1/kv/fixed?cursor="+page.Cursor, "")
 }
 
+// upgradedRig is a rig whose nodes all support lists with an end and in reverse.
+func upgradedRig(t *testing.T) *rig {
+	r := newRig(t)
+	r.b.ring = hashring.NewRing(withFeature(t, r.b.ring.State, hashring.FeatureExpiry))
+	return r
+}
+
+func TestListRanges(t *testing.T) {
+	newRig(t).want(422, "not_supported", "GET", "/v1/kv/default?reverse=true", "")
+	r := upgradedRig(t)
+	shelf(t, r.b, "a", "k1", "k2", "k3", "k4", "k5", "z")
+	get := func(query string) listPage {
+		return decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?"+query, ""))
+	}
+	for query, want := range map[string]string{
+		"end=k3":                       "[a k1] [k2]",
+		"end=&start=k5":                "[k5 z]",
+		"start=k2&end=k5&reverse":      "[k4 k3] [k2]",
+		"prefix=k&reverse=true":        "[k5 k4] [k3 k2] [k1]",
+		"start=k4&end=k2&reverse=true": "[]",
+	} {
+		page := get("limit=2&" + query)
+		got := fmt.Sprint(names(page.Keys))
+		for page.Cursor != "" {
+			page = get("limit=2&" + query + "&cursor=" + page.Cursor)
+			got += fmt.Sprint(" ", names(page.Keys))
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+	lists := []string{"", "reverse", "end=z", "end=k5", "end=z&reverse", "end=z&prefix=k", "end=z&start=k"}
+	for _, from := range lists {
+		cursor := get("limit=1&" + from).Cursor
+		for _, to := range lists {
+			if to != from {
+				r.want(400, "invalid_argument", "GET", "/v1/kv/default?cursor="+cursor+"&"+to, "")
+			}
+		}
+	}
+	r.want(400, "invalid_argument", "GET", "/v1/kv/default?reverse=yes", "")
+	r.want(414, "key_too_long", "GET", "/v1/kv/default?end="+strings.Repeat("k", core.MaxKey+1), "")
+}
+
+// Only the last page has "complete", and it speaks for all pages. While older nodes remain, every page has it.
+func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		rig    *rig
+		missed int // the page that lacks a partition
+		want   string
+	}{
+		"whole":      {upgradedRig(t), 0, `{} {} {"complete":true} `},
+		"first":      {upgradedRig(t), 1, `{"partial":true} {} {"complete":false} `},
+		"last":       {upgradedRig(t), 3, `{} {} {"complete":false,"partial":true} `},
+		"older node": {newRig(t), 1, `{"complete":false,"partial":true} {"complete":true} {"complete":true} `},
+	} {
+		r, got, query := c.rig, "", ""
+		shelf(t, r.b, "a", "b", "c")
+		whole, pages := r.b.reply, 0
+		r.b.reply = func(req *core.Request) *core.Reply {
+			rep := whole(req)
+			pages++
+			rep.List.Complete = pages != c.missed
+			return rep
+		}
+		for range 3 {
+			status := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?limit=1"+query, "")).listStatus
+			query, status.Cursor = "&cursor="+status.Cursor, ""
+			text, _ := json.Marshal(status)
+			got += string(text) + " "
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+	r := upgradedRig(t)
+	shelf(t, r.b, "a", "b")
+	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "", "Accept: "+typeNDJSON)); end.Cursor == "" || *end.Complete {
+		t.Errorf("a stream that stops at its limit ends with %+v", end)
+	}
+}
+
 func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	r := newRig(t)
 	grave := sibling(1, 1, 1, "", "")
@@ -101,7 +188,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 		{Key: []byte("c"), Object: object(sibling(1, 3, 3, "", ""))},
 	}, Complete: false}})
 	page := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?values", ""))
-	if page.Complete || len(page.Keys) != 2 {
+	if *page.Complete || !page.Partial || len(page.Keys) != 2 {
 		t.Fatalf("%+v", page)
 	}
 	b, c := page.Keys[0], page.Keys[1]
@@ -157,7 +244,7 @@ func TestListStream(t *testing.T) {
 	const accept = "Accept: application/x-ndjson"
 	a := r.want(200, "", "GET", "/v1/kv/default", "", accept)
 	rows, end := lines(t, a)
-	if !slices.Equal(names(rows), keys) || !end.End || !end.Complete || end.Cursor != "" || a.Header.Get("Content-Type") != typeNDJSON {
+	if !slices.Equal(names(rows), keys) || !end.End || !*end.Complete || end.Cursor != "" || a.Header.Get("Content-Type") != typeNDJSON {
 		t.Errorf("%d rows, end %+v", len(rows), end)
 	}
 	if len(r.b.requests()) != 3 {
@@ -168,7 +255,7 @@ func TestListStream(t *testing.T) {
 		t.Errorf("%d rows, end %+v", len(rows), end)
 	}
 	rows, end = lines(t, r.want(200, "", "GET", "/v1/kv/default?cursor="+url.QueryEscape(end.Cursor), "", accept))
-	if len(rows) != 1000 || !end.Complete {
+	if len(rows) != 1000 || !*end.Complete {
 		t.Errorf("%d rows, end %+v", len(rows), end)
 	}
 }
@@ -185,7 +272,7 @@ func TestListStreamThatFails(t *testing.T) {
 		return &core.Reply{List: &core.ListPage{Rows: []core.ListRow{{Key: []byte("a"), Object: object(sibling(1, 1, 1, "", ""))}}, Next: []byte("a"), Complete: true}}
 	}
 	rows, end := lines(t, r.want(200, "", "GET", "/v1/kv/default", "", "Accept: text/plain, application/x-ndjson;q=0.9"))
-	if len(rows) != 1 || !end.End || end.Complete || end.Problem == nil || end.Problem.Code != "quorum_unavailable" {
+	if len(rows) != 1 || !end.End || *end.Complete || end.Problem == nil || end.Problem.Code != "quorum_unavailable" {
 		t.Errorf("%+v", end)
 	}
 	r.b.answer(failure(core.QuorumUnavailable, false))

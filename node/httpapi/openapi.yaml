@@ -267,14 +267,17 @@ paths:
       operationId: listKeys
       summary: List keys in order
       description: |
-        Returns one ordered page across all partitions, read from one replica of each (`r: 1`). `complete: false` means that a
-        partition could not be read and its keys are missing. With `Accept: application/x-ndjson` all keys are streamed, one JSON
+        Returns one ordered page across all partitions, read from one replica of each (`r: 1`). A page has either a `cursor` or,
+        if it is the last, `complete`. `partial: true` means that a partition could not be read and its keys are missing from
+        this page. With `Accept: application/x-ndjson` all keys are streamed, one JSON
         object per line. The last line is `{"end":true,"complete":...}`; a stream without it was truncated. With `values=true` a
         page may end early; continue with its cursor. In a strong bucket the list is `stale`: it shows what one replica of each
         partition has applied, and rows have no `hlc`.
       parameters:
         - {$ref: '#/components/parameters/prefix'}
         - {$ref: '#/components/parameters/start'}
+        - {name: end, in: query, description: Only keys below this one. Empty means no limit., schema: {type: string}}
+        - {name: reverse, in: query, description: The same keys in descending order., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/cursor'}
         - {$ref: '#/components/parameters/values'}
@@ -1550,9 +1553,9 @@ components:
     consistencyHeader: {name: Quorate-Consistency, in: header, description: Same as the query parameter., schema: {$ref: '#/components/schemas/Consistency'}}
     resolve: {name: resolve, in: query, description: 200 with the newest value instead of 409., schema: {type: string, enum: [newest]}}
     prefix: {name: prefix, in: query, description: Keys that begin with these bytes., schema: {type: string}}
-    start: {name: start, in: query, description: The key to start from., schema: {type: string}}
+    start: {name: start, in: query, description: Only keys from this one upwards., schema: {type: string}}
     limit: {name: limit, in: query, description: 'Maximum number of keys: 1 to 1,000 for a page (default 100), any number for a stream (default all).', schema: {type: integer, minimum: 1}}
-    cursor: {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
+    cursor: {name: cursor, in: query, description: 'The cursor of the previous page. Repeat its prefix, start, end and reverse.', schema: {type: string}}
     values: {name: values, in: query, description: Include values., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
     verbose: {name: verbose, in: query, description: List the checks., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
     timeout: {name: Quorate-Timeout, in: header, description: 'Deadline, carried to the replicas: a duration such as 250ms, at most 60s; default 2s (10s for ring changes).', schema: {type: string, pattern: '^[0-9.]+(ns|us|µs|ms|s|m)'}}
@@ -1711,11 +1714,12 @@ components:
         context: {$ref: '#/components/schemas/Token'}
     ListPage:
       type: object
-      required: [keys, complete, r]
+      required: [keys, r]
       properties:
         keys: {type: array, items: {$ref: '#/components/schemas/ListRow'}}
         cursor: {type: string, description: Continues after this page. Absent on the last page.}
-        complete: {type: boolean}
+        complete: {type: boolean, description: 'Only on the last page: no page of this listing was partial. Every page has it while older nodes are in the cluster.'}
+        partial: &partial {type: boolean, description: A partition could not be read for this response.}
         r: {type: integer, enum: [1]}
         now_ms: {type: integer, format: int64, description: 'With values: the cluster time of the page, in unix milliseconds.'}
     ListEnd:
@@ -1723,7 +1727,8 @@ components:
       required: [end, complete]
       properties:
         end: {type: boolean, enum: [true]}
-        complete: {type: boolean}
+        complete: {type: boolean, description: The listing has reached its end and lacks no partition.}
+        partial: *partial
         cursor: {type: string, description: Continues the listing if the limit was reached.}
         problem: {$ref: '#/components/schemas/Problem'}
     MultiGet:

@@ -200,7 +200,7 @@ func FuzzServe(f *testing.F) {
 	f.Add("POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"a","value":"AA=="}]}`)
 	f.Add("POST", "/v1/kv/default:get", `{"keys":["a"],"keys64":["YQ"]}`)
 	f.Add("PATCH", "/v1/buckets/default", `{"r":1}`)
-	f.Add("GET", "/v1/kv/default?cursor="+cursorText(10, []byte("k")), "")
+	f.Add("GET", "/v1/kv/default?cursor="+listCursor{last: []byte("k")}.text(10, &core.ListRequest{}), "")
 	f.Add("POST", "/v1/kv/s:batch", `{"operations":[{"op":"put","key":"a","value":"AA==","if_match":"\"1.2.3\"","idempotency_key":"1-a"}]}`)
 	f.Add("POST", "/v1/counter/s/k", `{"delta":-1}`)
 	f.Add("GET", "/v1/kv/s/k?consistency=stale", "")
@@ -239,19 +239,20 @@ func FuzzServe(f *testing.F) {
 	})
 }
 
-// FuzzParseCursor: only what cursorText made is taken.
+// FuzzParseCursor: only what listCursor.text made is taken.
 func FuzzParseCursor(f *testing.F) {
-	f.Add(cursorText(7, []byte("k")))
+	of := &core.ListRequest{End: []byte("z"), Reverse: true}
+	f.Add(listCursor{last: []byte("k"), partial: true}.text(7, of))
 	f.Add("AQdrAAAAAA")
 	f.Fuzz(func(t *testing.T, text string) {
-		last, fault := parseCursor(text, 7)
+		c, fault := parseCursor(text, 7, of)
 		if fault != nil {
 			return
 		}
-		if again, f := parseCursor(cursorText(7, last), 7); f != nil || string(again) != string(last) {
-			t.Errorf("%q does not come back", last)
+		if again, f := parseCursor(c.text(7, of), 7, of); f != nil || string(again.last) != string(c.last) || again.partial != c.partial {
+			t.Errorf("%q does not come back", c.last)
 		}
-		if _, f := parseCursor(text, 8); f == nil {
+		if _, f := parseCursor(text, 8, of); f == nil {
 			t.Error("taken for another bucket")
 		}
 	})

@@ -15,6 +15,7 @@ const (
 	paramBucket param = iota
 	paramConsistency
 	paramCursor
+	paramEnd
 	paramKey
 	paramKey64
 	paramLimit
@@ -24,6 +25,7 @@ const (
 	paramPW
 	paramR
 	paramResolve
+	paramReverse
 	paramSloppy
 	paramStart
 	paramSync
@@ -34,8 +36,8 @@ const (
 	paramCount
 )
 
-var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "key", "key64", "limit", "nodes", "partition", "prefix", "pw", "r",
-	"resolve", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
+var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "key", "key64", "limit", "nodes", "partition", "prefix", "pw", "r",
+	"resolve", "reverse", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
 
 // params is a set of parameters.
 type params uint32

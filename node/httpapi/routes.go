@@ -148,7 +148,7 @@ func (a *apiHandler) routes() *mux.Router {
 type bucketEndpoints struct{ kv, list, multiGet, batch *endpoint }
 
 func (a *apiHandler) bucketRoute(kv *endpoint) *bucketEndpoints {
-	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramLimit, paramCursor, paramValues), needs: needList, run: (*call).list}})
+	list := a.endpoint(endpoint{get: &operation{name: opList, params: paramSet(paramPrefix, paramStart, paramEnd, paramReverse, paramLimit, paramCursor, paramValues), needs: needList, run: (*call).list}})
 	multiGet := a.endpoint(endpoint{post: &operation{name: opMultiGet, params: paramSet(paramR, paramConsistency, paramResolve, paramSloppy), needs: needRead, run: (*call).multiGet, hasBody: true}})
 	batch := a.endpoint(endpoint{post: &operation{name: opBatch, params: paramSet(paramW, paramPW, paramSloppy, paramConsistency), needs: needWrite, run: (*call).batch, hasBody: true}})
 	return &bucketEndpoints{kv, list, multiGet, batch}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -50,17 +51,17 @@ func (s *Store) load(l core.Load) core.Loaded {
 	case core.LoadStrongLive:
 		return s.loadStrongLive(&l)
 	}
-	var r util.Range
+	var it *logdb.Iterator
 	var row func(it *logdb.Iterator, brief bool) (core.Row, error)
 	switch l.Kind {
 	case core.LoadRecords:
-		r, row = recordRange(&l), recordRow
+		it, row = s.keysOf(&l, appendRecordKey(nil, l.Partition, l.Bucket, nil)), recordRow
 	case core.LoadHints:
-		r, row = hintRange(&l), hintRow
+		r := hintRange(&l)
+		it, row = s.db.NewIterator(&r), hintRow
 	default:
 		return core.Loaded{Token: l.Token, Err: fmt.Errorf("unknown kind of load %d", l.Kind)}
 	}
-	it := s.db.NewIterator(&r)
 	defer it.Release()
 	out := walk(it, &l, row)
 	out.Token = l.Token
@@ -86,20 +87,23 @@ func walk(it *logdb.Iterator, l *core.Load, row func(it *logdb.Iterator, brief b
 	return out
 }
 
-// recordRange returns the keys that have the prefix, are at or after Start, and follow After.
-func recordRange(l *core.Load) util.Range {
-	prefix := appendRecordKey(nil, l.Partition, l.Bucket, l.Prefix)
-	start := prefix
-	if at := appendRecordKey(nil, l.Partition, l.Bucket, l.Start); bytes.Compare(at, start) > 0 {
-		start = at
+// keysOf iterates over the rows that l selects, in its direction. Their keys are head followed by a client's key.
+func (s *Store) keysOf(l *core.Load, head []byte) *logdb.Iterator {
+	r := util.Range{Start: slices.Concat(head, l.Prefix)}
+	r.Limit = upper(r.Start)
+	if at := slices.Concat(head, l.Start); bytes.Compare(at, r.Start) > 0 {
+		r.Start = at
 	}
-	if l.After != nil {
-		at := append(appendRecordKey(nil, l.Partition, l.Bucket, l.After), 0)
-		if bytes.Compare(at, start) > 0 {
-			start = at
-		}
+	if at := slices.Concat(head, l.After, []byte{0}); l.After != nil && bytes.Compare(at, r.Start) > 0 {
+		r.Start = at
 	}
-	return util.Range{Start: start, Limit: upper(prefix)}
+	if at := slices.Concat(head, l.End); len(l.End) > 0 && bytes.Compare(at, r.Limit) < 0 {
+		r.Limit = at
+	}
+	if l.Reverse {
+		return s.db.NewReverseIterator(&r)
+	}
+	return s.db.NewIterator(&r)
 }
 
 // hintRange returns the target's hints after the cursor, which is the suffix of the last row's key.

@@ -24,6 +24,10 @@ func pages(t *rapid.T, s *Store, l core.Load) (rows []core.Row) {
 			return rows
 		}
 		last := out.Rows[len(out.Rows)-1]
+		if l.Reverse && l.Kind == core.LoadRecords {
+			l.End = last.Key
+			continue
+		}
 		l.Start = nil
 		if l.After = last.Key; l.Kind == core.LoadHints {
 			l.After = last.Cursor
@@ -62,11 +66,16 @@ func TestLoads(t *testing.T) {
 			MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes"), Brief: rapid.Bool().Draw(t, "brief")}
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
 		l.Prefix, l.Start = []byte(prefix), []byte(start)
+		end := draw.Draw(t, "end")
+		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
 		var want []string
 		for _, k := range keys {
-			if len(k) >= len(prefix) && k[:len(prefix)] == prefix && k >= start {
+			if len(k) >= len(prefix) && k[:len(prefix)] == prefix && k >= start && (end == "" || k < end) {
 				want = append(want, k)
 			}
+		}
+		if l.Reverse {
+			slices.Reverse(want)
 		}
 		var got []string
 		for _, r := range pages(t, s, l) {

@@ -73,8 +73,7 @@ func strongRow(key, value []byte) (strong.Row, error) {
 // with their log entries, so the log's length bounds their number.
 func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
-	r := liveRange(l)
-	it := s.db.NewIterator(&r)
+	it := s.keysOf(l, appendValueKey(nil, l.Partition, l.Generation, l.Bucket, nil))
 	defer it.Release()
 	size := 0
 	for it.Next() {
@@ -103,20 +102,4 @@ func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 	}
 	out.Err = readError(it.Error())
 	return out
-}
-
-// liveRange is recordRange for strong values.
-func liveRange(l *core.Load) util.Range {
-	at := func(key []byte) []byte { return appendValueKey(nil, l.Partition, l.Generation, l.Bucket, key) }
-	prefix := at(l.Prefix)
-	start := prefix
-	if from := at(l.Start); bytes.Compare(from, start) > 0 {
-		start = from
-	}
-	if l.After != nil {
-		if from := append(at(l.After), 0); bytes.Compare(from, start) > 0 {
-			start = from
-		}
-	}
-	return util.Range{Start: start, Limit: upper(prefix)}
 }

@@ -295,11 +295,16 @@ func TestLoadStrong(t *testing.T) {
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
 		l := core.Load{Kind: core.LoadStrongLive, Partition: 7, Generation: 9, Bucket: 2, Prefix: []byte(prefix), Start: []byte(start), Brief: rapid.Bool().Draw(t, "brief"),
 			MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes")}
+		end := draw.Draw(t, "end")
+		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
 		var want, got []string
 		for _, k := range keys {
-			if strings.HasPrefix(k, prefix) && k >= start && k[2] != '0' && k[2] != '5' {
+			if strings.HasPrefix(k, prefix) && k >= start && (end == "" || k < end) && k[2] != '0' && k[2] != '5' {
 				want = append(want, k)
 			}
+		}
+		if l.Reverse {
+			slices.Reverse(want)
 		}
 		for more := true; more; {
 			out := s.Load(l)
@@ -311,7 +316,11 @@ func TestLoadStrong(t *testing.T) {
 					t.Fatalf("%+v", r)
 				}
 				got = append(got, string(r.Key))
-				l.After = r.Key
+				if l.Reverse {
+					l.End = r.Key
+				} else {
+					l.After = r.Key
+				}
 			}
 			more = out.More
 		}

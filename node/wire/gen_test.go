@@ -193,6 +193,7 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 	case core.MsgScan:
 		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
 		m.Prefix, m.Key = bytesOf(t, "prefix", 0, 20), bytesOf(t, "start", 0, 20)
+		m.End, m.Reverse = bytesOf(t, "end", 0, 20), rapid.Bool().Draw(t, "reverse")
 	case core.MsgWriteAck:
 		m.Target = genSID(t, "target")
 	case core.MsgForward:

@@ -39,6 +39,7 @@ func TestGoldenBytes(t *testing.T) {
 		fmt.Fprintf(&out, "%s %s\n", m.Kind, hex.EncodeToString(b))
 	}
 	fmt.Fprintf(&out, "summary %x\n", AppendSummary(nil, AppendRecord(nil, sample(500))))
+	fmt.Fprintf(&out, "scan in reverse %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgScan, ID: 5, Bucket: 4, Limit: 9, End: []byte("end"), Reverse: true}))
 	fmt.Fprintf(&out, "read unless %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgRead, ID: 5, Bucket: 4, Key: []byte("k"), Unless: 7}))
 	fmt.Fprintf(&out, "read reply same %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgReadReply, ID: 5, Same: true}))
 	path := filepath.Join("testdata", "format1.hex")

@@ -88,7 +88,7 @@ func (e *VersionError) Error() string {
 // SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a
 // sender choose a connection before encoding.
 func SizeHint(m *core.Message) int {
-	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + m.Object.Size() + rowsSize(m.Rows)
+	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + len(m.End) + m.Object.Size() + rowsSize(m.Rows)
 	if q := m.Scan; q != nil {
 		n += 32 + len(q.After) + 8*len(q.Known)
 	}

@@ -19,6 +19,8 @@ const (
 	msgMore
 	msgUnless
 	msgSame
+	msgEnd
+	msgReverse
 )
 
 // messageFlags are the flags each kind may set; index by kind. A kind whose mask
@@ -26,7 +28,7 @@ const (
 var messageFlags = [core.KindCount]byte{
 	core.MsgRead:      msgFallback | msgUnless,
 	core.MsgReadReply: msgObject | msgFallback | msgSame,
-	core.MsgScan:      msgValues,
+	core.MsgScan:      msgValues | msgEnd | msgReverse,
 	core.MsgScanReply: msgMore,
 	core.MsgHintPage:  msgMore,
 	core.MsgSlice:     msgValues,
@@ -74,6 +76,10 @@ func protocolFor(m *core.Message) uint16 {
 			return protocolHot
 		}
 		strong = m.Reply != nil && strongReply(m.Reply)
+	case core.MsgScan:
+		if len(m.End) > 0 || m.Reverse {
+			return protocolExpiry
+		}
 	case core.MsgScanReply:
 		strong = slices.ContainsFunc(m.Rows, func(r core.Row) bool { return r.Strong != nil })
 	}
@@ -98,7 +104,8 @@ func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
 	}
 	if known := messageFlags[m.Kind]; known != 0 {
 		dst = append(dst, known&(bitIf(m.Object != nil, msgObject)|bitIf(m.Fallback, msgFallback)|
-			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)|bitIf(m.Unless != 0, msgUnless)|bitIf(m.Same, msgSame)))
+			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)|bitIf(m.Unless != 0, msgUnless)|bitIf(m.Same, msgSame)|
+			bitIf(len(m.End) > 0, msgEnd)|bitIf(m.Reverse, msgReverse)))
 	}
 	return sp.appendBody(dst, m)
 }
@@ -130,7 +137,10 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 	case core.MsgScan:
 		dst = appendDuration(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Timeout)
 		dst = binary.AppendUvarint(dst, uint64(m.Limit))
-		return appendBytes(appendBytes(appendBytes(dst, m.Prefix), m.Key), m.Cursor)
+		dst = appendBytes(appendBytes(appendBytes(dst, m.Prefix), m.Key), m.Cursor)
+		if len(m.End) > 0 {
+			return appendBytes(dst, m.End)
+		}
 	case core.MsgHintPull:
 		return appendBytes(binary.AppendUvarint(dst, uint64(m.Limit)), m.Cursor)
 	case core.MsgWriteAck:
@@ -265,6 +275,9 @@ func (d *decoder) body(m *core.Message, strong bool) {
 		m.Prefix = d.bytes(core.MaxKey)
 		m.Key = d.bytes(core.MaxKey)
 		m.Cursor = d.bytes(MaxCursor)
+		if m.Reverse = f&msgReverse != 0; f&msgEnd != 0 {
+			m.End = d.nonEmpty(MaxCursor)
+		}
 	case core.MsgHintPull:
 		m.Limit = uint32(d.uvarintTo(MaxRows))
 		m.Cursor = d.bytes(MaxCursor)

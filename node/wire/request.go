@@ -116,7 +116,7 @@ func (d *decoder) versions() []strong.Version {
 }
 
 // appendRequest appends every field except Waiter. A context is encoded only if its Has flag is set, and
-// the list fields only for OpList.
+// the list fields only for OpList. No node forwards a list, so its End and Reverse have no encoding.
 func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	list := r.Op == core.OpList
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |

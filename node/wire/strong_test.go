@@ -333,7 +333,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 10}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 10}, {strong.Condition{}, 4},
 		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3},
-		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 8}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 33},
+		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 8}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 35},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

@@ -29,10 +29,9 @@ type Export struct {
 }
 
 type page struct {
-	Keys     []row  `json:"keys"`
-	Cursor   string `json:"cursor"`
-	Complete bool   `json:"complete"`
-	NowMS    int64  `json:"now_ms"`
+	Keys []row `json:"keys"`
+	rest.ListStatus
+	NowMS int64 `json:"now_ms"`
 }
 
 type row struct {
@@ -115,7 +114,7 @@ func (e *Export) page(ctx context.Context, b *bucket, cursor string, limit int) 
 		switch {
 		case err != nil:
 			return err
-		case !p.Complete:
+		case p.Incomplete():
 			return ErrIncomplete
 		case p.NowMS == 0:
 			return fmt.Errorf("%s is too old to list expiry times and counters; export through an upgraded node", reply.Node)

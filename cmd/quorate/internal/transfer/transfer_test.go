@@ -413,7 +413,7 @@ func TestABadFileWritesNothing(t *testing.T) {
 
 func TestExportNeedsCompletePages(t *testing.T) {
 	t.Parallel()
-	const first, incomplete, last = `{"keys":[{"key":"a","value":""}],"cursor":"c","complete":true,"now_ms":1}`,
+	const first, incomplete, last = `{"keys":[{"key":"a","value":""}],"cursor":"c","now_ms":1}`,
 		`{"keys":[{"key":"c","value":""}],"complete":false,"now_ms":1}`, `{"keys":[{"key":"b","value":""},{"key":"c","value":""}],"complete":true,"now_ms":1}`
 	run := func(timeout time.Duration, pages ...string) (string, error) {
 		c := newClient(func(r *http.Request, _ func() (*http.Response, error)) (*http.Response, error) {
@@ -430,7 +430,7 @@ func TestExportNeedsCompletePages(t *testing.T) {
 	if text, err := run(time.Millisecond, first, incomplete); !errors.Is(err, ErrIncomplete) || strings.Contains(text, `"end"`) {
 		t.Errorf("an incomplete listing gave %v and %s", err, text)
 	}
-	if text, err := run(time.Minute, first, incomplete, last); err != nil || !strings.Contains(text, `"keys":3`) {
+	if text, err := run(time.Minute, first, `{"keys":[{"key":"x","value":""}],"cursor":"d","partial":true,"now_ms":1}`, incomplete, last); err != nil || !strings.Contains(text, `"keys":3`) {
 		t.Errorf("a listing that recovers gave %v and %s", err, text)
 	}
 	if _, err := run(time.Minute, `{"keys":[],"complete":true}`); !strings.Contains(fmt.Sprint(err), "too old") {
