@@ -132,6 +132,11 @@ func (a *app) env(name string) string {
 	return ""
 }
 
+// colours reports whether output to a stream may have colours (https://no-color.org).
+func (a *app) colours(terminal bool) bool {
+	return terminal && a.env("NO_COLOR") == "" && a.env("TERM") != "dumb"
+}
+
 func (a *app) defaultAddrs() []string {
 	return strings.Split(cmp.Or(a.env("QUORATE_ADDRS"), defaultAddr), ",")
 }

@@ -20,6 +20,9 @@ previous one completes. Latency covers one operation, including its retries.
 Open loop (--rate): requests are scheduled at a fixed rate, however slow the replies are.
 Latency is measured from the scheduled time, so stalls show in full.
 
+Every second, a line on stderr shows the rate and latencies of that second, reads and writes
+together, and the retries and errors so far.
+
 A failed request that had no effect, or is safe to repeat, is retried on another node with
 the same body, context and idempotency key. Retries are counted. An operation that still
 fails after --op-timeout counts as an error.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 )
 
 type clusterDoc struct {
@@ -63,11 +64,17 @@ func newCluster(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		g, err := nodeGrid(d.Nodes)
+		nodes, err := d.nodes()
 		if err != nil {
 			return err
 		}
-		return a.show(view{doc: doc, rows: items(d.Nodes), table: func() string { return d.head() + "\n" + g.String() + inactiveText(d.inactive()) }, raw: g.raw})
+		return a.show(view{doc: doc, rows: items(d.Nodes), raw: nodeGrid(nodes).raw, table: func() string {
+			text := d.head(nodes) + "\n" + nodeTable(nodes)
+			if a.colours(a.outTTY) {
+				text = term.Highlight(text)
+			}
+			return text + nodeNotes(nodes) + inactiveText(d.inactive())
+		}})
 	}}
 	a.clientFlags(c, asTable)
 	return c
@@ -80,6 +87,16 @@ func (a *app) clusterDoc(ctx context.Context) (*clusterDoc, json.RawMessage, err
 	return &d, doc, err
 }
 
+func (d *clusterDoc) nodes() ([]nodeRow, error) {
+	nodes := make([]nodeRow, len(d.Nodes))
+	for i, raw := range d.Nodes {
+		if _, err := decode(raw, &nodes[i]); err != nil {
+			return nil, err
+		}
+	}
+	return nodes, nil
+}
+
 // inactive returns the partitions listed as having no active primary.
 func (d *clusterDoc) inactive() (out []inactive) {
 	if d.Strong != nil {
@@ -90,7 +107,7 @@ func (d *clusterDoc) inactive() (out []inactive) {
 	return out
 }
 
-func (d *clusterDoc) head() string {
+func (d *clusterDoc) head(nodes []nodeRow) string {
 	p := d.Partitions
 	leader := d.RaftLeader
 	if leader == "" {
@@ -102,6 +119,9 @@ func (d *clusterDoc) head() string {
 	}
 	g.add("ring version", d.RingVersion)
 	g.add("raft leader", leader)
+	if versions := versionText(nodes); versions != "" {
+		g.add("version", versions)
+	}
 	g.add("partitions", fmt.Sprintf("%d: %d ok, %d degraded, %d below quorum, %d lost", p.Total, p.OK, p.Degraded, p.BelowQuorum, p.Lost))
 	if d.Strong != nil && d.Strong.Partitions > 0 {
 		g.add("primaries", fmt.Sprintf("%d: %d active, %d not", d.Strong.Partitions, d.Strong.Active, d.Strong.Partitions-d.Strong.Active))
@@ -115,13 +135,13 @@ func (d *clusterDoc) head() string {
 	}
 	g.add("hints", hints)
 	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys))
-	if disk := d.diskText(); disk != "" {
+	if disk := diskText(nodes); disk != "" {
 		g.add("disk", disk)
 	}
 	if d.TrustMode != "" && d.TrustMode != "off" {
 		g.add("trust mode", d.TrustMode)
 	}
-	if open := d.open(); open != nil {
+	if open := openNodes(nodes); open != nil {
 		g.add("unprotected", strings.Join(open, ", ")+": reachable from other machines without credentials; see docs/SECURITY.md")
 	}
 	for _, c := range d.Foreign {
@@ -130,14 +150,30 @@ func (d *clusterDoc) head() string {
 	if d.Testing != nil {
 		g.add("testing is on", strings.Join(d.Testing, ", "))
 	}
-	return g.String()
+	return g.wrapped()
 }
 
-// open returns the nodes that other machines can use without credentials.
-func (d *clusterDoc) open() (names []string) {
-	for _, raw := range d.Nodes {
-		var n nodeRow
-		if json.Unmarshal(raw, &n) == nil && n.Open {
+// versionText returns the nodes' version or, during an upgrade, who runs which.
+func versionText(nodes []nodeRow) string {
+	names := map[string][]string{}
+	for _, n := range nodes {
+		if n.Version != "" {
+			names[n.Version] = append(names[n.Version], n.Name)
+		}
+	}
+	versions := sortedKeys(names)
+	if len(versions) > 1 {
+		for i, v := range versions {
+			versions[i] += " on " + strings.Join(names[v], ", ")
+		}
+	}
+	return strings.Join(versions, "; ")
+}
+
+// openNodes returns the nodes that other machines can use without credentials.
+func openNodes(nodes []nodeRow) (names []string) {
+	for _, n := range nodes {
+		if n.Open {
 			names = append(names, n.Name)
 		}
 	}
@@ -145,12 +181,10 @@ func (d *clusterDoc) open() (names []string) {
 }
 
 // diskText sums the disk usage that the nodes reported. It returns "" if none did.
-func (d *clusterDoc) diskText() string {
+func diskText(nodes []nodeRow) string {
 	var all, dead int64
 	var reclaiming []string
-	for _, raw := range d.Nodes {
-		var n nodeRow
-		_ = json.Unmarshal(raw, &n) // nodeGrid reports the error
+	for _, n := range nodes {
 		all, dead = all+n.Disk, dead+n.Dead
 		if n.Reclaiming {
 			reclaiming = append(reclaiming, n.Name)
@@ -200,28 +234,63 @@ type nodeRow struct {
 	Note       string `json:"note"`
 }
 
-// state returns the node's state and, if the node is down, since when.
-func (n *nodeRow) state() string {
-	state := n.State
-	if state == "up" && n.Alive != nil && !*n.Alive { // as reported by older versions
-		state = "down"
+// word returns the node's state.
+func (n *nodeRow) word() string {
+	if n.State == "up" && n.Alive != nil && !*n.Alive { // as reported by older versions
+		return "down"
 	}
-	if n.DownSince != "" {
-		state += " since " + n.DownSince
-	}
-	return state
+	return n.State
 }
 
-func nodeGrid(nodes []json.RawMessage) (*grid, error) {
-	g := &grid{head: []string{"name", "state", "zone", "version", "partitions", "hints", "raft vote", "api", "note"}, nums: []int{5, 6}}
-	for _, raw := range nodes {
-		var n nodeRow
-		if _, err := decode(raw, &n); err != nil {
-			return nil, err
-		}
+// state returns the node's state and, if the node is down, since when.
+func (n *nodeRow) state() string {
+	if n.DownSince != "" {
+		return n.word() + " since " + n.DownSince
+	}
+	return n.word()
+}
+
+// nodeGrid has the columns of raw output.
+func nodeGrid(nodes []nodeRow) *grid {
+	g := &grid{}
+	for _, n := range nodes {
 		g.add(n.Name, n.state(), dash(n.Zone), dash(n.Version), n.Partitions, n.Hints, yes(n.Voter), dash(n.API), n.Note)
 	}
-	return g, nil
+	return g
+}
+
+// nodeTable shows the nodes in one table, or in two if long names and addresses make it too wide.
+func nodeTable(nodes []nodeRow) string {
+	all := grid{head: []string{"name", "state", "partitions", "hints", "voter", "zone", "api"}, nums: []int{3, 4}}
+	what := grid{head: all.head[:5], nums: all.nums}
+	where := grid{head: []string{"name", "zone", "api"}}
+	for _, n := range nodes {
+		row := []any{n.Name, n.word(), n.Partitions, n.Hints, yes(n.Voter), dash(n.Zone), dash(n.API)}
+		all.add(row...)
+		what.add(row[:5]...)
+		where.add(n.Name, row[5], row[6])
+	}
+	if text := all.String(); term.Fits(text) {
+		return text
+	}
+	return what.String() + "\n" + where.String()
+}
+
+// nodeNotes says since when nodes are down, and what else there is to know about them.
+func nodeNotes(nodes []nodeRow) string {
+	g := grid{}
+	for _, n := range nodes {
+		if n.DownSince != "" {
+			g.add(n.Name, n.state())
+		}
+		if n.Note != "" {
+			g.add(n.Name, n.Note)
+		}
+	}
+	if g.rows == nil {
+		return ""
+	}
+	return "\n" + g.wrapped()
 }
 
 type partitionRow struct {

@@ -62,7 +62,7 @@ func (a *app) demo(ctx context.Context, o demo.Options) error {
 		return err
 	}
 	o.Command, o.Env = []string{self}, withoutConfig(a.environ)
-	o.Term = demo.Terminal{Out: a.stdout, Live: a.errTTY}
+	o.Term = demo.Terminal{Out: a.stdout, Live: a.errTTY, Colours: a.colours(a.errTTY)}
 	if in, ok := a.stdin.(*os.File); ok && a.inTTY {
 		o.Term.In = in
 		o.Term.Raw = func() (func(), error) { return demo.SingleKeys(in) }

@@ -82,7 +82,7 @@ func (d *secureDemo) awaitUse(name string, load *tnode) {
 func TestE2ETokens(t *testing.T) {
 	t.Parallel()
 	d := startSecureDemo(t)
-	shown := regexp.MustCompile(`--cacert (\S+) -H 'Authorization: Bearer (\S+)' .*https://`).FindStringSubmatch(d.log.String())
+	shown := regexp.MustCompile(`(?s)--cacert (\S+)[\s\\]+-H 'Authorization: Bearer (\S+)' .*https://`).FindStringSubmatch(d.log.String())
 	if shown == nil {
 		t.Fatalf("no example in %s", d.log)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func newNodes(a *app) *cobra.Command {
-	return group("node", "List, drain and remove nodes", newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a))
+	return group("node", "List, drain, remove and wait for nodes", newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a), newNodeWait(a))
 }
 
 func newNodeList(a *app) *cobra.Command {

@@ -7,10 +7,13 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 )
 
 // Output formats for -o.
@@ -119,6 +122,21 @@ func (g *grid) String() string {
 		b.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
 	return b.String()
+}
+
+// wrapped is like String, but continues a long last cell on further lines, below its beginning.
+func (g *grid) wrapped() string {
+	widths := map[int]int{}
+	for _, row := range append([][]string{g.head}, g.rows...) {
+		for i := range len(row) - 1 {
+			widths[i] = max(widths[i], utf8.RuneCountInString(row[i])+len("  "))
+		}
+	}
+	indent := 0
+	for _, w := range widths {
+		indent += w
+	}
+	return term.Wrap(g.String(), indent)
 }
 
 // raw writes the cells, tab-separated.

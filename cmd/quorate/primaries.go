@@ -165,12 +165,12 @@ func inactiveText(list []inactive) string {
 	}
 	g := grid{head: []string{"without an active primary", "epoch", "primary", "why"}, nums: []int{1, 2}}
 	if len(list) > inactiveRows {
-		return "\n" + inactiveGroups(list).String()
+		return "\n" + inactiveGroups(list).wrapped()
 	}
 	for _, p := range list {
 		g.add(p.Partition, p.Epoch, dash(p.Primary), dash(p.Why))
 	}
-	return "\n" + g.String()
+	return "\n" + g.wrapped()
 }
 
 // inactiveGroups returns one row per primary and reason, ordered by first partition.

@@ -76,8 +76,13 @@ func (c *Child) State() State {
 	return c.state
 }
 
-// Pid returns the ID of the most recent process. The child must have been started.
-func (c *Child) Pid() int { return c.current().cmd.Process.Pid }
+// Pid returns the id of the latest process, or 0 if none was started.
+func (c *Child) Pid() int {
+	if r := c.current(); r != nil {
+		return r.cmd.Process.Pid
+	}
+	return 0
+}
 
 // Start starts a process, and fails if one is alive. It first waits for the previous process to
 // exit and so release its ports and files.

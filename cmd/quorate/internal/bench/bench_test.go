@@ -256,9 +256,26 @@ func TestProgressIsPrinted(t *testing.T) {
 	var out bytes.Buffer
 	o := quick(addrs)
 	o.Duration, o.Progress = 1200*time.Millisecond, &out
-	run(t, o)
-	if !strings.Contains(out.String(), "ops/s") {
-		t.Fatalf("got %q", out.String())
+	b, err := New(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := b.Do(t.Context())
+	if all := out.String() + b.recent.take(time.Second); err != nil || !strings.Contains(out.String(), "ops/s") || r.Ops > 0 && !strings.Contains(all, " p99 ") {
+		t.Fatalf("got %q, %v", all, err)
+	}
+}
+
+func TestProgressShowsOnlyRecentLatencies(t *testing.T) {
+	var r recent
+	for i := range 200 {
+		r.record(time.Duration(i+1) * 6 * time.Microsecond)
+	}
+	r.record(2 * time.Second)
+	for _, want := range []string{"67 ops/s  p50 610µs  p99 1.2ms  max 2s", "0 ops/s"} {
+		if got := r.take(3 * time.Second); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

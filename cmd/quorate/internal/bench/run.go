@@ -29,6 +29,7 @@ type Run struct {
 	workers    []*worker
 	hot        *hotKey // nil unless the run verifies and has a hot key
 
+	recent   recent
 	done     atomic.Uint64
 	faults   atomic.Uint64
 	tries    tally
@@ -146,7 +147,8 @@ func (b *Run) load(ctx context.Context) time.Duration {
 	return max(0, end.Sub(b.warmEnd))
 }
 
-// watch prints a progress line every second. stop waits until printing has ended.
+// watch prints a line every second, with the rate and latencies of that second and the failures so far.
+// stop waits until printing has ended.
 func (b *Run) watch(start time.Time) (stop func()) {
 	if b.o.Progress == nil {
 		return func() {}
@@ -156,16 +158,15 @@ func (b *Run) watch(start time.Time) (stop func()) {
 		defer close(gone)
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
-		last := uint64(0)
+		last := start
 		for {
 			select {
 			case <-quit:
 				return
 			case now := <-tick.C:
-				n := b.done.Load()
-				fmt.Fprintf(b.o.Progress, "%s  %d ops  %d ops/s  %d retries  %d errors%s\n", b.clock(now.Sub(start)),
-					n, n-last, b.tries.n.Load(), b.errors.n.Load(), b.faultText())
-				last = n
+				fmt.Fprintf(b.o.Progress, "%s  %s  %d retries  %d errors%s\n", b.clock(now.Sub(start)),
+					b.recent.take(now.Sub(last)), b.tries.n.Load(), b.errors.n.Load(), b.faultText())
+				last = now
 			}
 		}
 	}()

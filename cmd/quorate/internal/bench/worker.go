@@ -57,13 +57,17 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 		return
 	}
 	b.done.Add(1)
+	took := time.Since(due)
+	if b.o.Progress != nil {
+		b.recent.record(took)
+	}
 	if due.Before(b.warmEnd) {
 		return
 	}
 	if read {
-		w.read.Record(time.Since(due))
+		w.read.Record(took)
 	} else {
-		w.write.Record(time.Since(due))
+		w.write.Record(took)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/process"
 	"github.com/quoratedb/quorate/sim/live"
 )
@@ -86,7 +88,7 @@ func run(ctx context.Context, o Options, stderr io.Writer, use func(*demo) error
 		return err
 	}
 	defer func() { err = errors.Join(err, clean()) }()
-	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax), console: &console{w: stderr, live: o.Term.Live}}
+	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax), console: &console{w: stderr, live: o.Term.Live, colours: o.Term.Colours}}
 	if o.Secure {
 		if err := d.secure(dir); err != nil {
 			return err
@@ -178,17 +180,15 @@ func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 // welcome returns the table of nodes and the example requests.
 func (d *demo) welcome() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %-8s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID", "LOG")
+	fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %s\n", "NODE", "API", "GOSSIP", "PEER", "PID")
 	for i, p := range d.first() {
-		fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %-8d %s\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid(), p.log)
+		fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %d\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid())
 	}
-	b.WriteString("\nAny node accepts any request:\n")
-	for _, line := range d.curls() {
-		b.WriteString("  " + line + "\n")
-	}
-	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n  %shotkeys --addrs %s\n", crowdKey, d.quorate(), d.plans[0].api)
+	b.WriteString(term.Wrap("\nLogs: "+filepath.Join(filepath.Dir(d.plans[0].log), "n*.log")+"\n", 2))
+	b.WriteString("\nAny node accepts any request:\n" + d.curls())
+	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n%s", crowdKey, d.quorate("hotkeys"))
 	if d.o.Secure {
-		fmt.Fprintf(&b, "\nThe token allows %s and nothing else:\n  %stoken list --addrs %s\n", demoRule, d.quorate(), d.plans[0].api)
+		fmt.Fprintf(&b, "\nThe token allows %s and nothing else:\n%s", demoRule, d.quorate("token list"))
 	}
 	if d.o.Term.In != nil {
 		b.WriteString("\n" + keyHelp + "\n")
@@ -203,11 +203,7 @@ func (d *demo) welcome() string {
 }
 
 // curls returns example requests, each for a different node if there are enough nodes.
-func (d *demo) curls() []string {
+func (d *demo) curls() string {
 	at := func(i int) string { return d.url(d.plans[i%d.o.Nodes].api) }
-	return []string{
-		d.curl() + "-X PUT --data-binary 'hello' " + at(0) + "/keys/greeting",
-		d.curl() + at(1) + "/keys/greeting",
-		d.curl() + at(2) + "/v1/inspect/default/greeting",
-	}
+	return d.curl("-X PUT --data-binary 'hello'", at(0)+"/keys/greeting") + d.curl(at(1)+"/keys/greeting") + d.curl(at(2)+"/v1/inspect/default/greeting")
 }

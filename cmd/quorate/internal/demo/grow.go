@@ -81,7 +81,7 @@ func (d *demo) watchMoves(ctx context.Context, nodes []*child, every time.Durati
 		if r, err := d.ask(ctx, nodes, rest.Request{Method: http.MethodGet, Path: "/v1/operations"}); err == nil && json.Unmarshal(r.Body, &now) == nil {
 			for _, o := range now.Operations {
 				if o.Kind == "moves" && o.Left > 0 {
-					text = fmt.Sprintf("  moving: %d replicas", o.Left)
+					text = fmt.Sprintf("  %d to move", o.Left)
 				}
 			}
 		}

@@ -4,16 +4,17 @@ import "io"
 
 // Terminal is the demo's output and keyboard input.
 type Terminal struct {
-	Out  io.Writer
-	In   io.Reader // nil disables keyboard commands
-	Live bool      // Out is a terminal: the status line is rewritten in place
+	Out     io.Writer
+	In      io.Reader // nil disables keyboard commands
+	Live    bool      // Out is a terminal: the status line is rewritten in place
+	Colours bool      // the status line may have colours
 	// Raw turns off line buffering and returns a function that restores it. If Raw is nil or fails,
 	// keystrokes take effect after Enter.
 	Raw func() (undo func(), err error)
 }
 
 const (
-	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 restart, a add a node, d2 drain, u2 undrain, q quit"
+	keyHelp     = "keys: k2 kill node 2, p2 pause, c2 continue, s2 restart,\n      a add a node, d2 drain, u2 undrain, q quit"
 	isolateHelp = "      i2 isolate node 2 from the others, h2 heal"
 )
 

@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/process"
 )
 
@@ -118,27 +121,51 @@ func (d *demo) act(ctx context.Context, a Action, node int) {
 }
 
 func (d *demo) status(since time.Duration, n bench.Counts) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%v ", since.Round(time.Second))
+	load := fmt.Sprintf("%v  %d ops, %d retries, %d errors", since.Round(time.Second), n.Ops, n.Retries, n.Errors)
+	if text := d.moving.Load(); text != nil {
+		load += *text
+	}
+	states := make([]string, len(d.children))
 	for i, c := range d.children {
-		fmt.Fprintf(&b, " %s %s", c.Name, c.State())
-		if d.isolated[i] {
-			b.WriteString(" isolated")
+		if states[i] = c.State().String(); d.isolated[i] && c.State() == process.Running {
+			states[i] = "isolated"
 		}
 	}
-	fmt.Fprintf(&b, "  load: %d ops, %d retries, %d errors", n.Ops, n.Retries, n.Errors)
-	if text := d.moving.Load(); text != nil {
-		b.WriteString(*text)
+	return statusLine(load, states)
+}
+
+// statusLine appends the states of n1, n2, ... to the figures of the load. It names the nodes that are not
+// simply running if there is room, and counts them otherwise. A line that wraps could not be rewritten in place.
+func statusLine(load string, states []string) string {
+	names := map[string][]string{}
+	for i, state := range states {
+		names[state] = append(names[state], fmt.Sprint("n", i+1))
 	}
-	return b.String()
+	var named, counted []string
+	for _, state := range slices.Sorted(maps.Keys(names)) {
+		if state != process.Running.String() {
+			named = append(named, strings.Join(names[state], " ")+" "+state)
+			counted = append(counted, fmt.Sprint(len(names[state]), " ", state))
+		}
+	}
+	running := fmt.Sprintf("%d running", len(names[process.Running.String()]))
+	line := load + "  " + strings.Join(append(named, running), ", ")
+	if len(line) >= term.Width {
+		line = load + "  " + strings.Join(append(counted, running), ", ")
+	}
+	if len(line) >= term.Width {
+		line = line[:strings.LastIndexByte(line[:term.Width-len("...")], ',')] + "..."
+	}
+	return line
 }
 
 // console prints messages. On a terminal it keeps the status line below them.
 type console struct {
-	mu    sync.Mutex
-	w     io.Writer
-	live  bool
-	shown string
+	mu      sync.Mutex
+	w       io.Writer
+	live    bool
+	colours bool
+	shown   string
 }
 
 const clearLine = "\r\x1b[K"
@@ -149,7 +176,7 @@ func (t *console) line(format string, args ...any) {
 	if t.shown != "" {
 		fmt.Fprint(t.w, clearLine)
 	}
-	fmt.Fprintf(t.w, format+"\n", args...)
+	fmt.Fprintln(t.w, term.Wrap(fmt.Sprintf(format, args...), 2))
 	if t.shown != "" {
 		fmt.Fprint(t.w, t.shown)
 	}
@@ -161,6 +188,9 @@ func (t *console) status(s string) {
 	if !t.live {
 		fmt.Fprintln(t.w, s)
 		return
+	}
+	if t.colours {
+		s = term.Highlight(s)
 	}
 	fmt.Fprint(t.w, clearLine+s)
 	t.shown = s

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/trust"
 )
 
@@ -60,20 +61,21 @@ func (d *demo) createToken(ctx context.Context) error {
 	return err
 }
 
-// curl returns the start of an example request.
-func (d *demo) curl() string {
-	if d.creds == nil {
-		return "curl -i "
+// curl returns an example request.
+func (d *demo) curl(args ...string) string {
+	if d.creds != nil {
+		args = append([]string{"--cacert " + shellWord(filepath.Join(d.admin, trust.CAFile)), "-H 'Authorization: Bearer " + d.secret + "'"}, args...)
 	}
-	return "curl -i --cacert " + shellWord(filepath.Join(d.admin, trust.CAFile)) + " -H 'Authorization: Bearer " + d.secret + "' "
+	return term.Command("curl -i", args...)
 }
 
-// quorate returns the start of an example command.
-func (d *demo) quorate() string {
-	if d.creds == nil {
-		return "quorate "
+// quorate returns an example command.
+func (d *demo) quorate(command string) string {
+	args := []string{command, "--addrs " + d.plans[0].api}
+	if d.creds != nil {
+		args = append([]string{"--trust " + shellWord(d.admin)}, args...)
 	}
-	return "quorate --trust " + shellWord(d.admin) + " "
+	return term.Command("quorate", args...)
 }
 
 // shellWord returns a path that works when it is pasted into a shell, in any directory.

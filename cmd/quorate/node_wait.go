@@ -1,0 +1,120 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
+)
+
+// waitPoll is the pause between two looks at the cluster. Each makes a node probe all others.
+const waitPoll = 250 * time.Millisecond
+
+// nodeWait waits for nodes to reach a state.
+type nodeWait struct {
+	names []string // none: all nodes
+	state string   // "up" or "down"
+	limit time.Duration
+}
+
+func newNodeWait(a *app) *cobra.Command {
+	var w nodeWait
+	c := &cobra.Command{Use: "wait [NODE...]", Short: "Wait until nodes are up, or down",
+		Long: `Wait until the named nodes are up: they serve, and none of their partitions is
+still being filled. A draining node counts as up. Without names, wait until the
+cluster has formed and all its nodes are up.
+
+The nodes need not have started or joined yet. The exit code is 0 once they are
+up, and 5 if --timeout passes first.`,
+		Example: "  systemctl restart quorate && quorate node wait n2\n  quorate node wait n2 --for down --addrs 10.0.0.1:7400",
+		RunE: func(c *cobra.Command, names []string) error {
+			switch w.names = names; {
+			case w.state != "up" && w.state != "down":
+				return usagef("--for: %q is neither up nor down", w.state)
+			case w.state == "down" && len(names) == 0:
+				return usagef("--for down needs the name of a node")
+			case w.limit < 0:
+				return usagef("--timeout: %v is negative", w.limit)
+			}
+			return w.run(c.Context(), a)
+		}}
+	f := c.Flags()
+	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order (env QUORATE_ADDRS)")
+	f.StringVar(&w.state, "for", "up", "up, or down (which includes stopped)")
+	f.DurationVar(&w.limit, "timeout", 5*time.Minute, "how long to wait; 0 means no limit")
+	return c
+}
+
+func (w *nodeWait) run(ctx context.Context, a *app) error {
+	ctx, stop := interruptible(ctx)
+	defer stop()
+	if w.limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, w.limit)
+		defer cancel()
+	}
+	said := ""
+	for ctx.Err() == nil {
+		why, err := w.look(ctx, a)
+		switch {
+		case err == nil && why == "":
+			return nil
+		case ctx.Err() != nil:
+			continue
+		case exitCode(err) == exitUnavailable:
+			why = err.Error()
+		case err != nil:
+			return err
+		}
+		if why != said {
+			said = why
+			fmt.Fprintln(a.stderr, term.Wrap("waiting: "+printable(why), 2))
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(waitPoll):
+		}
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return &coded{exitUnavailable, fmt.Errorf("gave up after %v: %s", w.limit, printable(cmp.Or(said, "no node answered")))}
+	}
+	return errors.New("interrupted")
+}
+
+// look returns what is left to wait for, or "" if nothing is.
+func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
+	d, _, err := a.clusterDoc(ctx)
+	if err != nil {
+		return "", err
+	}
+	if d.Waiting != "" || d.Partitions.Total == 0 {
+		return "the cluster has no ring yet", nil
+	}
+	nodes, err := d.nodes()
+	if err != nil {
+		return "", err
+	}
+	nodes = slices.DeleteFunc(nodes, func(n nodeRow) bool {
+		return n.State == "retired" || len(w.names) > 0 && !slices.Contains(w.names, n.Name)
+	})
+	var left []string
+	for _, name := range w.names {
+		if !slices.ContainsFunc(nodes, func(n nodeRow) bool { return n.Name == name }) {
+			left = append(left, name+" is not in the cluster")
+		}
+	}
+	reached := map[string]string{"up": "up", "draining": "up", "down": "down", "stopped": "down"}
+	for _, n := range nodes {
+		if reached[n.word()] != w.state {
+			left = append(left, n.Name+" is "+n.word())
+		}
+	}
+	return strings.Join(left, ", "), nil
+}

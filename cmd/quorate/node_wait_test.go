@@ -1,0 +1,45 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func TestNodeWait(t *testing.T) {
+	t.Parallel()
+	type answer = func(http.ResponseWriter, *http.Request)
+	cluster := func(n2 string) answer {
+		return jsonReply(`{"partitions":{"total":8},"nodes":[{"name":"n1","state":"draining"},{"name":"n0","state":"retired"}` + n2 + `]}`)
+	}
+	is := func(state string) answer { return cluster(`,{"name":"n2","state":"` + state + `"}`) }
+	for args, c := range map[string]struct {
+		answers []answer // the last one is repeated
+		code    int
+		said    string
+	}{
+		"n2":            {[]answer{problemReply(503, "starting", ""), cluster(""), is("building"), is("building"), is("up")}, exitOK, "waiting: n2 is not in the cluster\nwaiting: n2 is building\n"},
+		"--timeout 0":   {[]answer{jsonReply(`{"waiting":"1 of 3 nodes"}`), is("down"), is("up")}, exitOK, "waiting: the cluster has no ring yet\nwaiting: n2 is down\n"},
+		"n1":            {[]answer{is("down")}, exitOK, ""},
+		"n2 --for down": {[]answer{is("up"), is("stopped")}, exitOK, "waiting: n2 is up\n"},
+		"--timeout 1ms": {[]answer{is("refused")}, exitUnavailable, "gave up after 1ms"},
+		"n1 n2":         {[]answer{problemReply(401, "unauthenticated", "")}, exitAuth, ""},
+		"--for down":    {nil, exitUsage, "needs the name"},
+		"n2 --for gone": {nil, exitUsage, "neither up nor down"},
+	} {
+		t.Run(args, func(t *testing.T) {
+			t.Parallel()
+			var asked atomic.Int64
+			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				c.answers[min(int(asked.Add(1)), len(c.answers))-1](w, r)
+			}))
+			defer srv.Close()
+			r := invoke(t, "", nil, strings.Fields("node wait --addrs "+srv.URL+" "+args)...)
+			if r.code != c.code || !strings.Contains(r.err, c.said) || c.code == exitOK && int(asked.Load()) != len(c.answers) {
+				t.Errorf("after %d requests: %+v", asked.Load(), r)
+			}
+		})
+	}
+}
