@@ -64,6 +64,7 @@ func (n *Node) aliveCount() int {
 func (n *Node) onView(v *gossip.View) {
 	n.view.Store(v)
 	n.away.observe(v)
+	n.incidents.observe(n.log, v, time.Now())
 	alive := make(map[hashring.SID]bool, len(v.Members)+1)
 	for _, m := range v.Members {
 		alive[m.SID] = v.Alive(m.SID)

@@ -64,6 +64,7 @@ type Node struct {
 	lastAlive map[hashring.SID]bool // the view last sent to the shards; used only by onView
 	ready     readiness
 	away      absences
+	incidents incidentLog
 	clock     *clusterClock
 	space     space
 
