@@ -44,7 +44,13 @@ func Start(size int, change ...func(*node.Config)) (*Cluster, error) {
 // Single starts a one-node cluster that stops with the test, and returns its endpoint.
 func Single(t testing.TB) string {
 	t.Helper()
-	c, err := Start(1)
+	return Several(t, 1)[0]
+}
+
+// Several starts a cluster that stops with the test, and returns its endpoints.
+func Several(t testing.TB, size int) []string {
+	t.Helper()
+	c, err := Start(size)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +59,7 @@ func Single(t testing.TB) string {
 			t.Error(err)
 		}
 	})
-	return c.Endpoints[0]
+	return c.Endpoints
 }
 
 func (c *Cluster) start(size int, change []func(*node.Config)) error {
