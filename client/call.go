@@ -16,6 +16,7 @@ type call struct {
 	once          bool        // never retry a write that may have been applied
 	noIdempotency bool        // send no idempotency key; implies once
 	strong        bool        // valid only in strong buckets
+	atomic        bool        // an atomic batch; req.key is its first key
 	emptyMatch    bool        // IfMatch("") was given, which would be sent as no condition
 	noHedge       bool        // never hedge
 	prefer        *node       // target of the first attempt; may be nil
@@ -152,7 +153,7 @@ func (c *Client) share(left time.Duration, k *call) time.Duration {
 	if k.req.op == opAdmin || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*minShare {
 		return left
 	}
-	if k.keyed {
+	if k.keyed && !k.atomic {
 		return min(left/2, max(keyTimeout, 4*c.slow[k.req.op].get()))
 	}
 	return left / 2
@@ -208,6 +209,9 @@ func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request,
 	c.noteRingVersion(n, p.ring)
 	if p.hot {
 		c.hot.note(q, now)
+	}
+	if p.fault == nil || p.fault.Is(ErrNotFound) {
+		k.known.learnTags(c.ring.Load(), q, p)
 	}
 	if p.fault == nil {
 		k.known.learn(p)

@@ -159,7 +159,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	}
 }
 
-// BucketConfig holds a bucket's properties. Mode and Conflict cannot change after creation. In Create,
+// BucketConfig holds a bucket's properties. Mode, Conflict and Tags cannot change after creation. In Create,
 // zero values select the cluster's defaults.
 type BucketConfig struct {
 	Name     string
@@ -171,6 +171,7 @@ type BucketConfig struct {
 	Strict   bool   // the opposite of Sloppy; set it to create a strict bucket
 	TTL      time.Duration
 	Cache    time.Duration // reads of a hot key with R=1 may be answered from memory up to this age; at most a minute
+	Tags     bool          // strong buckets only: the part of a key in braces places it; see Bucket.Atomic
 	Resizing int           // partitions still converting to N; Create ignores it
 }
 
@@ -193,11 +194,12 @@ type bucketJSON struct {
 	Sloppy   *bool  `json:"sloppy,omitempty"`
 	TTLMS    *int64 `json:"ttl_ms,omitempty"`
 	CacheMS  *int64 `json:"cache_ms,omitempty"`
+	Tags     bool   `json:"tags,omitempty"`
 	Resizing int    `json:"resizing,omitempty"`
 }
 
 func (j *bucketJSON) config() *BucketConfig {
-	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy), Resizing: j.Resizing}
+	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy), Tags: j.Tags, Resizing: j.Resizing}
 	b.Strict, b.TTL, b.Cache = !b.Sloppy, msDuration(value(j.TTLMS)), msDuration(value(j.CacheMS))
 	return b
 }
@@ -231,7 +233,7 @@ func bucketPath(name string) string { return string(appendEscaped([]byte(buckets
 // properties match and fails with ErrConflict otherwise.
 func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, error) {
 	ask := bucketJSON{Name: cfg.Name, Mode: cfg.Mode, Conflict: cfg.Conflict, N: unlessZero(cfg.N), R: unlessZero(cfg.R), W: unlessZero(cfg.W),
-		TTLMS: unlessZero(ttlMS(cfg.TTL)), CacheMS: unlessZero(cfg.Cache.Milliseconds())}
+		TTLMS: unlessZero(ttlMS(cfg.TTL)), CacheMS: unlessZero(cfg.Cache.Milliseconds()), Tags: cfg.Tags}
 	if cfg.Strict {
 		ask.Sloppy = new(bool)
 	}

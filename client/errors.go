@@ -95,6 +95,7 @@ type Error struct {
 
 	Context   Context // with ErrNotFound in an eventual bucket: the context to write with
 	ETag      ETag    // with ErrPreconditionFailed: the current ETag, or "" if the key has no value
+	Operation int     // with ErrPreconditionFailed from Atomic: the position of the operation that failed
 	Owners    []string
 	Ring      uint64
 	Epoch     uint64

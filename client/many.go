@@ -119,13 +119,18 @@ func (r *resultJSON) value() *Value {
 // post sends JSON to one of the bucket's routes and decodes exactly want results.
 func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency string, ask any, answer *resultsJSON, want int) *Error {
 	k := &call{req: request{op: o, bucket: b.name, idempotency: idempotency}, prefer: to, once: o == opBatch && idempotency == ""}
+	return b.postCall(ctx, k, route, ask, answer, want)
+}
+
+// postCall is post for a call that the caller has prepared.
+func (b *Bucket) postCall(ctx context.Context, k *call, route string, ask any, answer *resultsJSON, want int) *Error {
 	body, err := json.Marshal(ask)
 	if err != nil {
 		return b.c.end(k, &Error{Code: api.Internal.String(), Outcome: NotApplied, Err: err})
 	}
 	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, limit: manyMax}
-	if idempotency != "" {
-		q.header = map[string]string{"Idempotency-Key": idempotency}
+	if k.req.idempotency != "" {
+		q.header = map[string]string{"Idempotency-Key": k.req.idempotency}
 	}
 	k.exchange = b.c.web.exchange(q, func(body []byte) error {
 		*answer = resultsJSON{}
@@ -140,10 +145,11 @@ func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency st
 	return b.c.run(ctx, k)
 }
 
-// Operation is one write of a Batch.
+// Operation is one write of Batch or Atomic.
 type Operation struct {
 	Key         string
 	Delete      bool // if false, the operation puts Data
+	Check       bool // Atomic only: write nothing, but require the preconditions
 	Data        []byte
 	ContentType string        // defaults to application/octet-stream
 	TTL         time.Duration // 0 means the bucket's default; Forever disables expiry
@@ -309,6 +315,10 @@ func (o *Operation) json() operationJSON {
 		j.Key = &o.Key
 	} else {
 		j.Key64 = base64.RawURLEncoding.EncodeToString([]byte(o.Key))
+	}
+	if o.Check {
+		j.Op = "check"
+		return j
 	}
 	if o.Delete {
 		j.Op = "delete"

@@ -27,9 +27,10 @@ func (h *choice) add(n *node) {
 }
 
 // partitionOf returns a key's partition, using the same hash as the nodes.
-func partitionOf(v *view, bucket, key string) uint32 {
+func partitionOf(v *view, bucket, key string, tags bool) uint32 {
 	var buf [128]byte
-	return hashring.PartitionOf(hashring.Hash(bucket, append(buf[:0], key...)), len(v.owners))
+	b := hashring.Bucket{Name: bucket, Tags: tags}
+	return hashring.PartitionOf(b.Placement(append(buf[:0], key...)), len(v.owners))
 }
 
 // pick returns the node for the next attempt, never nil. Among usable, untried nodes it prefers the

@@ -36,6 +36,7 @@ type problemJSON struct {
 	Partition   uint32   `json:"partition"`
 	Owners      []string `json:"owners"`
 	ETag        string   `json:"etag"`
+	Operation   int      `json:"operation"`
 }
 
 // detailMax bounds the length of Error.Detail.
@@ -57,7 +58,7 @@ func parseProblem(status int, body []byte) *Error {
 
 func (p *problemJSON) fault(status int) *Error {
 	f := &Error{Status: status, Code: p.Code, Outcome: parseOutcome(p.Outcome), Retryable: p.Retryable, RetryAfter: msDuration(p.RetryAfterMS),
-		Detail: p.Detail, Ring: p.RingVersion, Epoch: p.Epoch, Partition: p.Partition, Owners: p.Owners, ETag: ETag(p.ETag),
+		Detail: p.Detail, Ring: p.RingVersion, Epoch: p.Epoch, Partition: p.Partition, Owners: p.Owners, ETag: ETag(p.ETag), Operation: p.Operation,
 		RequestID: strings.TrimPrefix(p.Instance, "urn:quorate:request:")}
 	if len(f.Detail) > detailMax {
 		f.Detail = f.Detail[:detailMax]

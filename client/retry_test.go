@@ -39,7 +39,7 @@ var verdicts = []struct {
 	{"key_too_long", 414, "not_applied", ""},
 	{"unsupported_media", 415, "not_applied", ""},
 	{"not_owner", 421, "not_applied", "rwo"},
-	{"conditional_needs_strong quorum_impossible idempotency_mismatch not_supported", 422, "not_applied", ""},
+	{"conditional_needs_strong atomic_needs_tag quorum_impossible idempotency_mismatch not_supported", 422, "not_applied", ""},
 	{"rate_limited hot_key_throttled", 429, "not_applied", "rwo"},
 	{"internal", 500, "unknown", "r"},
 	{"overloaded draining starting quorum_unavailable primary_unavailable clock_skew", 503, "not_applied", "rwo"},

@@ -37,7 +37,7 @@ func (v *view) ownersOf(k *call) []*node {
 	if len(v.owners) == 0 {
 		return nil
 	}
-	list := v.owners[partitionOf(v, k.req.bucket, k.req.key)]
+	list := v.owners[v.partition(k)]
 	if k.known != nil {
 		if n := int(k.known.owners.Load()); n > 0 && n < len(list) {
 			return list[:n]

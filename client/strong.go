@@ -235,6 +235,7 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 type bucketInfo struct {
 	owners atomic.Int32 // the bucket's N; 0 if unknown
 	strong atomic.Bool
+	tags   atomic.Bool
 }
 
 // learn updates k from a response. Only ETags from strong buckets contain periods.
@@ -269,7 +270,7 @@ func (v *view) primaryOf(k *call) *node {
 	if len(v.primary) == 0 || !k.primaryOnly() {
 		return nil
 	}
-	return v.primary[partitionOf(v, k.req.bucket, k.req.key)]
+	return v.primary[v.partition(k)]
 }
 
 // allowPrimary makes the primary eligible again, unless it is the node that just failed.
@@ -289,7 +290,7 @@ func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
 	}
-	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && k.req.op == opIncrement && k.inStrongBucket()
+	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && (k.req.op == opIncrement || k.atomic) && k.inStrongBucket()
 }
 
 // appendIncrement appends the body of an increment.

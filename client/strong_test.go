@@ -46,7 +46,7 @@ func newStrongFake(t *testing.T) *fake {
 func (f *fake) primaryOf(c *Client, bucket, key string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ring.Partitions[partitionOf(c.ring.Load(), bucket, key)].Primary
+	return f.ring.Partitions[partitionOf(c.ring.Load(), bucket, key, false)].Primary
 }
 
 // last is the newest request that reached a node.

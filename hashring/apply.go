@@ -174,6 +174,9 @@ func (s *State) setBucket(b Bucket) error {
 	if b.Cache != 0 && s.Feature < FeatureHot {
 		return refuse(ErrNotSupported, "a cache needs feature level %d, the cluster is at %d", FeatureHot, s.Feature)
 	}
+	if b.Tags && s.Feature < FeatureExpiry {
+		return refuse(ErrNotSupported, "tags need feature level %d, the cluster is at %d", FeatureExpiry, s.Feature)
+	}
 	if b.Restore != (Restore{}) && s.Feature < FeatureTrust {
 		return refuse(ErrNotSupported, "a restore needs feature level %d, the cluster is at %d", FeatureTrust, s.Feature)
 	}

@@ -198,6 +198,8 @@ func (b *Bucket) check(replicas int) error {
 		return b.checkStrong(replicas)
 	case b.Mode != Eventual:
 		return refuse(ErrInvalid, "mode %q", clip(string(b.Mode)))
+	case b.Tags:
+		return refuse(ErrNotSupported, "only strong buckets can have tags")
 	case b.Conflict != Siblings && b.Conflict != LWW:
 		return refuse(ErrInvalid, "conflict %q", clip(string(b.Conflict)))
 	case b.N < 1 || b.N > replicas:
@@ -360,6 +362,9 @@ func (s *State) checkBuckets() error {
 		}
 		if b.Cache != 0 && s.Feature < FeatureHot {
 			return refuse(ErrInvalid, "bucket %s has a cache at feature level %d", clip(name), s.Feature)
+		}
+		if b.Tags && s.Feature < FeatureExpiry {
+			return refuse(ErrInvalid, "bucket %s has tags at feature level %d", clip(name), s.Feature)
 		}
 		if name != b.Name || b.ID == 0 || uint64(b.ID) > s.Version || ids[b.ID] {
 			return refuse(ErrInvalid, "bucket %s with id %d", clip(name), b.ID)

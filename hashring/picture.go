@@ -79,6 +79,9 @@ func (s *State) Picture() string {
 	for _, name := range sortedKeys(s.Buckets) {
 		b := s.Buckets[name]
 		fmt.Fprintf(w, "bucket %s\tid %d\t%s %s n=%d r=%d w=%d sloppy=%t ttl=%v", b.Name, b.ID, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL)
+		if b.Tags {
+			fmt.Fprint(w, " tags")
+		}
 		if b.Cache != 0 {
 			fmt.Fprintf(w, " cache=%v", b.Cache)
 		}

@@ -202,6 +202,9 @@ type Bucket struct {
 	// Cache is the age up to which R=1 reads of a hot key may be answered from memory (H3): whole milliseconds,
 	// at most MaxCache. 0 means never. From FeatureHot on.
 	Cache time.Duration `json:"cache,omitempty"`
+	// Tags makes the part of a key in braces select its partition (A1). Strong buckets only, and fixed at
+	// creation. From FeatureExpiry on.
+	Tags bool `json:"tags,omitempty"`
 	// Restore is zero unless a backup was restored into the bucket. From FeatureTrust on.
 	Restore Restore `json:"restore,omitzero"`
 }

@@ -42,7 +42,7 @@ func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
 	if !ok {
 		return rowRef{}, false
 	}
-	part := p.ring.PartitionOf(hashring.Hash(r.Bucket, r.Key))
+	part := p.ring.PartitionOf(b.Placement(r.Key))
 	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
 	switch {
 	case !row.strong:

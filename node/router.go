@@ -84,7 +84,7 @@ func (r *router) shardOf(ring *hashring.Ring, req *core.Request) int {
 	if ring == nil || !ring.HasRing() || len(r.shards) == 1 {
 		return 0
 	}
-	return int(ring.PartitionOf(hashring.Hash(req.Bucket, req.Key))) % len(r.shards)
+	return int(ring.Locate(req.Bucket, req.Key)) % len(r.shards)
 }
 
 // waiting is a front end's goroutine that waits for its reply.
@@ -126,7 +126,7 @@ func gone(req *core.Request, why error) *core.Reply {
 
 // fate returns o for a write, and OutcomeNone otherwise.
 func fate(req *core.Request, o core.Outcome) core.Outcome {
-	if req.Op.Writes() {
+	if req.IsWrite() {
 		return o
 	}
 	return core.OutcomeNone

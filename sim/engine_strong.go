@@ -114,7 +114,7 @@ func (e *engine) StrongSaved(p uint32) (strong.Saved, error) {
 	out := strong.Saved{Hard: r.hard}
 	for i := r.hard.Base.Index + 1; r.entries[i] != nil; i++ {
 		at := r.entries[i]
-		out.Log = append(out.Log, strong.Header{Epoch: at.Epoch, Size: uint32(at.Size()), Tombstone: at.Kind == strong.Effect && at.Value.Tombstone})
+		out.Log = append(out.Log, strong.HeaderOf(at))
 	}
 	return out, nil
 }

@@ -29,6 +29,7 @@ type bucketRow struct {
 	Sloppy   bool             `json:"sloppy"`
 	TTLMS    int64            `json:"ttl_ms"`
 	CacheMS  int64            `json:"cache_ms"`
+	Tags     bool             `json:"tags"`
 	Resizing int              `json:"resizing"`
 	Restore  hashring.Restore `json:"restore"`
 }
@@ -62,6 +63,9 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		}
 		if b.Mode == "strong" { // strong buckets have no conflicts
 			b.Conflict = "-"
+		}
+		if b.Tags {
+			b.Mode += "+tags"
 		}
 		if b.Resizing > 0 {
 			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n", printable(b.Name), b.N, b.Resizing)
@@ -113,6 +117,7 @@ func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	if !mutableOnly {
 		fs.String("mode", "", "eventual or strong (linearizable; compare-and-set, counters; no r, w, ttl)")
 		fs.String("conflict", "", "siblings or lww (last write wins; concurrent writes may be lost)")
+		fs.Bool("tags", false, "place keys by their part in {braces}, so that atomic batches can span them; needs --mode strong")
 	}
 	fs.Int("n", 0, "number of replicas of each key")
 	fs.Int("r", 0, "replicas that must answer a read; 0 means a majority")
@@ -134,8 +139,10 @@ func bucketBody(fs *pflag.FlagSet) map[string]any {
 			body[name], _ = fs.GetInt(name)
 		}
 	}
-	if fs.Changed("sloppy") {
-		body["sloppy"], _ = fs.GetBool("sloppy")
+	for _, name := range []string{"sloppy", "tags"} {
+		if fs.Changed(name) {
+			body[name], _ = fs.GetBool(name)
+		}
 	}
 	if fs.Changed("ttl") {
 		ttl, _ := fs.GetDuration("ttl")

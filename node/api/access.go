@@ -10,7 +10,15 @@ import (
 func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 	verb, key := access.Admin, req.Key // an operation that is not listed is for administrators
 	switch req.Op {
-	case core.OpGet, core.OpInspect:
+	case core.OpAtomic:
+		for i := range req.Steps {
+			step := core.Request{Op: req.Steps[i].Op, Bucket: req.Bucket, Key: req.Steps[i].Key}
+			if no := Permit(rules, &step); no != nil {
+				return no
+			}
+		}
+		return nil
+	case core.OpGet, core.OpInspect, core.OpCheck:
 		verb = access.Read
 	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
 		verb = access.Write

@@ -47,6 +47,7 @@ const (
 	Internal
 	ClockSkew
 	LimitReached
+	AtomicNeedsTag
 	CodeCount
 )
 
@@ -92,6 +93,7 @@ var Table = [CodeCount]Row{
 	NotOwner:            {"not_owner", 421, core.NotApplied, true, "This node does not own the key"},
 
 	ConditionalNeedsStrong: {"conditional_needs_strong", 422, core.NotApplied, false, "Conditional requests need a strong bucket"},
+	AtomicNeedsTag:         {"atomic_needs_tag", 422, core.NotApplied, false, "An atomic batch needs keys with one tag, in a bucket with tags"},
 	QuorumImpossible:       {"quorum_impossible", 422, core.NotApplied, false, "The request needs more replicas than exist"},
 	IdempotencyMismatch:    {"idempotency_mismatch", 422, core.NotApplied, false, "The idempotency key was used for another request"},
 	NotSupported:           {"not_supported", 422, core.NotApplied, false, "The feature is not supported yet"},
@@ -144,6 +146,7 @@ var coreCodes = [core.CodeCount]Code{
 	core.IdempotencyMismatch: IdempotencyMismatch,
 	core.Contention:          HotKeyThrottled,
 	core.PrimaryUnavailable:  PrimaryUnavailable,
+	core.AtomicNeedsTag:      AtomicNeedsTag,
 	core.PrimaryChanged:      PrimaryChanged,
 }
 

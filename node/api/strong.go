@@ -46,6 +46,14 @@ func (a *StrongParams) Fill(req *core.Request) (f *Fault) {
 	return nil
 }
 
+// FillStep is Fill for a step of an atomic batch, where a read may have a condition too.
+func (a *StrongParams) FillStep(step *core.Request) (f *Fault) {
+	if f = a.Fill(step); f == nil {
+		step.If, f = condition(a.IfMatch, a.IfNoneMatch)
+	}
+	return f
+}
+
 func writes(op core.Op) bool {
 	return op == core.OpPut || op == core.OpDelete || op == core.OpIncrement
 }

@@ -16,7 +16,7 @@ const (
 	// MaxStripes limits the stripes of a counter in either mode.
 	MaxStripes = version.MaxStripes
 	// StripePrefix begins the keys of stripes, which listings omit.
-	StripePrefix = "\xff\xffstripe"
+	StripePrefix = hashring.StripePrefix
 	// counterKeptFor is how long a deleted counter outlasts its claims. Request ids that are older than
 	// that are not counted once a purge round has passed.
 	counterKeptFor = time.Minute

@@ -70,7 +70,7 @@ func (d *disk) StrongSaved(p uint32) (strong.Saved, error) {
 	out := strong.Saved{Hard: s.hard}
 	for i := s.hard.Base.Index + 1; s.entries[i] != nil; i++ {
 		e := s.entries[i]
-		out.Log = append(out.Log, strong.Header{Epoch: e.Epoch, Size: uint32(e.Size()), Tombstone: e.Kind == strong.Effect && e.Value.Tombstone})
+		out.Log = append(out.Log, strong.HeaderOf(e))
 	}
 	return out, nil
 }

@@ -107,20 +107,33 @@ func (h *hotKeys) count(r *Request, reply *Reply) {
 	if r.Client != nil {
 		h.clients.Add(r.Client.hash, r.Client.host, nil, 1)
 	}
+	if reply.Code == Starting { // without a ring, the request may not have come to its key's shard
+		return
+	}
+	h.countKey(r.Bucket, r, reply)
+	for i := range r.Steps {
+		var read StrongReply
+		if s := reply.Strong; s != nil && i < len(s.Values) {
+			read.Value = s.Values[i]
+		}
+		h.countKey(r.Bucket, &r.Steps[i], &Reply{Strong: &read})
+	}
+}
+
+// countKey counts a request for one key, or a step of a batch.
+func (h *hotKeys) countKey(bucket string, r *Request, reply *Reply) {
 	sketch, size := h.writes, len(r.Value)
 	switch {
-	case reply.Code == Starting: // without a ring, the request may not have come to its key's shard
-		return
 	case r.Op == OpGet && reply.Strong != nil:
 		sketch, size = h.reads, bytesOf(nil, reply.Strong.Value)
 	case r.Op == OpGet:
 		sketch, size = h.reads, reply.Object.Size()
-	case !r.isWrite():
+	case !r.isWrite(), r.Op == OpAtomic:
 		return
 	}
-	hash := hashring.Hash(r.Bucket, r.Key)
-	sketch.Add(hash, r.Bucket, r.Key, 1)
-	h.bytes.Add(hash, r.Bucket, r.Key, float64(len(r.Key)+size))
+	hash := hashring.Hash(bucket, r.Key)
+	sketch.Add(hash, bucket, r.Key, 1)
+	h.bytes.Add(hash, bucket, r.Key, float64(len(r.Key)+size))
 	for _, key := range h.keys {
 		if key.Hash == hash {
 			key.classify(r)

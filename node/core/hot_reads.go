@@ -212,7 +212,7 @@ func (o *readRound) onTimer(timerKind) {
 }
 
 func (o *readRound) timeoutReply() *Reply {
-	p := o.s.ring.PartitionOf(o.kind.key.Hash)
+	p := o.s.ring.Locate(o.req.Bucket, o.req.Key)
 	if o.read == nil { // it has not had its turn yet
 		return refusal(&o.req, p, Overloaded, noTurn)
 	}

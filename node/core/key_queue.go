@@ -51,13 +51,13 @@ func (k *kernel) enqueue(to *origin, r *Request) bool {
 	hash := hashring.Hash(r.Bucket, r.Key)
 	q, known := k.keyQueues[hash]
 	if q.waiting >= k.cfg.KeyWrites || q.bytes >= maxKeyBytes || q.ops >= maxKeyOps {
-		k.throttle(*to, r, k.ring.PartitionOf(hash), q.drainTime(k.now.Mono))
+		k.throttle(*to, r, k.ring.Locate(r.Bucket, r.Key), q.drainTime(k.now.Mono))
 		return false
 	}
 	if !known {
 		q.moved = k.now.Mono
 	}
-	to.queued = queuedWrite{hash: hash, bytes: 1 + len(r.Value), since: k.now.Mono}
+	to.queued = queuedWrite{hash: hash, bytes: 1 + r.valueBytes(), since: k.now.Mono}
 	q.waiting, q.bytes = q.waiting+1, q.bytes+to.queued.bytes
 	k.keyQueues[hash] = q
 	return true

@@ -42,9 +42,11 @@ const (
 	// OpExpire gives a key of a strong bucket the request's TTL, and a new version. The reply is KeyNotFound
 	// if the key has no value and the request no condition.
 	OpExpire
+	OpAtomic // all of Request.Steps or none; see Request.Atomic
+	OpCheck  // a step that has only a condition
 )
 
-// Writes reports whether the operation changes a key.
+// Writes reports whether the operation changes a key. For an OpAtomic, see Request.IsWrite.
 func (op Op) Writes() bool {
 	return op == OpPut || op == OpDelete || op == OpIncrement || op == OpExpire
 }
@@ -108,6 +110,8 @@ type Request struct {
 	// Stripes, in an increment, raises the key's number of stripes. A delete is refused if the key has
 	// more (E14c).
 	Stripes uint8
+
+	Steps []Request // OpAtomic
 
 	// Hops counts forwards; a request is forwarded once and never bounces.
 	Hops uint8
@@ -185,6 +189,7 @@ const (
 	Contention          // too many writes of this key are waiting
 	PrimaryUnavailable  // not applied
 	PrimaryChanged      // outcome unknown
+	AtomicNeedsTag      // the bucket has no tags, or the keys of a batch do not share one
 	CodeCount
 )
 
@@ -192,7 +197,8 @@ var codeNames = [CodeCount]string{"ok", "key_not_found", "bucket_not_found", "in
 	"sibling_limit", "value_too_large", "not_owner", "quorum_impossible", "not_supported", "overloaded", "draining",
 	"starting", "quorum_unavailable", "stale_replica", "read_quorum_timeout", "write_quorum_timeout", "replica_failure",
 	"insufficient_storage", "internal", "clock_skew",
-	"precondition_failed", "conflict", "idempotency_expired", "idempotency_mismatch", "hot_key_throttled", "primary_unavailable", "primary_changed"}
+	"precondition_failed", "conflict", "idempotency_expired", "idempotency_mismatch", "hot_key_throttled", "primary_unavailable", "primary_changed",
+	"atomic_needs_tag"}
 
 func (c Code) String() string {
 	if c < CodeCount {
@@ -241,12 +247,14 @@ type StrongReply struct {
 	// Version is the ETag: the version written, read, or found by a failed precondition. Zero: none.
 	Version strong.Version
 	Value   *strong.Value // reads: nil if absent; may be a tombstone
-	Count   int64         // OpIncrement: the new value
+	Count   int64         // OpIncrement: the new value. A refused OpAtomic: the step that caused it
 	Level   Level         // reads: the level actually used
 	Applied uint64        // reads: the log index of the state that was read
 	TTL     time.Duration // reads: how long Value has left, in whole milliseconds and at least one; 0: it does not expire
 	Hot     bool          // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
 	Again   bool          // writes: an earlier copy of the request had already been applied
+
+	Values []*strong.Value // OpAtomic: see strong.Reply.Values
 }
 
 // InspectRow describes one store's copy of a key.
@@ -298,4 +306,9 @@ type ListRow struct {
 // needsMajority reports whether the request ignores the bucket's r and w.
 func (r *Request) needsMajority() bool { return r.Backup || r.Restore != nil }
 
-func (r *Request) isWrite() bool { return r.Op.Writes() }
+func (r *Request) isWrite() bool {
+	return r.Op.Writes() || r.Op == OpAtomic && r.stepsWrite()
+}
+
+// IsWrite reports whether the request may change a key, and so has an Outcome.
+func (r *Request) IsWrite() bool { return r.isWrite() }

@@ -10,7 +10,7 @@ import (
 // onClient handles a request from one of this node's front ends.
 func (c *Core) onClient(r *Request) {
 	to := origin{waiter: r.Waiter, req: r}
-	if r.Op == OpGet && !r.Backup || r.Op == OpPut || r.Op == OpDelete { // a backup must not slow down for its own reads
+	if r.Op == OpGet && !r.Backup || r.Op == OpPut || r.Op == OpDelete || r.Op == OpAtomic { // a backup must not slow down for its own reads
 		to.began = c.now.Mono
 	}
 	switch {
@@ -36,6 +36,15 @@ func (c *Core) route(to origin, r *Request) {
 		c.requests.startList(to, r, bucket)
 	case r.Op == OpScan:
 		c.requests.startScan(to, r, bucket)
+	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard:
+		// The front end chose this shard by a ring in which the bucket places keys otherwise.
+		c.refuse(to, r, 0, QuorumUnavailable, "the bucket has just been created")
+	case r.Op == OpAtomic:
+		if code, why := checkAtomic(r, bucket); code != OK {
+			c.refuse(to, r, 0, code, why)
+			return
+		}
+		c.strong.begin(to, r, bucket)
 	case bucket.Mode == hashring.Strong:
 		c.strong.begin(to, r, bucket)
 	default:
@@ -46,13 +55,26 @@ func (c *Core) route(to origin, r *Request) {
 // routeForward is like route, for a request that another node could not coordinate itself.
 func (c *Core) routeForward(m *Message) {
 	switch bucket, ok := c.ring.Bucket(m.Request.Bucket); {
-	case ok && predatesBucket(m, bucket.ID): // the earlier bucket may have had another mode
+	case ok && predatesBucket(m, bucket.ID), // the earlier bucket may have had another mode
+		ok && !c.placesAlike(m, bucket):
 		c.decline(origin{from: m.From, id: m.ID}, m.Partition, quorum.ReasonStaleEpoch)
 	case ok && bucket.Mode == hashring.Strong:
 		c.strong.onForward(m, bucket)
 	default:
 		c.requests.onForward(m, bucket)
 	}
+}
+
+// placesAlike reports whether the sender of a forward knows the bucket's tags as this node does. If not, the
+// two mean different buckets of one name.
+func (c *Core) placesAlike(m *Message, bucket *hashring.Bucket) bool {
+	r := m.Request
+	if r.Op == OpAtomic {
+		if code, _ := checkAtomic(r, bucket); code != OK {
+			return false
+		}
+	}
+	return hashring.Tag(r.Key) == nil || c.ring.Locate(r.Bucket, r.Key) == m.Partition
 }
 
 // onMessage checks the header that all messages share, then routes the message.

@@ -115,7 +115,7 @@ func (o *strongOp) end(r *Reply) {
 
 // refusesAllCopies reports whether a refusal is logged, and so applies to every copy of the request (3.5).
 func refusesAllCopies(code Code) bool {
-	return code == PreconditionFailed || code == KeyNotFound || code == Conflict || code == IdempotencyMismatch
+	return code == PreconditionFailed || code == KeyNotFound || code == Conflict || code == IdempotencyMismatch || code == ValueTooLarge
 }
 
 // verdicts maps the replica's final codes to API codes.
@@ -130,6 +130,7 @@ var verdicts = [strong.CodeCount]struct {
 	strong.CounterRange:       {Conflict, overflowDetail},
 	strong.Striped:            {Conflict, stripedDetail},
 	strong.StripesExpire:      {Conflict, "a striped counter cannot expire, but the counter or its bucket has a ttl"},
+	strong.TooLarge:           {ValueTooLarge, "the values that the batch reads exceed 4 MiB"},
 	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
 	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},
@@ -173,7 +174,9 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 		n = r.Members
 	}
 	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1, Acks: r.Acks, Owners: r.Acks, Synced: r.Acks}
-	if r.Outcome == strong.OK || r.Code == strong.PreconditionFailed {
+	if o.req.Op == OpAtomic {
+		atomicOutcome(out, r)
+	} else if r.Outcome == strong.OK || r.Code == strong.PreconditionFailed {
 		out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Count: r.Count, Again: r.Again}
 	}
 	return out
@@ -190,6 +193,9 @@ func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
 	case level == LevelLease:
 		level = LevelLeader
 	}
+	if o.req.Op == OpAtomic {
+		atomicOutcome(out, r)
+	}
 	if r.Code != strong.Done {
 		if out.Code == WriteTimeout {
 			out.Code, out.Detail = ReadTimeout, "not enough replicas had answered by the deadline"
@@ -197,6 +203,9 @@ func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
 		return out
 	}
 	out.Receipt.Acks, out.Receipt.Owners = out.Receipt.Need, out.Receipt.Need
+	if o.req.Op == OpAtomic {
+		return out
+	}
 	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: o.c.remaining(r.Value)}
 	if !r.Value.Live() {
 		out.Code, out.Detail = KeyNotFound, "the key has no value"

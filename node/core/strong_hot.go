@@ -6,10 +6,11 @@ import "github.com/quoratedb/quorate/hashring"
 // together. The primary reports that load, and the failover controller keeps hot partitions apart
 // (quorum/failover/hot.go). The test is by key, so that a high but even load moves nothing.
 
-// countLed counts a request that this store must serve because it is the primary.
-func (c *strongDriver) countLed(o *strongOp) {
+// countLed counts a request that this store must serve because it is the primary. Keys that share a tag count
+// as one.
+func (c *strongDriver) countLed(o *strongOp, bucket *hashring.Bucket) {
 	if c.cfg.Hot != HotOff && o.needsPrimary() && c.ring.StrongPrimary(o.sp.id) == c.cfg.Self {
-		c.led.Add(hashring.Hash(o.req.Bucket, o.req.Key), "", nil, 1)
+		c.led.Add(bucket.Placement(o.req.Key), "", nil, 1)
 	}
 }
 

@@ -67,7 +67,7 @@ func (o *strongOp) repeatable() bool {
 
 // begin validates and starts a client's request to a strong bucket.
 func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
-	p := c.ring.PartitionOf(hashring.Hash(bucket.Name, r.Key))
+	p := c.ring.PartitionOf(bucket.Placement(r.Key))
 	sp := c.partitions[p]
 	switch {
 	case r.HasContext || r.HasAfter:
@@ -97,11 +97,11 @@ func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
 	to, r := origin{from: m.From, id: m.ID}, m.Request
 	sp := c.partitions[m.Partition]
 	switch {
-	case c.ring.PartitionOf(hashring.Hash(bucket.Name, r.Key)) != m.Partition, sp == nil:
+	case c.ring.PartitionOf(bucket.Placement(r.Key)) != m.Partition, sp == nil:
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case len(c.ops)+c.running >= MaxOps:
 		c.decline(to, m.Partition, quorum.ReasonOverloaded)
-	case r.Op != OpGet && !r.isWrite():
+	case r.Op != OpGet && r.Op != OpAtomic && !r.isWrite():
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	default:
 		if r.Timeout = m.Timeout; c.enqueue(&to, r) {
@@ -124,7 +124,7 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 	if to.startedAs(o); to.round != nil {
 		o.last = to.round.kind.key.rounds
 	}
-	c.countLed(o)
+	c.countLed(o, bucket)
 	if to.from.IsZero() {
 		c.queue.push(o)
 	}
@@ -141,7 +141,7 @@ func (c *strongDriver) checkWrite(r *Request, b *hashring.Bucket) (Code, string)
 	case !r.isWrite():
 	case c.overlay.bytes > MaxOverlay:
 		return Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes)
-	case c.lowSpace && r.Op != OpDelete:
+	case c.lowSpace && r.stores():
 		return InsufficientStorage, "this node's disk is below its reserve of free space"
 	}
 	return checkRestore(r.Restore, b)
@@ -155,8 +155,27 @@ func strongKind(op Op) strong.OpKind {
 		return strong.OpIncrement
 	case OpExpire:
 		return strong.OpExpire
+	case OpAtomic:
+		return strong.OpAtomic
+	case OpGet:
+		return strong.OpGet
+	case OpCheck:
+		return strong.OpCheck
 	}
 	return strong.OpPut
+}
+
+// strongWrite returns the part of a request, or of one of its steps, that says what to write.
+func strongWrite(r *Request, b *hashring.Bucket) strong.Op {
+	op := strong.Op{Kind: strongKind(r.Op), Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
+		TTL: r.TTL, DefaultTTL: b.TTL, If: r.If}
+	if IsStripe(r.Key) { // it lasts as long as its counter
+		op.DefaultTTL = 0
+	}
+	for i := range r.Steps {
+		op.Steps = append(op.Steps, strongWrite(&r.Steps[i], b))
+	}
+	return op
 }
 
 // try routes the request to a store that can serve it. It fails if the bucket was deleted, since a new
@@ -230,17 +249,14 @@ func (o *strongOp) submit() {
 	o.c.beginStep(o.sp)
 	o.here = true
 	o.c.running++
-	if r := o.req; r.isWrite() {
+	if r := o.req; r.isWrite() || r.Op == OpAtomic {
 		o.shared = o.c.sharesStep(o.origin.queued)
-		op := &strong.Op{Kind: strongKind(r.Op), Bucket: o.bucket, Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
-			TTL: r.TTL, DefaultTTL: bucket.TTL, If: r.If, ID: r.StrongID, Incarnation: bucket.Restore.Incarnation, Deadline: o.deadline, Waiter: o}
-		if IsStripe(r.Key) { // it lasts as long as its counter
-			op.DefaultTTL = 0
-		}
+		op := strongWrite(r, bucket)
+		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID, bucket.Restore.Incarnation, o.deadline, o
 		if r.Restore != nil {
-			r.Restore.fill(op)
+			r.Restore.fill(&op)
 		}
-		o.sp.r.Submit(op)
+		o.sp.r.Submit(&op)
 		return
 	}
 	o.read = strong.Read{Level: strong.Leader, Bucket: o.bucket, Key: o.req.Key, Deadline: o.deadline, Waiter: o}

@@ -77,15 +77,21 @@ func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
 	if since.Incarnation != now.Incarnation {
 		return nil
 	}
-	for size := 0; since != now && size < sliceLogBytes && len(slice.Log) < MaxListLimit; {
+	full := false
+	for size := 0; since != now && size < sliceLogBytes && !full; {
 		entries, ok := s.r.AppliedAfter(since.Index)
 		if !ok {
 			return nil
 		}
-		for _, e := range entries[:min(len(entries), MaxListLimit-len(slice.Log))] {
+		for _, e := range entries {
+			if full = len(slice.Log)+1+len(e.More) > MaxListLimit; full { // a cut never divides an entry (A6)
+				break
+			}
 			since.Index, size = e.Index, size+e.Size()
-			if e.Kind == strong.Effect && e.Bucket == s.m.Bucket {
-				slice.Log = append(slice.Log, Row{Key: e.Key, Strong: e.Value})
+			for c := range e.Changes {
+				if e.Bucket == s.m.Bucket {
+					slice.Log = append(slice.Log, Row{Key: c.Key, Strong: c.Value})
+				}
 			}
 		}
 	}

@@ -103,6 +103,8 @@ func (k *kernel) keysOf(r *Request) int {
 		return 1
 	case r.Op == OpList && r.List.Values:
 		return len(k.ring.Partitions)
+	case r.Op == OpAtomic && !r.isWrite():
+		return len(r.Steps)
 	}
 	return 0
 }
@@ -136,6 +138,10 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	switch {
 	case !r.Answered(): // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
+	case r.Strong != nil && r.Strong.Values != nil:
+		for _, v := range r.Strong.Values {
+			k.turns.observe(bytesOf(nil, v))
+		}
 	case r.Strong != nil:
 		k.turns.observe(bytesOf(nil, r.Strong.Value))
 	default:

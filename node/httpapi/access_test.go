@@ -24,6 +24,7 @@ import (
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // door says who may call a route, and how to call it.
@@ -419,6 +420,30 @@ func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 	if r := decodeInto[batchReply](t, a).Results; r[0].Status != 403 || r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
 		t.Errorf("%s", a.body)
 	}
+}
+
+// One key outside the rules refuses the whole batch.
+func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
+	g := newGuarded(t)
+	state := strongState(t)
+	state.Feature = hashring.FeatureExpiry
+	g.b.mu.Lock()
+	g.b.ring = hashring.NewRing(state)
+	g.b.mu.Unlock()
+	g.change(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "tagged", Mode: hashring.Strong, Tags: true}})
+	g.b.answer(strongReply(&core.StrongReply{Values: make([]*strong.Value, 2)}))
+	secret := g.allowing("write:tagged/w", "read:tagged/r")
+	for second, status := range map[string]int{`"delete","key":"w{t}2"`: 200, `"get","key":"r{t}"`: 200, `"check","key":"r{t}","if_match":"*"`: 200,
+		`"delete","key":"r{t}"`: 403, `"get","key":"w{t}2"`: 403, `"check","key":"w{t}2","if_match":"*"`: 403} {
+		before := len(g.b.requests())
+		a := g.expect(status, g.tls, secret, "POST /v1/kv/tagged:batch", `{"atomic":true,"operations":[{"op":"delete","key":"w{t}"},{"op":`+second+`}]}`)
+		if status == 403 && (!bytes.Contains(a.body, []byte(`"operation":1`)) || len(g.b.requests()) != before) {
+			t.Errorf("%s: %s", second, a.body)
+		}
+	}
+	reader := g.allowing("read:tagged/r")
+	g.expect(200, g.tls, reader, "POST /v1/kv/tagged:get", `{"atomic":true,"keys":["r{t}1","r{t}2"]}`)
+	g.expect(403, g.tls, reader, "POST /v1/kv/tagged:get", `{"atomic":true,"keys":["r{t}1","w{t}"]}`)
 }
 
 func TestTokensThroughTheAPI(t *testing.T) {

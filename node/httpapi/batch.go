@@ -28,14 +28,16 @@ const (
 type multiGetBody struct {
 	Keys   []string `json:"keys"`
 	Keys64 []string `json:"keys64"` // base64url; results follow those of keys
+	Atomic bool     `json:"atomic"`
 }
 
 type batchBody struct {
 	Operations []batchOperation `json:"operations"`
+	Atomic     bool             `json:"atomic"`
 }
 
 type batchOperation struct {
-	Op          string  `json:"op"` // put or delete
+	Op          string  `json:"op"` // put or delete; in an atomic batch also get or check
 	Key         *string `json:"key"`
 	Key64       string  `json:"key64"`
 	Value       *string `json:"value"` // base64
@@ -116,6 +118,10 @@ func (c *call) multiGet() {
 		c.fail(f)
 		return
 	}
+	if body.Atomic {
+		b.atomic(body.gets())
+		return
+	}
 	b.begin(n)
 	b.answer(func(i int) (*core.Request, *api.Fault) {
 		var key *string
@@ -145,6 +151,10 @@ func (c *call) batch() {
 	}
 	if f != nil {
 		c.fail(f)
+		return
+	}
+	if body.Atomic {
+		b.atomic(body.Operations)
 		return
 	}
 	b.begin(len(body.Operations))

@@ -7,9 +7,8 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 )
 
-// strong sets the conditions and the id of an operation on a strong bucket.
-func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Fault {
-	a := api.StrongParams{IdempotencyKey: b.key(i, o)}
+// strongParams returns the conditions of an operation on a strong bucket.
+func (o *batchOperation) strongParams() (a api.StrongParams, f *api.Fault) {
 	if o.Context != nil {
 		a.Token = "context"
 	}
@@ -21,10 +20,19 @@ func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Faul
 			continue
 		}
 		if *tag.to = *tag.from; *tag.to == "" {
-			return api.Refuse(api.InvalidArgument, "if_match and if_none_match must be * or quoted ETags")
+			return a, api.Refuse(api.InvalidArgument, "if_match and if_none_match must be * or quoted ETags")
 		}
 	}
-	if o.IdempotencyKey != "" && !api.ValidIdempotencyKey(o.IdempotencyKey) {
+	return a, nil
+}
+
+// strong sets the conditions and the id of an operation on a strong bucket.
+func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Fault {
+	a, f := o.strongParams()
+	if f != nil {
+		return f
+	}
+	if a.IdempotencyKey = b.key(i, o); o.IdempotencyKey != "" && !api.ValidIdempotencyKey(o.IdempotencyKey) {
 		return api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	}
 	req.ID = randomID()

@@ -30,6 +30,7 @@ type bucketJSON struct {
 	Sloppy   bool              `json:"sloppy"`
 	TTLMS    int64             `json:"ttl_ms"` // 0: no expiry
 	CacheMS  int64             `json:"cache_ms,omitempty"`
+	Tags     bool              `json:"tags,omitempty"`
 	// Resizing counts the partitions in which the bucket does not have N yet.
 	Resizing int `json:"resizing,omitempty"`
 	// Restore is set if a backup was, or is being, restored into the bucket.
@@ -50,7 +51,7 @@ func showBucket(b *hashring.Bucket) bucketJSON {
 	if b.Mode == hashring.Strong { // strong buckets have no concurrent writes to merge
 		conflict = hashring.Siblings
 	}
-	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), 0, b.Restore}
+	return bucketJSON{b.Name, b.Mode, conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), b.Tags, 0, b.Restore}
 }
 
 // bucketBody is the body of POST and PATCH. Absent members keep their default or current value.
@@ -64,6 +65,7 @@ type bucketBody struct {
 	Sloppy   *bool              `json:"sloppy"`
 	TTLMS    *int64             `json:"ttl_ms"`
 	CacheMS  *int64             `json:"cache_ms"`
+	Tags     *bool              `json:"tags"`
 	Restore  *hashring.Restore  `json:"restore"`
 	// Limits is reserved.
 	Limits json.RawMessage `json:"limits"`
@@ -164,6 +166,8 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 		return b, api.Refuse(api.InvalidArgument, "mode must be eventual or strong")
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
 		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
+	case body.Tags != nil && *body.Tags:
+		return b, api.Refuse(api.NotSupported, "only strong buckets can have tags")
 	}
 	if b.TTL, f = checkMutable(body, b, ring.Replicas); f == nil && body.CacheMS != nil {
 		b.Cache, f = c.checkCache(*body.CacheMS)
@@ -285,6 +289,8 @@ func onlyMutable(body *bucketBody) *api.Fault {
 		return api.Refuse(api.NotSupported, "mode is fixed at creation")
 	case body.Conflict != nil:
 		return api.Refuse(api.NotSupported, "conflict is fixed at creation")
+	case body.Tags != nil:
+		return api.Refuse(api.NotSupported, "tags is fixed at creation")
 	case body.Name != nil:
 		return api.Refuse(api.NotSupported, "a bucket cannot be renamed")
 	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.CacheMS == nil && body.Restore == nil && body.Limits == nil:

@@ -28,6 +28,9 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 	if f = checkStrong(body); f == nil {
 		f = c.awaitFeature(hashring.FeatureStrong, "mode strong")
 	}
+	if setIf(&b.Tags, body.Tags); f == nil && b.Tags {
+		f = c.awaitFeature(hashring.FeatureExpiry, "tags")
+	}
 	return b, f
 }
 

@@ -18,7 +18,7 @@ import (
 func TestBucketLife(t *testing.T) {
 	r := newRig(t)
 	a := r.want(201, "", "POST", "/v1/buckets", `{"name":"orders","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":60000}`)
-	want := bucketJSON{"orders", hashring.Eventual, hashring.LWW, 2, 1, 2, false, 60000, 0, 0, hashring.Restore{}}
+	want := bucketJSON{"orders", hashring.Eventual, hashring.LWW, 2, 1, 2, false, 60000, 0, false, 0, hashring.Restore{}}
 	if got := decodeInto[bucketJSON](t, a); got != want || a.Header.Get("Location") != "/v1/buckets/orders" {
 		t.Errorf("%+v %v", got, a.Header)
 	}
@@ -53,7 +53,7 @@ func TestBucketLife(t *testing.T) {
 func TestNewBucketDefaults(t *testing.T) {
 	r := newRig(t)
 	got := decodeInto[bucketJSON](t, r.want(201, "", "POST", "/v1/buckets", `{"name":"b"}`))
-	if got != (bucketJSON{"b", hashring.Eventual, hashring.Siblings, 3, 0, 0, true, 0, 0, 0, hashring.Restore{}}) {
+	if got != (bucketJSON{"b", hashring.Eventual, hashring.Siblings, 3, 0, 0, true, 0, 0, false, 0, hashring.Restore{}}) {
 		t.Errorf("%+v", got)
 	}
 }

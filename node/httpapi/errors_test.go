@@ -50,6 +50,7 @@ var wantRows = map[string]struct {
 	"key_too_long":             {414, core.NotApplied, false},
 	"not_owner":                {421, core.NotApplied, true},
 	"conditional_needs_strong": {422, core.NotApplied, false},
+	"atomic_needs_tag":         {422, core.NotApplied, false},
 	"quorum_impossible":        {422, core.NotApplied, false},
 	"idempotency_mismatch":     {422, core.NotApplied, false},
 	"not_supported":            {422, core.NotApplied, false},

@@ -89,6 +89,7 @@ type hotKeyJSON struct {
 	Increments float64 `json:"increments,omitempty"`
 
 	hash       uint64
+	stored     []byte // the key, or that of the stripe
 	anyReplica float64
 }
 
@@ -121,7 +122,7 @@ func (c *call) hotKeys() {
 	if ring := c.a.b.Ring(); ring != nil && ring.HasRing() {
 		for _, k := range load.busiest(nodes) {
 			if b, ok := ring.Bucket(k.Bucket); ok { // it may have been deleted
-				at := c.a.place(ring, b, ring.PartitionOf(k.hash))
+				at := c.a.place(ring, b, ring.PartitionOf(b.Placement(k.stored)))
 				k.Partition, k.Primary, k.Replicas = at.Partition, at.Primary, at.Replicas
 				out.Keys, out.Advice = append(out.Keys, k), advise(out.Advice, ring, b, k)
 			}
@@ -191,7 +192,7 @@ func (l *keyLoad) row(hash uint64, bucket string, key []byte) *hotKeyJSON {
 	both := topk.Item{Count: reads.Count + writes.Count, Error: reads.Error + writes.Error}
 	k := &hotKeyJSON{Bucket: bucket, rateJSON: rateOf(both), Share: share(both.Least(), l.requests()),
 		Reads: rateOf(reads), Writes: rateOf(writes), Bytes: rateOf(l.bytes.Find(hash)),
-		State: keyNormal, HotAt: []string{}, Relief: map[string]float64{}, hash: hash}
+		State: keyNormal, HotAt: []string{}, Relief: map[string]float64{}, hash: hash, stored: key}
 	if counter, stripe, ok := core.SplitStripeKey(key); ok {
 		key, k.Stripe = counter, &stripe
 	}

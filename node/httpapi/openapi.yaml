@@ -19,7 +19,7 @@ info:
 
     **Credentials.** A node with `--trust` serves HTTPS and requires `Authorization: Bearer SECRET` or a client certificate on every
     route except `/livez` and `/readyz`. It returns 401 without valid credentials, 403 if no rule allows the request, and 429 beyond
-    a token's limits. In a batch, each key is allowed or refused on its own. A node without `--trust` ignores credentials.
+    a token's limits. In a batch, each key is allowed or refused on its own, unless it is atomic. A node without `--trust` ignores credentials.
 
     **Hosts.** To prevent DNS rebinding, a node on loopback or with `--allowed-hosts` returns 403 unless the Host is an IP
     address, localhost or an allowed name. `/livez` and `/readyz` are exempt.
@@ -64,7 +64,7 @@ info:
     | key_too_long | 414 | not_applied | no |
     | unsupported_media | 415 | not_applied | no |
     | not_owner | 421 | not_applied | at the owners it names |
-    | conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported | 422 | not_applied | no |
+    | conditional_needs_strong, atomic_needs_tag, quorum_impossible, idempotency_mismatch, not_supported | 422 | not_applied | no |
     | rate_limited, hot_key_throttled | 429 | not_applied | yes |
     | internal | 500 | unknown | maybe |
     | overloaded, draining, starting, quorum_unavailable, primary_unavailable, clock_skew | 503 | not_applied | yes |
@@ -320,6 +320,8 @@ paths:
         Each key is read independently. Results are in the order of `keys`, then `keys64`. The deadline covers the node's work on
         the whole request. Large responses are streamed. Keys beyond the first 32 MiB of values, and keys for which the node is
         short of memory, get status 503 `overloaded`; request them again.
+
+        With `atomic`, the keys are read from one state, as by an atomic batch of gets.
       parameters:
         - {$ref: '#/components/parameters/r'}
         - {$ref: '#/components/parameters/consistencyQuery'}
@@ -340,12 +342,16 @@ paths:
         '403': *e403
         '404': *e404
         '405': *e405
+        '409': *e409
+        '412': *e412
         '413': *e413
         '415': *e415
         '422': *e422
         '429': *e429
         '500': *e500
         '503': *e503
+        '504': *e504
+        '507': *e507
   /v1/kv/{bucket}:batch:
     parameters:
       - $ref: '#/components/parameters/bucketPath'
@@ -357,10 +363,16 @@ paths:
       operationId: batch
       summary: Up to 1,000 writes
       description: |
-        Not atomic: each operation succeeds or fails as if it had been sent alone. Operations on the same key run in request
+        Without `atomic`, each operation succeeds or fails as if it had been sent alone. Operations on the same key run in request
         order; others run in any order. The deadline covers the whole batch. An Idempotency-Key header covers every operation,
         combined with its index; `idempotency_key` overrides it for one operation. In a strong bucket, operations may have
         `if_match` or `if_none_match`.
+
+        With `atomic`, in a strong bucket with `tags`, all operations are applied or none. There are at most 128, their keys
+        differ and carry one tag (else 422 atomic_needs_tag), and they write and read at most 4 MiB of values each. `get` reads a
+        key, and `check` only requires a condition. The Idempotency-Key header identifies the whole batch. A refusal is one
+        problem, whose `operation` says what caused it. In the answer to a retry, a get has status 409 unless its key has a
+        value that is older than the batch.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
@@ -1604,7 +1616,7 @@ components:
     KeyTooLong: {<<: *problemResponse, description: key_too_long}
     UnsupportedMedia: {<<: *problemResponse, description: unsupported_media}
     NotOwner: {<<: *problemResponse, description: 'not_owner, only with Quorate-Route: owner'}
-    Unprocessable: {<<: *problemResponse, description: 'conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported'}
+    Unprocessable: {<<: *problemResponse, description: 'conditional_needs_strong, atomic_needs_tag, quorum_impossible, idempotency_mismatch, not_supported'}
     TooMany: {<<: *problemResponse, description: 'hot_key_throttled: too many writes to the key are waiting; rate_limited: the token is over a limit', headers: &retryHeaders {<<: *problemHeaders, Retry-After: {$ref: '#/components/headers/RetryAfter'}}}
     Internal: {<<: *problemResponse, description: internal}
     Unavailable: {<<: *problemResponse, description: 'overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, replica_failure, primary_changed, clock_skew', headers: *retryHeaders}
@@ -1663,6 +1675,7 @@ components:
           sloppy: {type: boolean}
           ttl_ms: {type: integer, minimum: 0, description: 0 means no expiry.}
           cache_ms: {type: integer, minimum: 0, maximum: 60000, description: 'Eventual buckets: reads of a hot key with r=1 may be answered from memory up to this age. 0 or absent means never.'}
+          tags: {type: boolean, description: 'Strong buckets, fixed at creation: the part of a key in braces selects its partition. Absent means false.'}
           restore:
             type: object
             description: The newest restore into the bucket, if any. quorate backup restore sets it.
@@ -1736,10 +1749,12 @@ components:
       properties:
         keys: {type: array, maxItems: 1000, items: {type: string}}
         keys64: {type: array, maxItems: 1000, items: {type: string}}
+        atomic: {type: boolean, description: Read all keys from one state. They must carry one tag.}
     Batch:
       type: object
       required: [operations]
       properties:
+        atomic: {type: boolean, description: Apply all operations or none. Their keys must carry one tag.}
         operations:
           type: array
           minItems: 1
@@ -1748,7 +1763,7 @@ components:
             type: object
             required: [op]
             properties:
-              op: {type: string, enum: [put, delete]}
+              op: {type: string, enum: [put, delete, get, check], description: get and check need atomic.}
               key: {type: string}
               key64: {type: string}
               value: *base64
@@ -2187,7 +2202,7 @@ components:
           type: string
           enum: [invalid_argument, unknown_parameter, context_invalid, digest_mismatch, unauthenticated, permission_denied, key_not_found, bucket_not_found,
             not_found, method_not_allowed, unsupported_media, siblings, conflict, sibling_limit, limit_reached, idempotency_in_flight, idempotency_expired, precondition_failed,
-            value_too_large, key_too_long, not_owner, conditional_needs_strong, quorum_impossible, idempotency_mismatch, not_supported, rate_limited,
+            value_too_large, key_too_long, not_owner, conditional_needs_strong, atomic_needs_tag, quorum_impossible, idempotency_mismatch, not_supported, rate_limited,
             hot_key_throttled, overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, read_quorum_timeout,
             write_quorum_timeout, replica_failure, primary_changed, insufficient_storage, internal, clock_skew]
         outcome: {type: string, enum: [not_applied, applied, unknown]}
@@ -2215,6 +2230,7 @@ components:
         partition: {type: integer}
         owners: *nodeNames
         etag: {type: string, description: 'The current version, with precondition_failed and siblings.'}
+        operation: {type: integer, minimum: 0, description: 'The operation of an atomic batch that was refused, counted from 0.'}
         context: {$ref: '#/components/schemas/Token'}
         siblings: {type: array, minItems: 2, items: {$ref: '#/components/schemas/Sibling'}, description: 'The values of a read that found several, newest first.'}
         checks: {type: array, items: {$ref: '#/components/schemas/Check'}, description: 'The readiness checks, when /readyz returns starting.'}

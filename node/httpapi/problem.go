@@ -27,8 +27,9 @@ type problem struct {
 	Partition    *uint32        `json:"partition,omitempty"`
 	Owners       []string       `json:"owners,omitempty"`
 	ETag         string         `json:"etag,omitempty"`
-	Context      string         `json:"context,omitempty"`  // the Quorate-Context header
-	Siblings     []siblingJSON  `json:"siblings,omitempty"` // newest first
+	Operation    *int           `json:"operation,omitempty"` // of an atomic batch, counted from 0
+	Context      string         `json:"context,omitempty"`   // the Quorate-Context header
+	Siblings     []siblingJSON  `json:"siblings,omitempty"`  // newest first
 	Checks       []Check        `json:"checks,omitempty"`
 }
 

@@ -75,7 +75,7 @@ func (c *call) locate() {
 		c.fail(f)
 		return
 	}
-	c.json(http.StatusOK, c.a.place(r, b, r.PartitionOf(hashring.Hash(name, key))))
+	c.json(http.StatusOK, c.a.place(r, b, r.PartitionOf(b.Placement(key))))
 }
 
 // place returns the nodes that hold a bucket's keys in partition p.

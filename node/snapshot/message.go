@@ -31,12 +31,13 @@ type Bucket struct {
 	Sloppy   bool              `json:"sloppy"`
 	TTLMS    int64             `json:"ttl_ms"`
 	CacheMS  int64             `json:"cache_ms"`
+	Tags     bool              `json:"tags,omitempty"`
 	Restore  hashring.Restore  `json:"restore,omitzero"`
 }
 
 // BucketOf converts a bucket of the ring.
 func BucketOf(b *hashring.Bucket) Bucket {
-	return Bucket{b.ID, b.Name, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), b.Restore}
+	return Bucket{b.ID, b.Name, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), b.Tags, b.Restore}
 }
 
 // Call names a call on one bucket. It is the last element of its route.

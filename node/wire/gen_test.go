@@ -122,6 +122,14 @@ func genRequest(t *rapid.T) *core.Request {
 	if rapid.Bool().Draw(t, "strong") {
 		genStrongRequest(t, r)
 	}
+	if r.Op == core.OpInspect && rapid.Bool().Draw(t, "atomic") {
+		r.Op = core.OpAtomic
+		for range rapid.IntRange(1, 3).Draw(t, "steps") {
+			step := core.Request{Op: rapid.SampledFrom([]core.Op{core.OpPut, core.OpGet, core.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}
+			step.If.IfPresent = rapid.Bool().Draw(t, "present")
+			r.Steps = append(r.Steps, step)
+		}
+	}
 	return r
 }
 

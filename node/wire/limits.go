@@ -107,6 +107,9 @@ func SizeHint(m *core.Message) int {
 	if q := m.Request; q != nil {
 		n += 128 + len(q.Bucket) + len(q.Key) + len(q.Value) + len(q.ContentType) + vectorSize(q.Context.Seen) + vectorSize(q.After.Seen) +
 			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
+		for i := range q.Steps {
+			n += SizeHint(&core.Message{Request: &q.Steps[i]})
+		}
 		if q.Restore != nil {
 			n += 16 + q.Restore.Values.Size()
 		}
@@ -118,6 +121,9 @@ func SizeHint(m *core.Message) int {
 		}
 		if r.Strong != nil {
 			n += 64 + r.Strong.Value.Size()
+			for _, v := range r.Strong.Values {
+				n += 1 + v.Size()
+			}
 		}
 		if r.List != nil {
 			n += 16 + len(r.List.Next)

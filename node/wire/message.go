@@ -61,7 +61,7 @@ func protocolFor(m *core.Message) uint16 {
 			return protocolUnless
 		}
 	case core.MsgForward:
-		if m.Request.Op == core.OpExpire {
+		if m.Request.Op >= core.OpExpire {
 			return protocolExpiry
 		}
 		if m.Request.Restore != nil {
@@ -69,7 +69,7 @@ func protocolFor(m *core.Message) uint16 {
 		}
 		strong = strongRequest(m.Request)
 	case core.MsgForwarded:
-		if m.Reply != nil && m.Reply.Strong != nil && m.Reply.Strong.TTL != 0 {
+		if m.Reply != nil && m.Reply.Strong != nil && (m.Reply.Strong.TTL != 0 || len(m.Reply.Strong.Values) > 0) {
 			return protocolExpiry
 		}
 		if m.Reply != nil && m.Reply.Shared {

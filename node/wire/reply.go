@@ -45,8 +45,9 @@ const (
 	rpsCount
 	rpsApplied
 	rpsAgain
-	rpsTTL   // since protocolExpiry
-	rpsKnown = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain | rpsTTL
+	rpsTTL    // since protocolExpiry
+	rpsValues // likewise
+	rpsKnown  = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain | rpsTTL | rpsValues
 )
 
 // strongReply reports whether a reply uses any field or code of strong buckets.
@@ -58,7 +59,7 @@ func strongReply(r *core.Reply) bool {
 
 func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	f := bitIf(!s.Version.IsZero(), rpsVersion) | bitIf(s.Value != nil, rpsValue) | bitIf(s.Count != 0, rpsCount) |
-		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain) | bitIf(s.TTL != 0, rpsTTL)
+		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain) | bitIf(s.TTL != 0, rpsTTL) | bitIf(len(s.Values) > 0, rpsValues)
 	dst = append(dst, f, byte(s.Level))
 	if f&rpsVersion != 0 {
 		dst = appendVersion(dst, s.Version)
@@ -74,6 +75,9 @@ func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	}
 	if f&rpsValue != 0 {
 		dst = sp.appendStrongValue(dst, s.Value)
+	}
+	if f&rpsValues != 0 {
+		dst = sp.appendValues(dst, s.Values)
 	}
 	return dst
 }
@@ -97,6 +101,9 @@ func (d *decoder) strongReply() *core.StrongReply {
 	}
 	if f&rpsValue != 0 {
 		s.Value = d.strongValue()
+	}
+	if f&rpsValues != 0 {
+		s.Values = d.stepValues()
 	}
 	return s
 }

@@ -143,6 +143,9 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	if f&reqStrong != 0 {
 		dst = appendStrongRequest(dst, r)
 	}
+	if r.Op == core.OpAtomic {
+		dst = sp.appendSteps(dst, r.Steps)
+	}
 	dst = binary.BigEndian.AppendUint32(dst, r.Sum)
 	return sp.appendValue(dst, r.Value)
 }
@@ -151,7 +154,7 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 func (d *decoder) request(strong bool) *core.Request {
 	ops, known := core.OpList, reqKnown
 	if strong {
-		ops, known = core.OpExpire, reqKnown|reqStrong
+		ops, known = core.OpCheck, reqKnown|reqStrong
 	}
 	r := &core.Request{Op: core.Op(d.upTo(byte(ops)))}
 	f := d.flags(known)
@@ -186,6 +189,9 @@ func (d *decoder) request(strong bool) *core.Request {
 	r.ContentType = contentType(d.bytes(core.MaxContentType))
 	if f&reqStrong != 0 {
 		d.strongRequest(r)
+	}
+	if r.Op == core.OpAtomic {
+		r.Steps = d.steps()
 	}
 	r.Sum = d.u32()
 	r.Value = d.bytes(core.MaxValue)

@@ -17,6 +17,7 @@ const (
 	entryDone      byte = 4
 	entryOld       byte = 8  // effects only
 	entryOldExpiry byte = 16 // likewise; since hashring.FeatureExpiry
+	entryMore      byte = 32 // likewise
 )
 
 // Flags of a value.
@@ -34,7 +35,7 @@ const (
 // its completion record.
 func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 	f := byte(e.Kind) | bitIf(e.Done != nil, entryDone) | bitIf(e.Kind == strong.Effect && e.Old != 0, entryOld) |
-		bitIf(e.Kind == strong.Effect && e.OldExpiryMS != 0, entryOldExpiry)
+		bitIf(e.Kind == strong.Effect && e.OldExpiryMS != 0, entryOldExpiry) | bitIf(len(e.More) > 0, entryMore)
 	dst = append(dst, f)
 	dst = binary.AppendVarint(binary.AppendUvarint(dst, e.Epoch), e.TimeMS)
 	if e.Kind == strong.Effect {
@@ -47,6 +48,9 @@ func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 		}
 		dst = binary.AppendUvarint(dst, e.Value.Version.Incarnation)
 		dst = sp.appendValueBody(dst, e.Value)
+		if f&entryMore != 0 {
+			dst = sp.appendChanges(dst, e.More)
+		}
 	}
 	if e.Done != nil {
 		dst = appendCompletion(dst, e.Done, e.Kind != strong.Effect)
@@ -62,7 +66,7 @@ type effect struct {
 
 // entry decodes the entry at index into space. It returns nil if the entry is malformed.
 func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
-	f := d.flags(entryKind | entryDone | entryOld | entryOldExpiry)
+	f := d.flags(entryKind | entryDone | entryOld | entryOldExpiry | entryMore)
 	e := &space.entry
 	kind := strong.Kind(f & entryKind)
 	if kind == strong.Effect {
@@ -80,6 +84,9 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 		}
 		e.Value.Version = strong.Version{Incarnation: d.uvarint(), Epoch: e.Epoch, Index: index}
 		d.valueBody(e.Value)
+		if f&entryMore != 0 {
+			e.More = d.changes(e.Value.Version)
+		}
 	}
 	if f&entryDone != 0 {
 		e.Done = d.completion(kind != strong.Effect)
@@ -87,7 +94,7 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 			e.Done.Version = e.Value.Version
 		}
 	}
-	if kind == 0 || f&(entryOld|entryOldExpiry) != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
+	if kind == 0 || f&(entryOld|entryOldExpiry|entryMore) != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
 		d.fail() // a refusal must have a completion record, and a barrier must not
 	}
 	if d.bad {

@@ -56,6 +56,10 @@ func genEntry(t *rapid.T, at strong.Position) *strong.Entry {
 		e.Bucket, e.Key, e.Value = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), bytesOf(t, "key", 1, 30), genStrongValue(t)
 		e.Old, e.OldExpiryMS = rapid.Uint64().Draw(t, "old"), rapid.Int64Min(0).Draw(t, "old expiry")
 		e.Value.Version.Epoch, e.Value.Version.Index = e.Epoch, e.Index
+		for range max(0, rapid.IntRange(-3, 3).Draw(t, "more")) {
+			c := strong.Change{Key: bytesOf(t, "key", 1, 30), Value: genStrongValue(t), Old: rapid.Uint64().Draw(t, "old"), OldExpiryMS: rapid.Int64Min(0).Draw(t, "old expiry")}
+			c.Value.Version, e.More = e.Value.Version, append(e.More, c)
+		}
 		if e.Done != nil {
 			e.Done.Version = e.Value.Version
 		}
@@ -176,6 +180,8 @@ func genStrongReply(t *rapid.T, r *core.Reply) {
 		Applied: rapid.Uint64().Draw(t, "applied"), Again: rapid.Bool().Draw(t, "again"), TTL: genLasting(t, "ttl")}
 	if rapid.Bool().Draw(t, "value there") {
 		r.Strong.Value = genStrongValue(t)
+	} else if rapid.Bool().Draw(t, "batch") {
+		r.Strong.Values = []*strong.Value{nil, genStrongValue(t)}
 	}
 	for i := range r.Inspect {
 		r.Inspect[i].Version = genStrongVersion(t)
@@ -331,9 +337,9 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33}, {strong.Entry{}, 10}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 10}, {strong.Condition{}, 4},
+		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 10}, {strong.Condition{}, 4},
 		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3},
-		{core.Request{}, 31}, {core.Reply{}, 20}, {core.StrongReply{}, 8}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 35},
+		{core.Request{}, 32}, {core.Reply{}, 20}, {core.StrongReply{}, 9}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 35},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

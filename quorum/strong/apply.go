@@ -1,6 +1,7 @@
 package strong
 
 import (
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/plant"
 )
@@ -29,34 +30,38 @@ func (r *Replica) apply() {
 	}
 	for r.hard.Applied < upto {
 		e := r.log.cached(r.hard.Applied + 1)
-		r.effectIn(r.hard.Generation, e, e.OldExpiryMS)
+		for c := range e.Changes {
+			r.changeIn(r.hard.Generation, e.Bucket, c)
+		}
+		r.completionIn(r.hard.Generation, e)
 		r.log.applied(e)
 		r.hard.Applied, r.hardMoved = e.Index, true
 		r.hard.LogTimeMS = max(r.hard.LogTimeMS, e.TimeMS)
-		if e.Kind == Effect {
-			r.hard.Sum += SumOf(e.Bucket, e.Key, e.Value) - e.Old
-			r.scrubApplied(e)
-			r.sweepApplied(e.Value)
+		for c := range e.Changes {
+			r.hard.Sum += SumOf(e.Bucket, c.Key, c.Value) - c.Old
+			r.scrubApplied(e.Bucket, c)
+			r.sweepApplied(c.Value)
 		}
 		r.compareSum()
 	}
 	r.expire()
 }
 
-// effectIn stages an entry's writes in a generation, lazily if it is the current one. A snapshot's
-// generation gets no tombstones: they are dropped along with their entries (dropTombstones), and the log
-// will start after those entries. oldExpiryMS is that of the value which the generation has for the key.
-func (r *Replica) effectIn(generation uint64, e *Entry, oldExpiryMS int64) {
-	lazy := generation == r.hard.Generation
-	if e.Kind == Effect {
-		w := Write{Kind: PutValue, Generation: generation, Row: Row{Bucket: e.Bucket, Key: e.Key, Value: e.Value}, OldExpiryMS: oldExpiryMS, Lazy: lazy}
-		if e.Value.Tombstone && !lazy {
-			w.Kind, w.Row.Value = DropValue, nil
-		}
-		r.write(w)
+// changeIn stages a change in a generation, lazily if it is the current one. A snapshot's generation gets no
+// tombstones: they are dropped along with their entries (dropTombstones), and the log will start after those
+// entries. c.OldExpiryMS must be that of the value which the generation has for the key.
+func (r *Replica) changeIn(generation uint64, b hashring.BucketID, c Change) {
+	w := Write{Kind: PutValue, Generation: generation, Row: Row{Bucket: b, Key: c.Key, Value: c.Value}, OldExpiryMS: c.OldExpiryMS, Lazy: generation == r.hard.Generation}
+	if c.Value.Tombstone && !w.Lazy {
+		w.Kind, w.Row.Value = DropValue, nil
 	}
+	r.write(w)
+}
+
+// completionIn is like changeIn for an entry's completion record, if it has one.
+func (r *Replica) completionIn(generation uint64, e *Entry) {
 	if e.Done != nil && !plant.Is(plant.StrongNoCompletion) {
-		r.write(Write{Kind: PutCompletion, Generation: generation, Row: Row{Done: e.Done}, Lazy: lazy})
+		r.write(Write{Kind: PutCompletion, Generation: generation, Row: Row{Done: e.Done}, Lazy: generation == r.hard.Generation})
 	}
 }
 
@@ -151,9 +156,14 @@ func (r *Replica) dropTombstones(from, to uint64) {
 		if e == nil {
 			return
 		}
-		v, err := r.store.Value(r.hard.Generation, e.Bucket, e.Key)
-		if err == nil && v != nil && v.Version == e.Value.Version {
-			r.write(Write{Kind: DropValue, Generation: r.hard.Generation, Row: Row{Bucket: e.Bucket, Key: e.Key}})
+		for c := range e.Changes {
+			if !c.Value.Tombstone {
+				continue
+			}
+			v, err := r.store.Value(r.hard.Generation, e.Bucket, c.Key)
+			if err == nil && v != nil && v.Version == c.Value.Version {
+				r.write(Write{Kind: DropValue, Generation: r.hard.Generation, Row: Row{Bucket: e.Bucket, Key: c.Key}})
+			}
 		}
 	}
 }

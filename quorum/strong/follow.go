@@ -148,7 +148,7 @@ func (r *Replica) onPeek(from hashring.SID, m *Message) {
 func (r *Replica) current(b hashring.BucketID, key []byte) (v *Value, index uint64, err error) {
 	r.log.buildIndex(r.hard.Applied)
 	if n, ok := r.log.of(b, key); ok && !plant.Is(plant.StrongNoOverlay) {
-		return r.log.cached(n.index).Value, n.index, nil
+		return n.value, n.value.Version.Index, nil
 	}
 	v, err = r.store.Value(r.hard.Generation, b, key)
 	if v != nil {

@@ -313,6 +313,9 @@ func (r *Replica) sequence(e *Entry) {
 	if e.Value != nil {
 		e.Value.Version = Version{r.cfg.Incarnation + e.Value.Version.Incarnation, e.Epoch, e.Index}
 	}
+	for _, c := range e.More {
+		c.Value.Version = e.Value.Version
+	}
 	if e.Done != nil && e.Kind == Effect {
 		e.Done.Version = e.Value.Version
 	}

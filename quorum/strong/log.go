@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/plant"
 )
 
 // log is a partition's log as staged by this replica. It has a header for every entry after base, and
@@ -23,9 +24,9 @@ type log struct {
 	ids    map[RequestID]uint64
 }
 
-// keyInLog describes a key's unapplied effects: the index of the newest, and their number.
+// keyInLog describes a key's unapplied effects: the value of the newest, and their number.
 type keyInLog struct {
-	index uint64
+	value *Value
 	count int
 }
 
@@ -97,7 +98,11 @@ func (l *log) cached(i uint64) *Entry {
 }
 
 func header(e *Entry) Header {
-	return Header{Epoch: e.Epoch, Size: uint32(e.Size()), Tombstone: e.Kind == Effect && e.Value.Tombstone}
+	h := Header{Epoch: e.Epoch, Size: uint32(e.Size())}
+	for c := range e.Changes {
+		h.Tombstone = h.Tombstone || c.Value.Tombstone
+	}
+	return h
 }
 
 // append adds an unapplied entry.
@@ -121,9 +126,11 @@ func (l *log) hold(e *Entry) {
 
 // note adds an unapplied entry to the indexes.
 func (l *log) note(e *Entry) {
-	if e.Kind == Effect {
-		k := string(appendKey(nil, e.Bucket, e.Key))
-		l.newest[k] = keyInLog{e.Index, l.newest[k].count + 1}
+	for c := range e.Changes {
+		k := string(appendKey(nil, e.Bucket, c.Key))
+		if l.newest[k] = (keyInLog{c.Value, l.newest[k].count + 1}); plant.Is(plant.AtomicHalfPending) {
+			break
+		}
 	}
 	if e.Done != nil {
 		l.ids[e.Done.ID] = e.Index
@@ -136,12 +143,12 @@ func (l *log) applied(e *Entry) {
 	if l.newest == nil {
 		return
 	}
-	if e.Kind == Effect {
-		if n, _ := l.of(e.Bucket, e.Key); n.count <= 1 {
+	for c := range e.Changes {
+		if n, _ := l.of(e.Bucket, c.Key); n.count <= 1 {
 			var buf [keyBufSize]byte
-			delete(l.newest, string(appendKey(buf[:0], e.Bucket, e.Key)))
+			delete(l.newest, string(appendKey(buf[:0], e.Bucket, c.Key)))
 		} else {
-			l.newest[string(appendKey(nil, e.Bucket, e.Key))] = keyInLog{n.index, n.count - 1}
+			l.newest[string(appendKey(nil, e.Bucket, c.Key))] = keyInLog{n.value, n.count - 1}
 		}
 	}
 	if e.Done != nil && l.ids[e.Done.ID] == e.Index {

@@ -16,6 +16,9 @@ const (
 	OpIncrement
 	// OpExpire writes the key's value again with another expiry. It fails like IfPresent.
 	OpExpire
+	OpAtomic // all of Op.Steps or none
+	OpGet    // a step that reads its key
+	OpCheck  // a step that has only a condition
 )
 
 // MaxMatches bounds the versions in one Condition. Clients usually give one.
@@ -57,6 +60,8 @@ type Op struct {
 	// keeps the expiry of a counter that exists. ExpiryMS, if set, is the expiry itself.
 	TTL, DefaultTTL time.Duration
 	ExpiryMS        int64
+
+	Steps []Op // OpAtomic: puts, deletes, gets and checks of different keys, without bucket or id
 	// Incarnation is the bucket's, which is added to the partition's in the new version (R5).
 	Incarnation uint64
 	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
@@ -104,6 +109,9 @@ func (o *Op) digest() uint64 {
 	}
 	if o.TTL != 0 && o.TTL != Forever { // before hashring.FeatureExpiry both were 0
 		word(uint64(o.TTL))
+	}
+	for i := range o.Steps {
+		word(o.Steps[i].digest())
 	}
 	return h
 }
@@ -165,11 +173,12 @@ const (
 	Redirect                // no: this replica cannot show that it is current; ask the primary
 	Striped                 // no: the key holds a striped counter
 	StripesExpire           // no: a striped counter would have an expiry
+	TooLarge                // no: the gets of a batch exceed MaxAtomicBytes
 	CodeCount
 )
 
 var codeNames = [CodeCount]string{"done", "not_primary", "precondition_failed", "not_counter", "counter_range", "id_mismatch", "id_stamp",
-	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect", "striped", "stripes_expire"}
+	"id_expired", "contention", "overloaded", "timeout", "primary_changed", "corrupt", "redirect", "striped", "stripes_expire", "too_large"}
 
 func (c Code) String() string {
 	if c < CodeCount {
@@ -186,11 +195,14 @@ type Reply struct {
 	Epoch   uint64       // of this store's configuration
 	Primary hashring.SID // with NotPrimary and Redirect: the primary of that configuration
 	Version Version      // of the write or, in a refusal, of the key's value
-	Count   int64        // OpIncrement: the new value
+	Count   int64        // OpIncrement: the new value. A refused OpAtomic: the step that caused it
 	Value   *Value       // reads and refusals; nil: absent. May be a tombstone
-	Applied uint64       // reads: the log index at which Value was read
-	Members int          // writes: stores in the sets
-	Acks    int          // writes: members that had synced the entry
-	Again   bool         // an earlier copy of the request had already been executed
-	Lease   bool         // the read was served under a lease
+	// Values has, for each step of a successful OpAtomic, the live value that it read, or nil. With Again, nil
+	// also stands for a value that is no longer known.
+	Values  []*Value
+	Applied uint64 // reads: the log index at which Value was read
+	Members int    // writes: stores in the sets
+	Acks    int    // writes: members that had synced the entry
+	Again   bool   // an earlier copy of the request had already been executed
+	Lease   bool   // the read was served under a lease
 }

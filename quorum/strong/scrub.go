@@ -3,6 +3,7 @@ package strong
 import (
 	"bytes"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
@@ -48,10 +49,10 @@ func (r *Replica) hurryScrub() {
 }
 
 // scrubApplied updates the sum when an entry changes a key that the scrub has passed.
-func (r *Replica) scrubApplied(e *Entry) {
+func (r *Replica) scrubApplied(b hashring.BucketID, c Change) {
 	var buf [keyBufSize]byte
-	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(buf[:0], e.Bucket, e.Key), s.cursor) <= 0 {
-		s.sum += SumOf(e.Bucket, e.Key, e.Value) - e.Old
+	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(buf[:0], b, c.Key), s.cursor) <= 0 {
+		s.sum += SumOf(b, c.Key, c.Value) - c.Old
 	}
 }
 
@@ -100,23 +101,22 @@ func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 		if e == nil {
 			return nil, false
 		}
-		if e.Kind != Effect {
-			continue
+		for c := range e.Changes {
+			key := appendKey(nil, e.Bucket, c.Key)
+			if out[string(key)] || bytes.Compare(key, s.cursor) <= 0 || more && bytes.Compare(key, upto) > 0 {
+				continue
+			}
+			v, err := r.store.Value(s.generation, e.Bucket, c.Key)
+			if err != nil {
+				r.damaged(err)
+				return nil, false
+			}
+			if out == nil {
+				out = make(map[string]bool)
+			}
+			out[string(key)] = true
+			s.sum += SumOf(e.Bucket, c.Key, v)
 		}
-		key := appendKey(nil, e.Bucket, e.Key)
-		if out[string(key)] || bytes.Compare(key, s.cursor) <= 0 || more && bytes.Compare(key, upto) > 0 {
-			continue
-		}
-		v, err := r.store.Value(s.generation, e.Bucket, e.Key)
-		if err != nil {
-			r.damaged(err)
-			return nil, false
-		}
-		if out == nil {
-			out = make(map[string]bool)
-		}
-		out[string(key)] = true
-		s.sum += SumOf(e.Bucket, e.Key, v)
 	}
 	return out, true
 }

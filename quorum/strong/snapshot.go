@@ -194,7 +194,7 @@ func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 				continue
 			}
 		} else if row.Value.Tombstone {
-			continue // see effectIn
+			continue // see changeIn
 		}
 		r.write(Write{Kind: kind, Generation: in.generation, Row: row})
 		in.sum += SumOf(row.Bucket, row.Key, row.Value)
@@ -215,16 +215,17 @@ func (r *Replica) installLog(m *Message) {
 	in := r.install
 	for _, e := range m.Entries {
 		assert.That(e.Index == in.at.Index+1, "S9", "entry %v of a snapshot at %v", e.At(), in.at)
-		var old *Value
-		if e.Kind == Effect {
-			var err error
-			if old, err = r.store.Value(in.generation, e.Bucket, e.Key); err != nil {
+		for c := range e.Changes {
+			old, err := r.store.Value(in.generation, e.Bucket, c.Key)
+			if err != nil {
 				r.dropInstall()
 				return
 			}
-			in.sum += SumOf(e.Bucket, e.Key, e.Value) - SumOf(e.Bucket, e.Key, old)
+			in.sum += SumOf(e.Bucket, c.Key, c.Value) - SumOf(e.Bucket, c.Key, old)
+			c.OldExpiryMS = old.Expiry()
+			r.changeIn(in.generation, e.Bucket, c)
 		}
-		r.effectIn(in.generation, e, old.Expiry())
+		r.completionIn(in.generation, e)
 		in.at, in.logTimeMS = e.At(), max(in.logTimeMS, e.TimeMS)
 	}
 	if in.at.Index < in.until && !plant.Is(plant.StrongSnapshotFuzzy) {

@@ -39,6 +39,10 @@ func (r *Replica) Submit(op *Op) {
 		r.reply(reply)
 		return
 	}
+	if op.Kind == OpAtomic {
+		r.evaluateAtomic(op, reply)
+		return
+	}
 	r.evaluate(op, reply)
 }
 
@@ -77,6 +81,9 @@ func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 		reply.completed(c)
 		reply.Again = true
 	}
+	if reply.Outcome == OK && op.Kind == OpAtomic {
+		reply.Values = r.reread(op, c.Version.Index)
+	}
 	if !waits {
 		// The entry is applied. Once the barrier is committed, a majority is known to have synced it.
 		index = max(r.hard.Applied, r.lead.barrier)
@@ -96,10 +103,17 @@ func (reply *Reply) completed(c *Completion) {
 // admit returns Done if op is within the limits, or else the reason to refuse it.
 func (r *Replica) admit(op *Op) Code {
 	l, open := r.lead, r.log.open+len(op.Data)
+	for i := range op.Steps {
+		step := &op.Steps[i]
+		if k, _ := r.log.of(op.Bucket, step.Key); step.Kind.Writes() && k.count >= r.opts.KeyInFlight {
+			return Contention
+		}
+		open += len(step.Data)
+	}
 	if len(l.pend)+len(l.waits) >= r.opts.Pending || open > r.opts.PendingBytes || open > r.opts.AloneBytes && !r.hears(r.now.Mono-r.opts.Silence) {
 		return Overloaded
 	}
-	if k, _ := r.log.of(op.Bucket, op.Key); k.count >= r.opts.KeyInFlight {
+	if k, _ := r.log.of(op.Bucket, op.Key); op.Kind.Writes() && k.count >= r.opts.KeyInFlight {
 		return Contention
 	}
 	return Done
@@ -141,7 +155,7 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 	r.await(e.Index, reply, op.Deadline)
 }
 
-// effect returns the new value, or the reason to refuse the operation.
+// effect returns the new value, which is nil for a get or a check, or the reason to refuse the operation.
 func (o *Op) effect(old *Value, expiryMS int64) (v *Value, count int64, code Code) {
 	if (!o.If.Holds(old) || o.IfNew && old != nil) && !plant.Is(plant.StrongNoCondition) || o.Kind == OpExpire && !old.Live() {
 		return nil, 0, PreconditionFailed
@@ -150,6 +164,8 @@ func (o *Op) effect(old *Value, expiryMS int64) (v *Value, count int64, code Cod
 		return nil, 0, Striped
 	}
 	switch o.Kind {
+	case OpGet, OpCheck:
+		return nil, 0, Done
 	case OpDelete:
 		return &Value{Tombstone: true}, 0, Done
 	case OpIncrement:

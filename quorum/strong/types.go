@@ -83,7 +83,7 @@ type Kind uint8
 const (
 	// Barrier opens an epoch. Entries from earlier epochs commit only along with it (S5).
 	Barrier Kind = iota + 1
-	// Effect sets one key to one value.
+	// Effect sets one key to one value or, for an atomic batch, several. See Entry.Changes.
 	Effect
 	// Refusal changes no value. It records that a request with an id was refused, so that every copy of
 	// the request is refused.
@@ -103,12 +103,43 @@ type Entry struct {
 	Value        *Value      // Effect: its Version is this entry's position
 	Old          uint64      // Effect: SumOf the replaced value, so that applying needs no read
 	OldExpiryMS  int64       // Effect: the ExpiryMS of that value, likewise
+	More         []Change    // Effect of an atomic batch: its other keys, which get the same version
 	Done         *Completion // set if the request has an id
+}
+
+// Change is what an effect does to one key. The fields are those of Entry.
+type Change struct {
+	Key         []byte
+	Value       *Value
+	Old         uint64
+	OldExpiryMS int64
+}
+
+// changeOf returns the change that replaces a key's newest value, old, with v.
+func changeOf(b hashring.BucketID, key []byte, old, v *Value) Change {
+	return Change{key, v, SumOf(b, key, old), old.Expiry()}
+}
+
+// effectOf returns the entry that makes the changes.
+func effectOf(b hashring.BucketID, c Change, more ...Change) *Entry {
+	return &Entry{Kind: Effect, Bucket: b, Key: c.Key, Value: c.Value, Old: c.Old, OldExpiryMS: c.OldExpiryMS, More: more}
 }
 
 // effectOn returns the entry that replaces a key's newest value, old, with v.
 func effectOn(b hashring.BucketID, key []byte, old, v *Value) *Entry {
-	return &Entry{Kind: Effect, Bucket: b, Key: key, Value: v, Old: SumOf(b, key, old), OldExpiryMS: old.Expiry()}
+	return effectOf(b, changeOf(b, key, old, v))
+}
+
+// Changes iterates over the keys that the entry sets, if any. They all differ.
+func (e *Entry) Changes(yield func(Change) bool) {
+	if e.Kind != Effect || !yield(Change{e.Key, e.Value, e.Old, e.OldExpiryMS}) {
+		return
+	}
+	for _, c := range e.More {
+		if !yield(c) {
+			return
+		}
+	}
 }
 
 // At returns the entry's position.
@@ -119,6 +150,9 @@ func (e *Entry) Size() int {
 	n := 48 + len(e.Key)
 	if e.Value != nil {
 		n += 48 + len(e.Value.Data) + len(e.Value.ContentType)
+	}
+	for _, c := range e.More {
+		n += len(c.Key) + c.Value.Size()
 	}
 	if e.Done != nil {
 		n += 96
@@ -132,10 +166,16 @@ func (e *Entry) String() string {
 		return fmt.Sprintf("%v barrier", e.At())
 	case e.Kind == Refusal:
 		return fmt.Sprintf("%v refusal %v", e.At(), e.Done.Code)
-	case e.Value.Tombstone:
-		return fmt.Sprintf("%v delete %s", e.At(), e.Key)
 	}
-	return fmt.Sprintf("%v %s=%s", e.At(), e.Key, e.Value.Data)
+	text := e.At().String()
+	for c := range e.Changes {
+		if c.Value.Tombstone {
+			text += fmt.Sprintf(" delete %s", c.Key)
+		} else {
+			text += fmt.Sprintf(" %s=%s", c.Key, c.Value.Data)
+		}
+	}
+	return text
 }
 
 // Completion records the outcome of a request with an id. It is written in the same batch as the value
@@ -145,7 +185,7 @@ type Completion struct {
 	Digest  uint64  // of the request, to detect a reused id
 	Code    Code    // Done, or why it was refused
 	Version Version // of the write or, in a refusal, of the key's value
-	Count   int64   // the counter after an increment
+	Count   int64   // see Reply.Count
 }
 
 // Config is a partition's primary and members according to the ring state (section 1).
@@ -184,7 +224,7 @@ type Hard struct {
 type Header struct {
 	Epoch     uint64
 	Size      uint32
-	Tombstone bool
+	Tombstone bool // it deletes a key
 }
 
 // HeaderOf returns an entry's header.

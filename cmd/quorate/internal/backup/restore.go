@@ -91,8 +91,8 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 	}
 	const orMerge = " (--merge adds the keys that it lacks, including those deleted since)"
 	switch old := b.Restore; {
-	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict:
-		return refuse("has another mode or conflict setting than the backup")
+	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict || t.From.Tags && !b.Tags:
+		return refuse("has another mode, conflict or tags setting than the backup")
 	case old.Source == state.Source && old.Left > 0 && old.Left <= state.Left:
 		j.Note("bucket %s: continuing with %d of %d parts left", t.Name, old.Left, state.Left)
 		return old, nil

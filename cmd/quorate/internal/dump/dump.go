@@ -55,6 +55,7 @@ type Properties struct {
 	Sloppy   *bool  `json:"sloppy,omitempty"`
 	TTLMS    int64  `json:"ttl_ms,omitempty"`
 	CacheMS  int64  `json:"cache_ms,omitempty"`
+	Tags     bool   `json:"tags,omitempty"`
 }
 
 // Reasons for Record.Unsupported that several formats share.

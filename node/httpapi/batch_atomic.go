@@ -1,0 +1,123 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// atomic runs a batch as one request. It has a result for each operation if it succeeds, and otherwise one
+// problem.
+func (b *batchRun) atomic(ops []batchOperation) {
+	c, req := b.c, b.base
+	if !c.strong() {
+		c.fail(api.Refuse(api.AtomicNeedsTag, "an atomic batch needs a strong bucket that was created with tags"))
+		return
+	}
+	b.begin(len(ops))
+	steps := make([]core.Request, len(ops))
+	for i := range ops {
+		b.results[i].Key, b.results[i].Key64 = ops[i].Key, ops[i].Key64
+		if f := b.step(&steps[i], &ops[i]); f != nil {
+			f.Detail = "operation " + strconv.Itoa(i) + ": " + f.Detail
+			c.failAt(f, i)
+			return
+		}
+	}
+	req.Atomic(steps)
+	if c.write = req.IsWrite(); !c.write {
+		req.StrongID = strong.RequestID{}
+	}
+	switch rep := c.do(c.ctx, &req); {
+	case rep.Code == core.OK:
+		for i := range steps {
+			b.showStep(i, &steps[i], rep)
+		}
+		c.json(http.StatusOK, batchReply{b.results})
+	case rep.Strong != nil:
+		c.failAt(api.FromReply(rep), int(rep.Strong.Count))
+	default:
+		c.fail(api.FromReply(rep))
+	}
+}
+
+// step validates one operation of an atomic batch and fills in its step.
+func (b *batchRun) step(step *core.Request, o *batchOperation) (f *api.Fault) {
+	*step = core.Request{Op: core.OpPut, Bucket: b.base.Bucket, TTL: b.base.TTL}
+	if step.Key, f = jsonKey(o.Key, o.Key64); f != nil {
+		return f
+	}
+	switch o.Op {
+	case "put", "delete":
+		f = b.fill(step, o)
+	case "get", "check":
+		if step.Op = core.OpGet; o.Op == "check" {
+			step.Op = core.OpCheck
+		}
+		if o.Value != nil || o.ContentType != "" || o.expires() {
+			f = api.Refuse(api.InvalidArgument, "a "+o.Op+" must not have a value, content_type or ttl_ms")
+		}
+	default:
+		f = api.Refuse(api.InvalidArgument, "op must be put, delete, get or check")
+	}
+	if f != nil {
+		return f
+	}
+	if step.Op != core.OpPut {
+		step.TTL = 0
+	}
+	a, f := o.strongParams()
+	switch {
+	case f != nil:
+		return f
+	case o.IdempotencyKey != "":
+		return api.Refuse(api.InvalidArgument, "an atomic batch has one idempotency key, in the Idempotency-Key header")
+	case o.Op == "check" && a.IfMatch == "" && a.IfNoneMatch == "":
+		return api.Refuse(api.InvalidArgument, "a check needs if_match or if_none_match")
+	}
+	if f = a.FillStep(step); f != nil {
+		return f
+	}
+	return b.c.permit(step)
+}
+
+// showStep records the result of step i of a batch that has succeeded.
+func (b *batchRun) showStep(i int, step *core.Request, rep *core.Reply) {
+	res, s := &b.results[i], rep.Strong
+	switch {
+	case step.Op == core.OpCheck:
+		res.Status = http.StatusNoContent
+	case step.Op != core.OpGet:
+		b.showStrong(res, step, rep)
+	case s.Again && s.Values[i] == nil:
+		b.fail(res, api.Refuse(api.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
+	default:
+		b.showStrong(res, step, &core.Reply{Strong: &core.StrongReply{Value: s.Values[i]}})
+	}
+	if res.Problem != nil {
+		res.Problem.Outcome = "" // the batch has been applied
+		return
+	}
+	res.Receipt = rep.Receipt.String()
+}
+
+// failAt answers with a problem that names the operation which caused it.
+func (c *call) failAt(f *api.Fault, operation int) {
+	p := c.problem(f)
+	p.Operation = &operation
+	c.failWith(f, p)
+}
+
+// gets returns the keys as the operations of a batch.
+func (m *multiGetBody) gets() (ops []batchOperation) {
+	for i := range m.Keys {
+		ops = append(ops, batchOperation{Op: "get", Key: &m.Keys[i]})
+	}
+	for _, key := range m.Keys64 {
+		ops = append(ops, batchOperation{Op: "get", Key64: key})
+	}
+	return ops
+}
