@@ -222,6 +222,10 @@ func (g *Gossip) JoinTried() <-chan struct{} { return g.tried }
 // either a running copy of the data directory or this store's former address.
 func (g *Gossip) Copies() []string { return g.table.copiesNow() }
 
+// HealthScore is 0 while this node's probes are answered in time. memberlist raises it when they are not,
+// which suggests that this node is slow itself, and then waits longer before it suspects others.
+func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
+
 // Port returns the TCP and UDP port.
 func (g *Gossip) Port() int { return int(g.bound.Port()) }
 

@@ -21,6 +21,10 @@ type hotKeysView struct {
 		Host  string
 		Share float64
 	}
+	Buckets []struct {
+		Bucket string
+		Share  float64
+	}
 	Nodes []struct{ Answered bool }
 }
 
@@ -55,7 +59,7 @@ func TestBubbleHotKeyIsSeen(t *testing.T) {
 				w.byFrames(c, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("celebrity")})
 			}
 			v := look()
-			return len(v.Keys) == 1 && len(v.Keys[0].HotAt) == 3
+			return len(v.Keys) == 1 && len(v.Keys[0].HotAt) == 3 && fmt.Sprint(v.Buckets) == "[{default 1}]"
 		})
 		if v := look(); v.Keys[0].Key != "celebrity" || v.Keys[0].Share != 1 || fmt.Sprint(v.Clients) != "[{"+clientIP+" 1}]" {
 			w.t.Errorf("%+v", v)

@@ -142,6 +142,16 @@ func (n *Node) onConfirmed() {
 	n.router.tell(core.Event{Confirmed: true})
 }
 
+// NotReady returns the first check of /readyz that fails, with its reason, or "" if the node is ready.
+func (n *Node) NotReady() string {
+	for _, c := range (backend{n}).Ready() {
+		if !c.OK {
+			return c.Name + ": " + c.Detail
+		}
+	}
+	return ""
+}
+
 // Ready returns the readiness checks.
 func (b backend) Ready() []httpapi.Check {
 	n := b.n

@@ -22,19 +22,23 @@ const hotReportItems = 32
 // also works while a hot key overloads one.
 func (n *Node) hotReport(context.Context) httpapi.NodeHotKeys {
 	out := httpapi.NodeHotKeys{Mode: n.cfg.HotKeys}
-	var reads, writes, bytes, clients []topk.Summary
+	var reads, writes, bytes, clients, buckets []topk.Summary
 	var hot, cooled []httpapi.HotKeyState
 	for _, s := range n.router.shards {
 		if p := s.stats.Load(); p != nil {
 			h := &p.Hot
 			reads, writes, bytes, clients = append(reads, h.Reads), append(writes, h.Writes), append(bytes, h.Bytes), append(clients, h.Clients)
+			buckets = append(buckets, h.Buckets)
 			hot, cooled = appendHotStates(hot, h.Keys, false), appendHotStates(cooled, h.Recent, true)
 		}
 	}
-	// A key belongs to one shard, but a client uses all of them.
+	// A key belongs to one shard, but a client or a bucket uses all of them.
 	top := func(shards []topk.Summary) topk.Summary { return topk.Concat(shards...).Top(hotReportItems) }
 	out.Reads, out.Writes, out.Bytes = top(reads), top(writes), top(bytes)
 	out.Clients = topk.Merge(clients...).Top(hotReportItems)
+	if ring := n.ring.Load(); ring != nil && ring.Feature >= hashring.FeatureExpiry {
+		out.Buckets = topk.Merge(buckets...).Top(hotReportItems)
+	}
 	rate := func(k httpapi.HotKeyState) float64 {
 		return out.Reads.Find(k.Hash).Least() + out.Writes.Find(k.Hash).Least()
 	}

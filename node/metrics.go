@@ -1,12 +1,11 @@
 package node
 
 import (
-	"slices"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
 )
@@ -76,10 +75,12 @@ type metric struct {
 
 // snapshot is what one scrape reads.
 type snapshot struct {
-	n     *Node
-	core  core.Stats
-	store storeStats
-	ring  *hashring.Ring
+	n          *Node
+	core       core.Stats
+	store      storeStats
+	ring       *hashring.Ring
+	raft       ringraft.Status
+	partitions httpapi.PartitionHealth
 }
 
 func (s *snapshot) hintAge() float64 {
@@ -96,11 +97,11 @@ func (s *snapshot) prefetches() (total float64) {
 	return total
 }
 
-func (s *snapshot) ready() float64 {
-	if slices.ContainsFunc(backend{s.n}.Ready(), func(c httpapi.Check) bool { return !c.OK }) {
-		return 0
+func oneIf(is bool) float64 {
+	if is {
+		return 1
 	}
-	return 1
+	return 0
 }
 
 func counter(name, help string, read func(*snapshot) float64) metric {
@@ -153,7 +154,7 @@ var nodeMetrics = []metric{
 		}
 		return float64(s.ring.Version)
 	}),
-	gauge("ready", "1 while /readyz answers 200: the node serves and its peers accept its store.", func(s *snapshot) float64 { return s.ready() }),
+	gauge("ready", "1 while /readyz answers 200: the node serves and its peers accept its store.", func(s *snapshot) float64 { return oneIf(s.n.NotReady() == "") }),
 	gauge("peers_alive", "Members that gossip sees alive, this node included.", func(s *snapshot) float64 { return float64(s.n.aliveCount()) }),
 	counter("store_syncs_total", "File syncs of the store.", func(s *snapshot) float64 { return float64(s.store.Syncs) }),
 	counter("store_sync_seconds_total", "Time spent in file syncs of the store.", func(s *snapshot) float64 { return s.store.SyncTime.Seconds() }),
@@ -177,7 +178,7 @@ var nodeMetrics = []metric{
 }
 
 func allMetrics() [][]metric {
-	return [][]metric{nodeMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics, trustMetrics, hotMetrics}
+	return [][]metric{nodeMetrics, healthMetrics, raftMetrics, repairMetrics, purgeMetrics, strongMetrics, lossMetrics, moveMetrics, foreignMetrics, trustMetrics, hotMetrics}
 }
 
 // Describe implements prometheus.Collector.
@@ -189,24 +190,23 @@ func (n *Node) Describe(ch chan<- *prometheus.Desc) {
 	}
 	ch <- lagEntries
 	ch <- lagSnapshots
-	ch <- debtKeys
-	ch <- debtBehind
 }
 
 // Collect implements prometheus.Collector.
 func (n *Node) Collect(ch chan<- prometheus.Metric) {
-	s := &snapshot{n: n, core: n.totals(), store: n.store.Stats(), ring: n.ring.Load()}
+	s := &snapshot{n: n, core: n.totals(), store: n.store.Stats(), ring: n.ring.Load(), raft: n.membership.RaftStatus()}
+	s.partitions = httpapi.Health(s.ring, backend{n}.Alive)
 	for _, list := range allMetrics() {
 		for _, f := range list {
 			ch <- prometheus.MustNewConstMetric(f.desc, f.kind, f.read(s))
 		}
 	}
-	collectDebts(ch, s.core.Repair.Debts)
 	collectLags(ch, s.ring, s.core.Strong.Lags)
 }
 
 func newRegistry(n *Node) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(n, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.MustRegister(libraryMetrics().collectors...)
 	return r
 }

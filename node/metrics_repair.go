@@ -1,8 +1,6 @@
 package node
 
 import (
-	"strconv"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -26,6 +24,8 @@ var repairMetrics = append(exchangeResults(), []metric{
 	repaired("repair_read_errors_total", "Slices that repair could not read.", func(r *core.RepairStats) uint64 { return r.ReadErrors }),
 	gauge("damaged_records", "Records currently in quarantine.", func(s *snapshot) float64 { return float64(s.core.Repair.Quarantined) }),
 	gauge("lost_records", "Damaged records with no intact copy on any full replica. Their partitions cannot be moved or rebuilt.", func(s *snapshot) float64 { return float64(len(s.core.Repair.Lost)) }),
+	gauge("repair_debt_keys", "Estimated number of keys that differ from another replica and await repair. /v1/repair lists them by partition.", func(s *snapshot) float64 { return float64(s.core.Repair.DebtKeys) }),
+	gauge("repair_behind_seconds", "Longest time since the start of a partition's last complete exchange with one of its replicas.", func(s *snapshot) float64 { return s.core.Repair.Behind.Seconds() }),
 	gauge("repair_debt_partitions", "Partitions with keys known to differ, or not compared since the start.", func(s *snapshot) float64 { return float64(s.core.Repair.Lagging) }),
 	gauge("repair_wanted", "Thorough exchanges pending for marks, purge rounds and refills.", func(s *snapshot) float64 { return float64(s.core.Repair.Dirty) }),
 	gauge("repair_running", "Exchanges that this node is leading.", func(s *snapshot) float64 { return float64(s.core.Repair.Running) }),
@@ -51,18 +51,4 @@ func exchangeResults() (out []metric) {
 		result(why.String(), func(r *core.RepairStats) uint64 { return r.Results[why] })
 	}
 	return out
-}
-
-var (
-	debtKeys   = prometheus.NewDesc("quorate_repair_debt_keys", "Estimated number of keys in a partition that differ from another replica and await repair.", []string{"partition"}, nil)
-	debtBehind = prometheus.NewDesc("quorate_repair_behind_seconds", "Time since the start of a partition's last complete exchange with each of its replicas.", []string{"partition"}, nil)
-)
-
-// collectDebts emits no duplicate series, because each partition belongs to one shard.
-func collectDebts(ch chan<- prometheus.Metric, debts []antientropy.Debt) {
-	for i := range debts {
-		partition := strconv.FormatUint(uint64(debts[i].Partition), 10)
-		ch <- prometheus.MustNewConstMetric(debtKeys, prometheus.GaugeValue, float64(debts[i].Keys), partition)
-		ch <- prometheus.MustNewConstMetric(debtBehind, prometheus.GaugeValue, debts[i].Behind.Seconds(), partition)
-	}
 }

@@ -21,6 +21,7 @@ const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but
 // space is the result of the last free space check.
 type space struct {
 	low     atomic.Bool           // below the reserve
+	free    atomic.Int64          // bytes available to the store, the spare file included
 	room    atomic.Pointer[int64] // bytes above the reserve; nil if unknown
 	noSpare bool                  // the spare file could not be allocated; used only by watchSpace
 }
@@ -42,6 +43,7 @@ func (n *Node) watchSpace() {
 		room = min(room, 0)
 	}
 	n.space.room.Store(&room)
+	n.space.free.Store(free + held)
 	keep := min(reserve/2, maxSpare)
 	err = spare.Keep(keep, free)
 	if err != nil && !low && !n.space.noSpare {

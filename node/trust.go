@@ -156,10 +156,5 @@ var trustMetrics = []metric{
 }
 
 func flagGauge(name, help string, is func(*Node) bool) metric {
-	return gauge(name, help, func(s *snapshot) float64 {
-		if is(s.n) {
-			return 1
-		}
-		return 0
-	})
+	return gauge(name, help, func(s *snapshot) float64 { return oneIf(is(s.n)) })
 }

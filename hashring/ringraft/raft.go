@@ -272,6 +272,19 @@ func (r *Raft) Leader() (hashring.SID, string) {
 	return sid, string(addr)
 }
 
+// Status is this store's view of the Raft group. A store that takes no part in one has the zero value.
+type Status struct {
+	Leader, Voter                        bool // this store's role
+	Term                                 uint64
+	LastIndex, CommitIndex, AppliedIndex uint64 // the newest entries that it has stored, knows committed, and has applied
+}
+
+// Status returns the current status, without contacting peers.
+func (r *Raft) Status() Status {
+	return Status{Leader: r.IsLeader(), Voter: slices.Contains(r.Voters(), r.Voter()), Term: r.raft.CurrentTerm(),
+		LastIndex: r.raft.LastIndex(), CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex()}
+}
+
 // LeaderCh delivers true when this store gains leadership and false when it loses it. It supports one
 // reader, which sees the latest value.
 func (r *Raft) LeaderCh() <-chan bool { return r.raft.LeaderCh() }

@@ -84,6 +84,7 @@ type HotKey struct {
 type HotStats struct {
 	Reads, Writes, Bytes topk.Summary
 	Clients              topk.Summary // requests by host, which is the items' Group
+	Buckets              topk.Summary // reads and writes by bucket, which is the items' Group
 	Keys                 []HotKey
 	Recent               []HotKey            // cooled within cooledFor, newest first; at most hotSketchSize
 	Busiest              float64             // a lower bound on the reads or writes of the busiest key
@@ -93,13 +94,17 @@ type HotStats struct {
 }
 
 type hotKeys struct {
-	reads, writes, bytes, clients *topk.Sketch
-	keys                          []*HotKey // at most twice hotSketchSize
-	stats                         HotStats
+	reads, writes, bytes *topk.Sketch // by key
+	clients, buckets     *topk.Sketch
+	lastBucket           string // spares most requests the hashing of their bucket's name
+	lastBucketHash       uint64
+	keys                 []*HotKey // at most twice hotSketchSize
+	stats                HotStats
 }
 
 func newHotKeys() hotKeys {
-	return hotKeys{reads: topk.New(hotSketchSize), writes: topk.New(hotSketchSize), bytes: topk.New(hotSketchSize), clients: topk.New(hotSketchSize)}
+	return hotKeys{reads: topk.New(hotSketchSize), writes: topk.New(hotSketchSize), bytes: topk.New(hotSketchSize),
+		clients: topk.New(hotSketchSize), buckets: topk.New(hotSketchSize)}
 }
 
 // count records a local client's request when it is answered, since only then a read's size is known.
@@ -134,6 +139,10 @@ func (h *hotKeys) countKey(bucket string, r *Request, reply *Reply) {
 	hash := hashring.Hash(bucket, r.Key)
 	sketch.Add(hash, bucket, r.Key, 1)
 	h.bytes.Add(hash, bucket, r.Key, float64(len(r.Key)+size))
+	if bucket != h.lastBucket {
+		h.lastBucket, h.lastBucketHash = bucket, hashring.Hash(bucket, nil)
+	}
+	h.buckets.Add(h.lastBucketHash, bucket, nil, 1)
 	for _, key := range h.keys {
 		if key.Hash == hash {
 			key.classify(r)
@@ -158,9 +167,10 @@ func (h *hotKeys) tick(threshold float64) {
 	h.writes.Decay()
 	h.bytes.Decay()
 	h.clients.Decay()
+	h.buckets.Decay()
 	s := &h.stats
 	s.Reads, s.Writes, s.Bytes, s.Keys = h.reads.Summary(), h.writes.Summary(), h.bytes.Summary(), nil
-	s.Clients, s.Busiest = h.clients.Summary(), 0
+	s.Clients, s.Buckets, s.Busiest = h.clients.Summary(), h.buckets.Summary(), 0
 	before := h.keys
 	h.keys = nil
 	for _, items := range [][]topk.Item{s.Reads.Items, s.Writes.Items} {

@@ -69,6 +69,17 @@ func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 	}
 }
 
+func TestRequestsAreCountedByBucket(t *testing.T) {
+	h := newHotKeys()
+	for i := range 400 {
+		h.count(&Request{Op: OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}, &Reply{})
+	}
+	h.tick(200)
+	if got := h.stats.Buckets.Items; len(got) != 2 || got[0].Group != "a" || got[0].Least() != 150 || got[1].Group != "b" || got[1].Least() != 50 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestClientAt(t *testing.T) {
 	for addr, want := range map[string]string{"10.0.0.7:5112": "10.0.0.7", "[fe80::1%eth0]:80": "fe80::1%eth0", "pipe": "pipe"} {
 		if got := ClientAt(addr); got.host != want {

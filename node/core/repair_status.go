@@ -33,7 +33,6 @@ type RepairStats struct {
 	Recounted        uint64 // partitions whose counters the scrub corrected
 
 	// Gauges.
-	Debts        []antientropy.Debt
 	DebtKeys     uint64        // estimated keys that differ and are not repaired yet
 	Behind       time.Duration // the largest lag of any partition
 	Partitions   int           // partitions that are compared with other stores
@@ -86,7 +85,6 @@ func (s *RepairStats) Add(o *RepairStats) {
 	} {
 		*to += n
 	}
-	s.Debts = append(s.Debts, o.Debts...)
 	s.Lost = append(s.Lost, o.Lost...)
 	s.Behind, s.P99 = max(s.Behind, o.Behind), max(s.P99, o.P99)
 	s.Partitions += o.Partitions
@@ -100,8 +98,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 
 func (c *repairer) currentStats() RepairStats {
 	s := c.stats.Repair
-	s.Debts = c.sched.Debts(c.now.Mono)
-	for _, d := range s.Debts {
+	for _, d := range c.sched.Debts(c.now.Mono) {
 		s.Partitions++
 		s.DebtKeys += d.Keys
 		s.Behind = max(s.Behind, d.Behind)

@@ -14,6 +14,7 @@ import (
 const (
 	maxHotKeys    = 32
 	maxHotClients = 10
+	maxHotBuckets = 10
 	// minListedRate, per second, keeps out keys and clients whose counts have all but decayed.
 	minListedRate = 0.5
 )
@@ -29,7 +30,8 @@ type NodeHotKeys struct {
 	Reads   topk.Summary  `json:"reads"`
 	Writes  topk.Summary  `json:"writes"`
 	Bytes   topk.Summary  `json:"bytes"`
-	Clients topk.Summary  `json:"clients"` // an item's Group is the host
+	Clients topk.Summary  `json:"clients"`          // an item's Group is the host
+	Buckets topk.Summary  `json:"buckets,omitzero"` // an item's Group is the bucket; from hashring.FeatureExpiry
 	Keys    []HotKeyState `json:"keys"`
 }
 
@@ -51,6 +53,7 @@ type hotKeysJSON struct {
 	Bytes    float64         `json:"bytes"`
 	Keys     []*hotKeyJSON   `json:"keys"`
 	Clients  []hotClientJSON `json:"clients"`
+	Buckets  []hotBucketJSON `json:"buckets"`
 	Advice   []hotAdviceJSON `json:"advice"`
 	Nodes    []hotNodeJSON   `json:"nodes"`
 }
@@ -99,6 +102,12 @@ type hotClientJSON struct {
 	Share float64 `json:"share"`
 }
 
+type hotBucketJSON struct {
+	Bucket string `json:"bucket"`
+	rateJSON
+	Share float64 `json:"share"`
+}
+
 type hotNodeJSON struct {
 	Node     string  `json:"node"`
 	Answered bool    `json:"answered"`
@@ -110,15 +119,17 @@ func (c *call) hotKeys() {
 	nodes := c.a.b.HotKeys(c.ctx)
 	slices.SortFunc(nodes, func(a, b NodeHotKeys) int { return cmp.Compare(a.Node, b.Node) })
 	out := hotKeysJSON{Keys: []*hotKeyJSON{}, Advice: []hotAdviceJSON{}, Nodes: []hotNodeJSON{}}
-	var reads, writes, bytes, clients []topk.Summary
+	var reads, writes, bytes, clients, buckets []topk.Summary
 	for i := range nodes {
 		n := &nodes[i]
 		reads, writes, bytes, clients = append(reads, n.Reads), append(writes, n.Writes), append(bytes, n.Bytes), append(clients, n.Clients)
+		buckets = append(buckets, n.Buckets)
 		out.Nodes = append(out.Nodes, hotNodeJSON{n.Node, n.Answered, tenths(n.Reads.Total + n.Writes.Total), n.note()})
 	}
 	load := keyLoad{topk.Merge(reads...), topk.Merge(writes...), topk.Merge(bytes...)}
 	out.Requests, out.Bytes = tenths(load.requests()), tenths(load.bytes.Total)
 	out.Clients = busiestClients(topk.Merge(clients...))
+	out.Buckets = busiestBuckets(topk.Merge(buckets...))
 	if ring := c.a.b.Ring(); ring != nil && ring.HasRing() {
 		for _, k := range load.busiest(nodes) {
 			if b, ok := ring.Bucket(k.Bucket); ok { // it may have been deleted
@@ -228,6 +239,17 @@ func busiestClients(s topk.Summary) []hotClientJSON {
 	for _, it := range s.Top(maxHotClients).Items {
 		if measurable(it) {
 			out = append(out, hotClientJSON{it.Group, rateOf(it), share(it.Least(), s.Total)})
+		}
+	}
+	return out
+}
+
+// busiestBuckets includes buckets that do not exist: requests for them are load too.
+func busiestBuckets(s topk.Summary) []hotBucketJSON {
+	out := []hotBucketJSON{}
+	for _, it := range s.Top(maxHotBuckets).Items {
+		if measurable(it) {
+			out = append(out, hotBucketJSON{it.Group, rateOf(it), share(it.Least(), s.Total)})
 		}
 	}
 	return out

@@ -1907,7 +1907,7 @@ components:
         error: {type: number, description: The true rate is at most this much higher.}
     HotKeys:
       type: object
-      required: [requests, bytes, keys, clients, advice, nodes]
+      required: [requests, bytes, keys, clients, buckets, advice, nodes]
       properties:
         requests: {type: number, description: Reads and writes per second of all keys.}
         bytes: {type: number, description: Their bytes of keys and values per second.}
@@ -1947,6 +1947,16 @@ components:
             properties:
               <<: *boundedRate
               host: {type: string}
+              share: {type: number}
+        buckets:
+          type: array
+          description: At most 10 buckets, by reads and writes of their keys. Empty until all nodes are upgraded.
+          items:
+            type: object
+            required: [bucket, rate, error, share]
+            properties:
+              <<: *boundedRate
+              bucket: {type: string}
               share: {type: number}
         advice:
           type: array

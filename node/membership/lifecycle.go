@@ -280,6 +280,14 @@ func (l *Lifecycle) voter() (sid hashring.SID) {
 	return sid
 }
 
+// RaftStatus returns this store's view of the Raft group.
+func (l *Lifecycle) RaftStatus() (s ringraft.Status) {
+	if r := l.inRaft.Load(); r != nil {
+		s = r.Status()
+	}
+	return s
+}
+
 func (l *Lifecycle) raftPaused() bool {
 	return !l.sole.Load() || !l.mayVote.Load() || l.cfg.RaftPaused != nil && l.cfg.RaftPaused()
 }
