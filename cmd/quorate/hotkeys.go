@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
-const hotKeysHelp = `Show the busiest keys and clients of the whole cluster, and what relieves each hot key.
+const hotKeysHelp = `Show the busiest keys, clients and buckets of the cluster, and what relieves each hot key.
 
 Rates are per second, averaged over the last few seconds. They are lower bounds: ERROR is
 how many more requests a key may have. A key is hot from --hot-key-rate reads or writes a

@@ -17,6 +17,7 @@ const (
 	keyWidth     = 26
 	primaryWidth = 7
 	shownClients = 3
+	shownBuckets = 3
 )
 
 type hotKeysDoc struct {
@@ -28,6 +29,11 @@ type hotKeysDoc struct {
 		Rate  float64 `json:"rate"`
 		Share float64 `json:"share"`
 	} `json:"clients"`
+	Buckets []struct {
+		Bucket string  `json:"bucket"`
+		Rate   float64 `json:"rate"`
+		Share  float64 `json:"share"`
+	} `json:"buckets"`
 	Advice []struct {
 		Bucket  string `json:"bucket"`
 		Gain    string `json:"gain"`
@@ -70,6 +76,13 @@ func (d *hotKeysDoc) table(top int) string {
 		g := grid{head: []string{"client", "requests", "share"}, nums: []int{2, 3}}
 		for _, c := range d.Clients[:min(shownClients, len(d.Clients))] {
 			g.add(shortened(c.Host, screenWidth/2), brief(c.Rate), percent(c.Share))
+		}
+		out += "\n" + g.String()
+	}
+	if len(d.Buckets) > 0 {
+		g := grid{head: []string{"bucket", "requests", "share"}, nums: []int{2, 3}}
+		for _, b := range d.Buckets[:min(shownBuckets, len(d.Buckets))] {
+			g.add(shortened(b.Bucket, screenWidth/2), brief(b.Rate), percent(b.Share))
 		}
 		out += "\n" + g.String()
 	}

@@ -23,6 +23,7 @@ const sampleHotKeys = `{"requests":1234567,"bytes":987654321,"keys":[
 {"bucket":"b","key":"views","stripe":0,"writes":{"rate":4},"partition":9,"state":"normal"},
 {"bucket":"b","key64":"_wBr","partition":3,"state":"normal"}],
 "clients":[{"host":"2001:db8:1111:2222:3333:4444:5555:6666","rate":900000,"share":0.73},{"host":"10.0.0.7","rate":12,"share":0}],
+"buckets":[{"bucket":"default","rate":1234000,"share":0.99},{"bucket":"orders","rate":250,"share":0}],
 "advice":[{"bucket":"default","change":"n","command":"quorate ring replicas 5","gain":"5 replicas instead of 3 would share the 99900 reads a second that any one of them may answer.",
  "price":"66% more disk and replica writes for every bucket with n=3, and a majority becomes 3 instead of 2."}],
 "nodes":[{"node":"n1","answered":true},{"node":"n3","note":"did not answer; its clients are not counted"}]}`

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/conf"
@@ -105,10 +106,13 @@ func (a *app) runNode(stop *stopper, cfg *node.Config, log *slog.Logger) error {
 		scheme = "https"
 	}
 	fmt.Fprintf(a.stderr, "ready api=%s://%s node=%s\n", scheme, n.APIAddr(), cfg.Name)
+	lastStatus := a.tellSystemdReady(n, log)
 	select {
 	case err := <-n.Done():
+		lastStatus("STATUS=stopping after an error") // not STOPPING: this process may start the node again
 		return errors.Join(err, stopNode(n, cfg))
 	case <-stop.ctx.Done():
+		lastStatus(daemon.SdNotifyStopping + "\nSTATUS=stopping")
 		log.Info("stopping", "reason", stop.reason())
 		return stopNode(n, cfg)
 	}
