@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -63,6 +64,7 @@ func TestBubbleMetricsFollowAnOutage(t *testing.T) {
 		lead.kill()
 		shows(map[string]float64{"members_down": 2, `partitions{state="degraded"}`: 16, "raft_is_leader": 1})
 		time.Sleep(70 * time.Second) // the sink of go-metrics would have forgotten its counters by now
+		synctest.Wait()
 		after := rest[0].scrape()
 		for _, name := range []string{"raft_term", "raft_became_leader_total", "raft_became_candidate_total", "raft_heartbeat_timeouts_total", "raft_commit_seconds_count",
 			"raft_leader_write_seconds_count", "raft_heartbeat_seconds_count", "memberlist_suspect_total", "memberlist_dead_total", "memberlist_udp_sent_bytes_total",
@@ -84,6 +86,7 @@ func TestBubbleSeriesDoNotGrowWithPartitions(t *testing.T) {
 			}
 			b.startAll()
 			time.Sleep(3 * time.Second) // the shards publish their statistics every second
+			synctest.Wait()
 			for name := range b.nodes[0].scrape() {
 				if !strings.HasPrefix(name, "quorate_http_requests_total") { // it depends on how the harness's polls were answered
 					series++
