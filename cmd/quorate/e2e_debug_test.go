@@ -57,7 +57,8 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	const key, binaryKey, value, prefix = "planted-key", "\xff\xfeplanted-binary", "planted-value", "planted-prefix"
 	dir, nodes := t.TempDir(), []*tnode{newNode(t, "n1"), newNode(t, "n2")}
 	pki := filepath.Join(dir, "pki")
-	env := []string{"QUORATE_ADDRS=" + nodes[0].api, "QUORATE_TRUST=" + filepath.Join(pki, "admin")}
+	env := []string{"QUORATE_ADDRS=" + strings.Replace(nodes[0].api, "127.0.0.1", "localhost", 1), // not the address that it advertises
+		"QUORATE_TRUST=" + filepath.Join(pki, "admin")}
 	// until repeats a command until it succeeds and prints want.
 	until := func(want string, args ...string) (out string) {
 		t.Helper()

@@ -65,25 +65,17 @@ const (
 func Collect(ctx context.Context, c *rest.Client) (*Bundle, error) {
 	b := &Bundle{Files: map[string][]byte{}}
 	given := slices.Compact(slices.Sorted(slices.Values(c.Addrs)))
-	var answered, others []string
-	var failure error
-	for i, v := range b.askNodes(ctx, c, given) {
-		if v.err != nil {
-			failure = v.err
-			continue
-		}
-		answered = append(answered, given[i])
-		scheme, _, _ := strings.Cut(given[i], "://")
-		for _, n := range v.Nodes {
-			if addr := scheme + "://" + n.API; n.API != "" && !slices.Contains(given, addr) && !slices.Contains(others, addr) {
-				others = append(others, addr)
-			}
+	views := b.askNodes(ctx, c, given)
+	var answered []string
+	for i := range views {
+		if views[i].err == nil {
+			answered = append(answered, given[i])
 		}
 	}
 	if len(answered) == 0 {
-		return nil, failure
+		return nil, views[0].err
 	}
-	b.askNodes(ctx, c, others)
+	b.askNodes(ctx, c, others(given, views))
 	for _, s := range clusterSources {
 		b.save(ctx, at(c, answered...), "", s)
 	}
@@ -99,8 +91,24 @@ func at(c *rest.Client, addrs ...string) *rest.Client {
 
 // clusterView is the part of /v1/cluster that leads to other nodes.
 type clusterView struct {
-	Nodes []struct{ API string }
+	Nodes []struct{ Name, API string }
+	from  string // the name of the node that answered
 	err   error
+}
+
+// others returns the addresses of the nodes that the views list, except for those that were asked, perhaps
+// at another address.
+func others(asked []string, views []clusterView) (addrs []string) {
+	for i := range views {
+		scheme, _, _ := strings.Cut(asked[i], "://")
+		for _, n := range views[i].Nodes {
+			addr := scheme + "://" + n.API
+			if !slices.Contains(asked, addr) && !slices.ContainsFunc(views, func(v clusterView) bool { return v.from == n.Name }) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(addrs)))
 }
 
 // notInFileName matches what an address, which a node chooses, must not bring into a path.
@@ -115,9 +123,9 @@ func (b *Bundle) askNodes(ctx context.Context, c *rest.Client, addrs []string) [
 		all.Go(func() error {
 			_, host, _ := strings.Cut(addr, "://")
 			node, dir, v := at(c, addr), "nodes/"+notInFileName.ReplaceAllString(host, "_")+"/", &views[i]
-			body, err := b.save(ctx, node, dir, source{file: "cluster.json", path: "/v1/cluster"})
+			reply, err := b.save(ctx, node, dir, source{file: "cluster.json", path: "/v1/cluster"})
 			if v.err = err; err == nil {
-				v.err = json.Unmarshal(body, v)
+				v.from, v.err = reply.Header.Get("Quorate-Served-By"), json.Unmarshal(reply.Body, v)
 			} else if !errors.As(err, new(*rest.Problem)) {
 				return nil // an overloaded node refuses /v1/cluster but serves its metrics; a silent one serves nothing
 			}
@@ -135,24 +143,22 @@ func (b *Bundle) askNodes(ctx context.Context, c *rest.Client, addrs []string) [
 }
 
 // save adds one file, or the reason why it is missing.
-func (b *Bundle) save(ctx context.Context, c *rest.Client, dir string, s source) (body []byte, err error) {
+func (b *Bundle) save(ctx context.Context, c *rest.Client, dir string, s source) (*rest.Reply, error) {
 	reply, err := c.Do(ctx, rest.Request{Method: http.MethodGet, Path: s.path})
-	if err == nil {
-		if body = reply.Body; s.filter != nil {
-			body, err = s.filter(body)
-		}
+	if err == nil && s.filter != nil {
+		reply.Body, err = s.filter(reply.Body)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var p *rest.Problem
 	switch {
 	case err == nil:
-		b.Files[dir+s.file] = body
+		b.Files[dir+s.file] = reply.Body
 	case errors.As(err, &p) && p.Status == http.StatusNotFound && strings.HasPrefix(s.path, profiles): // off by default
 	default:
 		b.Missing = append(b.Missing, fmt.Sprintf("%s%s: %v", dir, s.file, err))
 	}
-	return body, err
+	return reply, err
 }
 
 // withoutKeys copies the figures of /v1/hotkeys. It leaves out the keys, and the advice, which may name them.
