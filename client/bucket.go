@@ -72,7 +72,7 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 // read converts the response to a Value.
 func (p *response) read() *Value {
 	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Siblings: p.siblings, Count: max(p.count, 1),
-		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Stale: p.stale, Applied: p.applied}
+		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Stale: p.stale, Applied: p.applied, TTL: p.ttl}
 }
 
 // Put writes a key. It keeps no reference to data after it returns.

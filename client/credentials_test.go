@@ -185,7 +185,7 @@ func (s *secured) expired() string {
 
 // framesVerbs holds every operation of frames and its verb.
 var framesVerbs = map[wire.ClientOp]string{wire.ClientGet: "read", wire.ClientHead: "read", wire.ClientPut: "write", wire.ClientDelete: "write",
-	wire.ClientIncrement: "write", wire.ClientRing: ""}
+	wire.ClientIncrement: "write", wire.ClientExpire: "write", wire.ClientRing: ""}
 
 func framesStatus(t *testing.T, c *frames.Conn, op wire.ClientOp, bucket, key string) int {
 	q := wire.ClientRequest{Op: op}

@@ -27,6 +27,8 @@ const (
 	maxFramesBackoff = time.Second
 	// framesStrong is the first protocol version that supports strong buckets.
 	framesStrong = 2
+	// framesExpire is the first that can change a key's ttl.
+	framesExpire = 3
 )
 
 // framesTransport multiplexes requests over one frames connection per node. It uses HTTP for nodes without
@@ -77,7 +79,7 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		return &netError{err: cause(ctx, err)}
 	}
 	old := c.Info().Version < framesStrong
-	if old && q.op.counter() {
+	if old && q.op.counter() || q.op == opExpire && c.Info().Version < framesExpire {
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	m := framesRequest(q)
@@ -261,6 +263,8 @@ func framesRequest(q *request) wire.ClientRequest {
 		m.Op, m.Value, m.ContentType, m.Context, m.IdempotencyKey = wire.ClientPut, q.value, q.contentType, string(q.context), q.idempotency
 	case opIncrement:
 		m.Op, m.Delta, m.Stripes, m.IdempotencyKey = wire.ClientIncrement, q.delta, q.stripes, q.idempotency
+	case opExpire:
+		m.Op, m.IdempotencyKey = wire.ClientExpire, q.idempotency
 	case opDelete:
 		m.Op, m.Context, m.IdempotencyKey = wire.ClientDelete, string(q.context), q.idempotency
 	case opCount: // a value that was written concurrently does not hide the counter
@@ -286,7 +290,7 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 	if s := &r.Strong; !s.Version.IsZero() {
 		p.etag = strongETag(s.Version)
 	}
-	p.stale, p.applied = r.Strong.Stale, r.Strong.Applied
+	p.stale, p.applied, p.ttl = r.Strong.Stale, r.Strong.Applied, r.Strong.TTL
 	if q.op.counter() {
 		p.counted = r.Strong.Count
 	}

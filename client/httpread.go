@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http/httputil"
 	"strconv"
+	"time"
 
 	"github.com/quoratedb/quorate/node/api"
 )
@@ -164,6 +165,8 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 		p.stale = true
 		_, n, _ := bytes.Cut(v, []byte("applied="))
 		p.applied, _ = parseUint(n)
+	case is(name, "quorate-ttl"):
+		p.ttl, _ = time.ParseDuration(string(v))
 	case is(name, "quorate-hot"):
 		p.hot = true
 	case is(name, "quorate-siblings"):

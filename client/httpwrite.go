@@ -34,7 +34,7 @@ func appendRequest(b []byte, to *target, q *request) []byte {
 		b = append(b, "HEAD "...)
 	case opPut:
 		b = append(b, "PUT "...)
-	case opIncrement:
+	case opIncrement, opExpire:
 		b = append(b, "POST "...)
 	case opDelete:
 		b = append(b, "DELETE "...)
@@ -64,6 +64,9 @@ func appendRequest(b []byte, to *target, q *request) []byte {
 		b = append(b, "Content-Length: "...)
 		b = append(strconv.AppendInt(b, int64(len(q.value)), 10), '\r', '\n')
 	}
+	if q.op == opExpire {
+		b = append(b, "Content-Length: 0\r\n"...)
+	}
 	if q.op == opIncrement {
 		b = header(b, "Content-Type", "application/json")
 		b = append(b, "Content-Length: "...)
@@ -86,9 +89,12 @@ func header(b []byte, name, value string) []byte {
 
 // appendTarget appends the path and query.
 func appendTarget(b []byte, q *request) []byte {
-	if q.op.counter() {
+	switch {
+	case q.op.counter():
 		b = append(b, "/v1/counter/"...)
-	} else {
+	case q.op == opExpire:
+		b = append(b, "/v1/expire/"...)
+	default:
 		b = append(b, "/v1/kv/"...)
 	}
 	b = appendEscaped(b, q.bucket)
@@ -133,7 +139,9 @@ func appendQuery(b []byte, sep byte, q *request) []byte {
 	if q.newest {
 		text("resolve=", "newest")
 	}
-	if q.ttl != 0 {
+	if q.ttl == keepTTL {
+		text("ttl=", "keep")
+	} else if q.ttl != 0 {
 		b = append(append(b, sep), "ttl="...)
 		b = append(strconv.AppendInt(b, int64(q.ttl), 10), "ns"...)
 	}

@@ -125,18 +125,25 @@ func With(t Context) WriteOption { return withOption(t) }
 type ttlOption time.Duration
 
 func (d ttlOption) applyPut(c *call) { c.req.ttl = time.Duration(d) }
+func (ttlOption) applyDelete(*call)  {}
 
 // Forever is the TTL of a value that never expires, regardless of the bucket's default. Older nodes take
 // it literally, as 100 years.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// TTL makes the value expire after d, from 1 ms to 100 years. 0 means Forever.
-func TTL(d time.Duration) PutOption {
+// TTL makes the value expire after d, from 1 ms to 100 years. 0 means Forever. In a strong bucket, an
+// Increment applies it to a counter that it creates. Deletes ignore it.
+func TTL(d time.Duration) WriteOption {
 	if d == 0 {
 		d = Forever
 	}
 	return ttlOption(d)
 }
+
+const keepTTL = Forever + 1
+
+// KeepTTL makes a write to a strong bucket keep the expiry of the value that it replaces.
+func KeepTTL() PutOption { return ttlOption(keepTTL) }
 
 // ttlMS converts a TTL to milliseconds. It never rounds to 0, which would disable expiry.
 func ttlMS(d time.Duration) int64 { return cmp.Or(d.Milliseconds(), int64(cmp.Compare(d, 0))) }

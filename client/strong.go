@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/quoratedb/quorate/node/api"
 )
@@ -133,6 +134,21 @@ func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...De
 	return b.write(ctx, k)
 }
 
+// Expire makes a key in a strong bucket expire ttl from now, or never if ttl is 0. It keeps the value, and
+// returns the key's new ETag. It fails with ErrNotFound if the key has no value.
+//
+// With IfMatch it renews a lock, and fails with ErrPreconditionFailed if the lock was lost. The holder must
+// count ttl from before the call, not from its return.
+func (b *Bucket) Expire(ctx context.Context, key string, ttl time.Duration, opts ...WriteOption) (*Result, error) {
+	k := b.call(opExpire, key)
+	for _, o := range opts {
+		o.applyPut(k)
+	}
+	TTL(ttl).applyPut(k)
+	k.strong = true
+	return b.write(ctx, k)
+}
+
 // Swap atomically updates a key in a strong bucket. It reads the key, passes the value to change, and
 // writes the result with PutIf. After a conflict it starts over, until the deadline, so change may run
 // several times. A missing key is passed as a Value without Data or ETag. If change fails, nothing is
@@ -176,6 +192,7 @@ type Counter struct {
 	Attempts int
 	Stale    bool // read with Consistency(Stale)
 	Applied  uint64
+	TTL      time.Duration // of a read in a strong bucket: see Value.TTL
 }
 
 type stripesOption uint8
@@ -228,7 +245,7 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 	if p.status == 304 {
 		return nil, ErrNotModified
 	}
-	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied}, nil
+	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied, TTL: p.ttl}, nil
 }
 
 // bucketInfo caches what responses have revealed about a bucket.
@@ -290,7 +307,8 @@ func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
 	}
-	return f.Code == api.PreconditionFailed.String() || f.Code == api.Conflict.String() && (k.req.op == opIncrement || k.atomic) && k.inStrongBucket()
+	return f.Code == api.PreconditionFailed.String() || f.Code == api.KeyNotFound.String() && k.req.op == opExpire ||
+		f.Code == api.Conflict.String() && (k.req.op == opIncrement || k.atomic) && k.inStrongBucket()
 }
 
 // appendIncrement appends the body of an increment.

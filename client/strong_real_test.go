@@ -169,7 +169,8 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 		{op: opGet, key: "one"}, {op: opHead, key: "one"}, {op: opGet, key: "one", level: levelQuorum}, {op: opGet, key: "one", level: levelReplica},
 		{op: opGet, key: "one", noneMatch: one.ETag}, {op: opGet, key: "gone"}, {op: opGet, key: "never"}, {op: opGet, key: "one", level: levelOne}, {op: opGet, key: "one", r: 2},
 		{op: opPut, key: "one", noneMatch: "*"}, {op: opPut, key: "one", match: `"1.1.1"`}, {op: opPut, key: "one", match: one.ETag, noneMatch: "*"}, {op: opPut, key: "never", match: "*"},
-		{op: opDelete, key: "one", match: `"1.1.1"`}, {op: opPut, key: "one", w: 2}, {op: opPut, key: "one", ttl: time.Second},
+		{op: opDelete, key: "one", match: `"1.1.1"`}, {op: opPut, key: "one", w: 2}, {op: opPut, key: "one", ttl: time.Microsecond},
+		{op: opExpire, key: "never", ttl: time.Hour}, {op: opExpire, key: "one", ttl: time.Hour, match: `"1.1.1"`}, {op: opExpire, key: "one"},
 		{op: opPut, key: "named", value: []byte("v"), idempotency: named}, {op: opPut, key: "named", value: []byte("w"), idempotency: named}, {op: opPut, key: "one", idempotency: "1-old"},
 		{op: opIncrement, key: "n", delta: 3, idempotency: key}, {op: opIncrement, key: "one", delta: 1}, {op: opGet, key: "n"},
 	} {

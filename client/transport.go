@@ -42,6 +42,7 @@ const (
 	opPut
 	opDelete
 	opIncrement // increments a counter
+	opExpire    // changes a key's ttl
 	opCount     // reads a counter
 	// The remaining kinds bypass the transport and use JSON over HTTP.
 	opMulti // multi-key reads, listings, control reads
@@ -49,12 +50,12 @@ const (
 	opAdmin // control writes
 )
 
-var opNames = [...]string{"", "get", "head", "put", "delete", "increment", "count", "read", "batch", "change"}
+var opNames = [...]string{"", "get", "head", "put", "delete", "increment", "expire", "count", "read", "batch", "change"}
 
 func (o op) String() string { return opNames[o] }
 
 func (o op) write() bool {
-	return o == opPut || o == opDelete || o == opIncrement || o == opBatch || o == opAdmin
+	return o == opPut || o == opDelete || o == opIncrement || o == opExpire || o == opBatch || o == opAdmin
 }
 
 // counter reports whether o uses the counter route.
@@ -128,10 +129,11 @@ type response struct {
 	siblings    []Sibling // newest first, when there are several
 	count       int       // number of siblings; 0 is the same as 1
 
-	counted int64  // status 200: a counter's value
-	stale   bool   // Quorate-Stale was present
-	applied uint64 // with stale: the log index
-	hot     bool   // Quorate-Hot was present
+	counted int64         // status 200: a counter's value
+	stale   bool          // Quorate-Stale was present
+	applied uint64        // with stale: the log index
+	ttl     time.Duration // Quorate-TTL
+	hot     bool          // Quorate-Hot was present
 
 	context Context
 	etag    ETag

@@ -58,6 +58,9 @@ type Value struct {
 	Receipt Receipt
 	Node    string // the coordinating node
 
+	// TTL is the time that a value in a strong bucket had left, or 0 if it does not expire.
+	TTL time.Duration
+
 	// Stale is set by Consistency(Stale). The value is then the committed state at log index Applied of
 	// its partition.
 	Stale   bool

@@ -177,6 +177,9 @@ func (s *State) setBucket(b Bucket) error {
 	if b.Tags && s.Feature < FeatureExpiry {
 		return refuse(ErrNotSupported, "tags need feature level %d, the cluster is at %d", FeatureExpiry, s.Feature)
 	}
+	if b.Mode == Strong && b.TTL != 0 && s.Feature < FeatureExpiry {
+		return refuse(ErrNotSupported, "a ttl in a strong bucket needs feature level %d, the cluster is at %d", FeatureExpiry, s.Feature)
+	}
 	if b.Restore != (Restore{}) && s.Feature < FeatureTrust {
 		return refuse(ErrNotSupported, "a restore needs feature level %d, the cluster is at %d", FeatureTrust, s.Feature)
 	}

@@ -194,6 +194,8 @@ func (b *Bucket) check(replicas int) error {
 		return refuse(ErrInvalid, "bucket name %q does not match [a-z0-9][a-z0-9._-]{0,%d}", clip(b.Name), MaxName-1)
 	case len(b.Restore.Source) > MaxRestoreSource || b.Restore.Incarnation > MaxIncarnation:
 		return refuse(ErrInvalid, "a restore has a source of at most %d bytes and an incarnation of at most 2^53", MaxRestoreSource)
+	case b.TTL < 0:
+		return refuse(ErrInvalid, "ttl %v is negative", b.TTL)
 	case b.Mode == Strong:
 		return b.checkStrong(replicas)
 	case b.Mode != Eventual:
@@ -208,8 +210,6 @@ func (b *Bucket) check(replicas int) error {
 		return refuse(ErrInvalid, "r is %d, must be 0 to n=%d", b.R, b.N)
 	case b.W < 0 || b.W > b.N:
 		return refuse(ErrInvalid, "w is %d, must be 0 to n=%d", b.W, b.N)
-	case b.TTL < 0:
-		return refuse(ErrInvalid, "ttl %v is negative", b.TTL)
 	case b.Cache < 0 || b.Cache > MaxCache || b.Cache%time.Millisecond != 0:
 		return refuse(ErrInvalid, "cache is %v, must be whole milliseconds from 0 to %v", b.Cache, MaxCache)
 	}
@@ -221,8 +221,6 @@ func (b *Bucket) checkStrong(replicas int) error {
 	switch {
 	case b.N != replicas:
 		return refuse(ErrNotSupported, "n is %d, strong buckets have the ring's %d replicas", b.N, replicas)
-	case b.TTL != 0:
-		return refuse(ErrNotSupported, "ttl is %v, but strong buckets do not support a ttl", b.TTL)
 	case b.Cache != 0:
 		return refuse(ErrNotSupported, "cache is %v, but strong buckets have no cache", b.Cache)
 	case b.R != 0 || b.W != 0:

@@ -103,7 +103,7 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "w", q: Q{Op: put, W: 1}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "pw", q: Q{Op: put, PW: 1}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "sloppy", q: Q{Op: put, Sloppy: core.Yes}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "ttl", q: Q{Op: put, TTL: time.Hour}, status: 422, code: "not_supported", sameKey: true},
+			{name: "ttl", q: Q{Op: put, TTL: time.Microsecond}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "context", q: Q{Op: put, Context: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "session", q: Q{Op: get, ReadAfter: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "word of a write", q: Q{Op: put, Consistency: "quorum"}, status: 400, code: "invalid_argument", sameKey: true},

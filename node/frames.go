@@ -153,7 +153,7 @@ type framesMetrics struct {
 }
 
 const (
-	framesOps   = wire.ClientIncrement + 1 // 0 is an unknown operation
+	framesOps   = wire.ClientExpire + 1 // 0 is an unknown operation
 	framesModes = 3
 )
 

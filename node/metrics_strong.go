@@ -15,6 +15,7 @@ var strongMetrics = append([]metric{
 	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds completed by this node's primaries for leader reads.", func(s *core.StrongStats) float64 { return float64(s.Rounds) }),
 	strongCounter("strong_commits_total", "Writes that primaries of this node have committed and answered.", func(s *core.StrongStats) float64 { return float64(s.Commits) }),
 	strongCounter("strong_commit_seconds_total", "Total time from the arrival of committed writes to their replies.", func(s *core.StrongStats) float64 { return s.CommitTime.Seconds() }),
+	strongCounter("strong_expired_total", "Keys that primaries of this node have expired.", func(s *core.StrongStats) float64 { return float64(s.Expired) }),
 	strongCounter("strong_refused_eventual_total", "Eventual-mode messages refused because they named a strong bucket.", func(s *core.StrongStats) float64 { return float64(s.Refused) }),
 	strongCounter("strong_no_room_total", "Messages from primaries refused in whole or in part for lack of space.", func(s *core.StrongStats) float64 { return float64(s.NoRoom) }),
 	strongCounter("strong_broken_total", "Strong partitions and reads whose data could not be trusted.", func(s *core.StrongStats) float64 { return float64(s.Broken) }),
@@ -105,6 +106,7 @@ func addLag(t, l *core.StrongLag) {
 func addStrong(t, s *core.StrongStats) {
 	t.EpochChanges += s.EpochChanges
 	t.Rounds += s.Rounds
+	t.Expired += s.Expired
 	t.Commits += s.Commits
 	t.CommitTime += s.CommitTime
 	t.Refused += s.Refused

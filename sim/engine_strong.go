@@ -23,9 +23,16 @@ type strongRows struct {
 
 // strongState is one generation of applied state.
 type strongState struct {
-	values map[recordKey]*strong.Value
-	done   map[strong.RequestID]*strong.Completion
-	rotten map[recordKey]bool // values that fail their checksums
+	values   map[recordKey]*strong.Value
+	done     map[strong.RequestID]*strong.Completion
+	rotten   map[recordKey]bool // values that fail their checksums
+	expiries map[expiryRow]bool
+}
+
+// expiryRow is a row of strong.PartExpiries.
+type expiryRow struct {
+	recordKey
+	atMS int64
 }
 
 func newStrongRows() *strongRows {
@@ -34,7 +41,7 @@ func newStrongRows() *strongRows {
 
 func (r *strongRows) gen(g uint64) *strongState {
 	if r.gens[g] == nil {
-		r.gens[g] = &strongState{map[recordKey]*strong.Value{}, map[strong.RequestID]*strong.Completion{}, map[recordKey]bool{}}
+		r.gens[g] = &strongState{map[recordKey]*strong.Value{}, map[strong.RequestID]*strong.Completion{}, map[recordKey]bool{}, map[expiryRow]bool{}}
 	}
 	return r.gens[g]
 }
@@ -56,6 +63,12 @@ func (r *strongRows) values() map[recordKey]*strong.Value {
 }
 
 func (r *strongRows) apply(w *strong.Write) {
+	if w.OldExpiryMS != 0 {
+		delete(r.gen(w.Generation).expiries, expiryRow{recordKey{w.Row.Bucket, string(w.Row.Key)}, w.OldExpiryMS})
+	}
+	if atMS := w.Row.Value.Expiry(); atMS != 0 {
+		r.gen(w.Generation).expiries[expiryRow{recordKey{w.Row.Bucket, string(w.Row.Key)}, atMS}] = true
+	}
 	switch w.Kind {
 	case strong.PutHard:
 		r.hard, r.torn = w.Hard, false
@@ -92,7 +105,7 @@ func (r *strongRows) clone() *strongRows {
 	}
 	out := &strongRows{hard: r.hard, entries: maps.Clone(r.entries), gens: map[uint64]*strongState{}, damaged: maps.Clone(r.damaged), torn: r.torn}
 	for g, s := range r.gens { // order-free: they are copied
-		out.gens[g] = &strongState{maps.Clone(s.values), maps.Clone(s.done), maps.Clone(s.rotten)}
+		out.gens[g] = &strongState{maps.Clone(s.values), maps.Clone(s.done), maps.Clone(s.rotten), maps.Clone(s.expiries)}
 	}
 	return out
 }
@@ -171,11 +184,9 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[8:], Value: v}})
 		}
 	} else if l.Part == strong.PartExpiries {
-		for k, v := range s.values { // order-free: sorted below
-			if at := binary.BigEndian.AppendUint64(nil, uint64(v.ExpiryMS)); v.ExpiryMS != 0 {
-				at = append(binary.BigEndian.AppendUint64(at, uint64(k.bucket)), k.key...)
-				all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[16:], Value: &strong.Value{ExpiryMS: v.ExpiryMS}}})
-			}
+		for k := range s.expiries { // order-free: sorted below
+			at := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(k.atMS)), uint64(k.bucket)), k.key...)
+			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[16:], Value: &strong.Value{ExpiryMS: k.atMS}}})
 		}
 	} else {
 		for id, c := range s.done { // order-free: sorted below

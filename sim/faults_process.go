@@ -159,6 +159,7 @@ var otherFaults = []class{
 	{name: "clock_drift", about: "clocks run up to 10 % fast or slow", draw: func(f *Fault, r *rand.Rand, d *Draw) {
 		f.nodes, f.For, f.X = some(r, d, 1+r.IntN(3)), between(r, 5*time.Second, time.Minute), 0.9+0.2*r.Float64()
 	}, begin: func(w *World, f *Fault) {
+		w.clockDrift += f.For / 10
 		for _, i := range f.nodes {
 			n := w.nodes[i]
 			n.clock.setRate(w.now, w.legalRate(f.X))

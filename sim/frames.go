@@ -73,6 +73,8 @@ func frameOp(op core.Op) wire.ClientOp {
 		return wire.ClientDelete
 	case core.OpIncrement:
 		return wire.ClientIncrement
+	case core.OpExpire:
+		return wire.ClientExpire
 	}
 	return 0
 }
@@ -213,7 +215,7 @@ func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
 		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
-	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
+	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.TTL != want.TTL || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
 		return fmt.Errorf("a read of level %d at index %d decodes as level %d at index %d", want.Level, want.Applied, s.Level, s.Applied)
 	case r.Outcome == core.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
 		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)

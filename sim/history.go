@@ -149,6 +149,12 @@ func (w *World) found(list []check.Violation, at []int) {
 var registerWindows = check.RegisterOptions{MaxOps: 200, MaxWindows: 2, MaxKeys: 12, MaxSteps: 20_000}
 
 func (w *World) checkStrong(p part) {
+	w.found(check.Leases(p.ops), p.at)
+	var writes []int
+	p.ops, writes = check.WithExpiries(p.ops)
+	for _, i := range writes {
+		p.at = append(p.at, p.at[i])
+	}
 	w.found(check.VersionOrder(p.ops), p.at)
 	w.found(check.Counters(p.ops), p.at)
 	w.found(check.Locks(p.ops), p.at)

@@ -394,7 +394,7 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 
 // fits checks that a reply is well formed.
 func (l *load) fits(w *World, c *call, r *core.Reply) {
-	isWrite := c.req.Op == core.OpPut || c.req.Op == core.OpDelete || c.req.Op == core.OpIncrement
+	isWrite := c.req.Op.Writes()
 	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
 		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
 	}

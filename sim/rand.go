@@ -17,6 +17,7 @@ const (
 	forControl
 	forBursts
 	forCounters
+	forLeases
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

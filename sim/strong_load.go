@@ -22,6 +22,7 @@ type strongTry struct {
 	partition uint32
 	op        int // index in the history
 	read      bool
+	renews    bool // it changes only the ttl
 	level     core.Level
 	epoch     uint64 // the active epoch when it began; 0: none
 	id        strong.RequestID
@@ -71,9 +72,12 @@ func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *ha
 		if req.Level == core.LevelStale {
 			op.Level = check.Past
 		}
-	case core.OpPut, core.OpDelete:
+	case core.OpPut, core.OpDelete, core.OpExpire:
 		s.name = valueName(req.Value)
-		op.Kind, op.Value = check.Write, s.name
+		if s.renews = req.Op == core.OpExpire; s.renews {
+			s.name = fmt.Sprint(renewalName, s.op)
+		}
+		op.Kind, op.Value, op.TTL = check.Write, s.name, promisedTTL(req)
 		if req.Op == core.OpDelete {
 			op.Kind, s.name = check.Delete, "a deletion"
 		}
@@ -239,8 +243,11 @@ func (l *load) strongRead(w *World, c *call, r *core.Reply) {
 	w.probe.hitIf(s.level != core.LevelStale && w.auth.outage > 0, pStrongInOutage)
 	seen := strongSeen{}
 	if v.Live() {
-		w.strong.names[versionOf{s.key, v.Version}] = valueName(v.Data)
 		seen = strongSeen{v.Version, valueName(v.Data), listOf(v.Data)}
+		if name := w.strong.names[versionOf{s.key, v.Version}]; strings.HasPrefix(name, renewalName) {
+			seen.value = name
+		}
+		w.strong.names[versionOf{s.key, v.Version}] = seen.value
 		if op.Kind == check.Total {
 			op.Count = parseCount(v.Data)
 		} else {

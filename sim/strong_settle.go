@@ -35,6 +35,9 @@ func (w *World) strongPending() (out []string) {
 			continue
 		}
 		sp := w.strong.part(uint32(p))
+		if n := w.unswept(sp, c.Sets[0]); n > 0 {
+			say("%d keys are overdue", n)
+		}
 		for _, sid := range c.Sets[0] {
 			n := w.holder(sid)
 			if n == nil {
@@ -71,6 +74,7 @@ func (w *World) verifyStrong() {
 		for _, sid := range c.Members() {
 			if n := w.holder(sid); n != nil && n.eng.parts[p].strong != nil {
 				w.sameAsLog(n, uint32(p), sp, n.eng.parts[p].strong)
+				w.expiriesIndexed(n, uint32(p))
 			}
 		}
 	}

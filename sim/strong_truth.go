@@ -35,6 +35,7 @@ type strongPart struct {
 	created  map[strong.Position]*strong.Entry
 	log      []*strong.Entry            // committed, from index 1
 	effects  map[string][]*strong.Entry // committed effects, by key
+	writers  map[string]*strongTry      // the write behind each key's newest effect, if a client made it
 	requests map[strong.RequestID]uint64
 	views    map[*node]*strongView
 	configs  map[uint64]*strongConfig // by epoch
@@ -64,7 +65,7 @@ func (t *strongTruth) part(p uint32) *strongPart {
 	s := t.parts[p]
 	if s == nil {
 		s = &strongPart{created: map[strong.Position]*strong.Entry{}, effects: map[string][]*strong.Entry{}, requests: map[strong.RequestID]uint64{},
-			views: map[*node]*strongView{}, configs: map[uint64]*strongConfig{}, lost: map[hashring.SID]uint64{}}
+			writers: map[string]*strongTry{}, views: map[*node]*strongView{}, configs: map[uint64]*strongConfig{}, lost: map[hashring.SID]uint64{}}
 		t.parts[p] = s
 	}
 	return s
@@ -253,7 +254,7 @@ func sameValue(a, b *strong.Value) bool {
 	if !a.Live() || !b.Live() {
 		return a.Live() == b.Live()
 	}
-	return a.Version == b.Version && a.Counter == b.Counter && bytes.Equal(a.Data, b.Data)
+	return a.Version == b.Version && a.Counter == b.Counter && a.ExpiryMS == b.ExpiryMS && bytes.Equal(a.Data, b.Data)
 }
 
 // committed checks a store's committed entries against the committed log.
@@ -307,6 +308,7 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 		sp.requests[e.Done.ID] = e.Index
 		try = t.byID[e.Done.ID]
 	}
+	t.expiry(p, sp, e, try)
 	if try != nil && !e.Value.Counter && try.at != (strong.Position{}) && try.at != e.At() {
 		t.wrong(p, "S12", "%s took effect at %v and %v", try.name, try.at, e.At())
 	}

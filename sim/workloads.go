@@ -34,7 +34,7 @@ type order struct {
 	burst   *burst        // if not nil, it decides the bucket and the key
 }
 
-var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload})
+var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload})
 
 var eventualWorkloads = []workload{
 	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
@@ -74,6 +74,7 @@ func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
 			delete(d.Workloads, strongWorkloads[i].name)
 		}
 	}
+	d.drawLeases(o)
 	if len(d.Workloads) == 0 {
 		d.Workloads["register"], d.Workloads["sets"] = 1, 1
 	}

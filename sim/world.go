@@ -23,6 +23,7 @@ type World struct {
 	queue queue
 	trace uint64
 	// clocksWrong is the last time that a node did not see a majority of accurate clocks.
+	clockDrift  time.Duration // the most that drift has added to any clock
 	clocksWrong time.Duration
 	eventLog    io.Writer
 	steps       int

@@ -115,7 +115,7 @@ func (a *app) bucketCall(ctx context.Context, r rest.Request) error {
 // properties keep their default or current values.
 func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	if !mutableOnly {
-		fs.String("mode", "", "eventual or strong (linearizable; compare-and-set, counters; no r, w, ttl)")
+		fs.String("mode", "", "eventual or strong (linearizable; compare-and-set, counters; no r or w)")
 		fs.String("conflict", "", "siblings or lww (last write wins; concurrent writes may be lost)")
 		fs.Bool("tags", false, "place keys by their part in {braces}, so that atomic batches can span them; needs --mode strong")
 	}

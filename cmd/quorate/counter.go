@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,12 +17,6 @@ import (
 
 func newCounter(a *app) *cobra.Command {
 	return group("counter", "Read and change counters", newCounterGet(a), newCounterAdd(a))
-}
-
-// counterKey adds the flags that identify a counter.
-func counterKey(c *cobra.Command, f *kvFlags) {
-	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
-	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 }
 
 func newCounterGet(a *app) *cobra.Command {
@@ -38,7 +33,7 @@ func newCounterGet(a *app) *cobra.Command {
 			}
 			return a.counter(c.Context(), args[0], rest.Request{Method: http.MethodGet, Path: path, Query: q})
 		}}
-	counterKey(c, &f)
+	f.addKey(c)
 	c.Flags().StringVar(&f.consistency, "consistency", "", "one, quorum or all; in a strong bucket leader, lease, quorum, replica or stale")
 	a.clientFlags(c, asRaw)
 	return c
@@ -48,6 +43,7 @@ func newCounterAdd(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
 	var stripes int64
+	var ttl time.Duration
 	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print the new value", Args: cobra.RangeArgs(1, 2),
 		Long: `Add DELTA (default 1) to a counter and print the new value. A missing key
 counts as 0. Put "--" before a negative DELTA:
@@ -81,10 +77,14 @@ idempotency key, so DELTA is added at most once.`,
 			}
 			h.Set("Content-Type", "application/json")
 			r.Header, r.Repeat = h, true
+			if c.Flags().Changed("ttl") {
+				r.Query = url.Values{"ttl": {ttl.String()}}
+			}
 			return a.counter(c.Context(), args[0], r)
 		}}
-	counterKey(c, &f)
+	f.addKey(c)
 	c.Flags().Int64Var(&stripes, "stripes", 1, "add to one of this many stripes, and print only that stripe's value")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "in a strong bucket, time until a new counter expires; 0 means never (default: the bucket's ttl)")
 	cond.add(c)
 	a.clientFlags(c, asRaw)
 	return c

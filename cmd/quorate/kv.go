@@ -31,10 +31,15 @@ type kvFlags struct {
 	key64                                bool
 }
 
+// addKey adds the flags that identify a key.
+func (f *kvFlags) addKey(c *cobra.Command) {
+	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
+	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
+}
+
 func (f *kvFlags) add(c *cobra.Command, quorum string) {
+	f.addKey(c)
 	fl := c.Flags()
-	fl.StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
-	fl.BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
 	fl.IntVar(&f.quorum, quorum, 0, "replicas that must answer; 0 uses the bucket's default")
 	fl.StringVar(&f.consistency, "consistency", "", consistencyHelp)
 	fl.StringVar(&f.sloppy, "sloppy", "", "whether fallback nodes count toward the quorum: true or false (default: the bucket's setting)")
@@ -181,6 +186,38 @@ func newDelete(a *app) *cobra.Command {
 	return c
 }
 
+func newExpire(a *app) *cobra.Command {
+	var f kvFlags
+	var cond conditions
+	c := &cobra.Command{Use: "expire KEY TTL", Short: "Change when a key in a strong bucket expires", Args: cobra.ExactArgs(2),
+		Long: `Make a key expire TTL from now, such as 30s, or never if TTL is 0. The key keeps its value
+and gets a new ETag. The exit code is 3 if the key does not exist.
+
+With --if-match, this renews a lock. The exit code is 4 if the lock was lost.`,
+		Example: `  etag=$(quorate put -b locks job me --if-none-match '*' --ttl 30s -o raw)
+  etag=$(quorate expire -b locks job 30s --if-match "$etag" -o raw)
+  quorate delete -b locks job --if-match "$etag"`,
+		RunE: func(c *cobra.Command, args []string) error {
+			path, err := f.path("/v1/expire/", args[0])
+			if err != nil {
+				return err
+			}
+			ttl, err := time.ParseDuration(args[1])
+			if err != nil {
+				return usagef("TTL: %q is not a time such as 30s or 12h", args[1])
+			}
+			h, err := cond.header()
+			if err != nil {
+				return err
+			}
+			return a.write(c.Context(), args[0], rest.Request{Method: http.MethodPost, Path: path, Query: url.Values{"ttl": {ttl.String()}}, Header: h}, "")
+		}}
+	f.addKey(c)
+	cond.add(c)
+	a.clientFlags(c, asTable)
+	return c
+}
+
 // valueOf returns the value for put, which must come from exactly one source.
 func (a *app) valueOf(args []string, file string) ([]byte, error) {
 	switch {
@@ -213,7 +250,7 @@ func readValue(r io.Reader, name string) ([]byte, error) {
 	return b, nil
 }
 
-// write sends a PUT or DELETE with retries and prints its receipt.
+// write sends a write with retries and prints its receipt.
 func (a *app) write(ctx context.Context, key string, r rest.Request, causal string) error {
 	if causal != "" {
 		r.Header.Set("Quorate-Context", causal)

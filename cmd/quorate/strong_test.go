@@ -38,6 +38,7 @@ func strongSample(heard *recorder) canned {
 		"PUT /v1/kv/s/k":      reply(204, ""),
 		"PUT /v1/kv/s/new":    reply(201, ""),
 		"DELETE /v1/kv/s/k":   reply(204, ""),
+		"POST /v1/expire/s/k": reply(204, ""),
 		"GET /v1/counter/s/c": reply(200, `{"value":9223372036854775807}`),
 		"POST /v1/counter/s/c": func(w http.ResponseWriter, r *http.Request) {
 			reply(200, `{"value":-3}`+"\n")(w, r)
@@ -69,6 +70,8 @@ func TestStrongGoldenOutputs(t *testing.T) {
 		{"strong_put.raw", `put k v --if-match "1.7.41" -o raw`, `PUT /v1/kv/s/k v match="1.7.41" none= id=true`},
 		{"strong_new.table", "put new v --if-none-match * --idempotency-key 1700000000000-x", "PUT /v1/kv/s/new v match= none=* id=true"},
 		{"strong_delete.table", "delete k --if-match *", "DELETE /v1/kv/s/k  match=* none= id=true"},
+		{"strong_put.raw", "expire k 30s --if-match 1.7.41 -o raw", `POST /v1/expire/s/k?ttl=30s  match="1.7.41" none= id=true`},
+		{"counter_add.raw", "counter add c --ttl 1m", `POST /v1/counter/s/c?ttl=1m0s {"delta":1} match= none= id=true`},
 		{"counter.raw", "counter get c", "GET /v1/counter/s/c  match= none= id=false"},
 		{"counter.table", "counter get c -o table", "GET /v1/counter/s/c  match= none= id=false"},
 		{"counter.json", "counter get c -o json --consistency stale", "GET /v1/counter/s/c?consistency=stale  match= none= id=false"},

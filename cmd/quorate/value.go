@@ -29,12 +29,13 @@ type readResult struct {
 	// Strong buckets only: the read mode used and, for a stale read, which state it reflects.
 	Consistency string `json:"consistency,omitempty"`
 	Stale       string `json:"stale,omitempty"`
+	TTL         string `json:"ttl,omitempty"` // the time that the value has left
 }
 
 // readHeaders builds a result from the headers of a read reply.
 func readHeaders(key string, h http.Header) readResult {
 	return readResult{Key: key, ETag: h.Get("ETag"), Siblings: []sibling{}, Context: h.Get("Quorate-Context"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"),
-		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale")}
+		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale"), TTL: h.Get("Quorate-TTL")}
 }
 
 // showAbsent prints the metadata of a missing key, in particular the context for a later write. It returns
@@ -81,6 +82,9 @@ func (r *readResult) table() string {
 		about.add("context", r.Context)
 	} else {
 		about.add("consistency", strings.TrimSpace(r.Consistency+" "+r.Stale))
+	}
+	if r.TTL != "" {
+		about.add("ttl", r.TTL)
 	}
 	return g.String() + "\n" + about.String()
 }

@@ -1,4 +1,4 @@
-// Lock implements a lock with fencing tokens in a strong bucket.
+// Lock implements a lock with a ttl, keep-alive and fencing tokens in a strong bucket.
 //
 // A lock must expire, or a crashed holder would keep it forever. But then a holder that
 // was only paused can continue after it has lost the lock. The protected resource
@@ -23,51 +23,79 @@ import (
 type lock struct {
 	bucket *client.Bucket
 	key    string
-	lease  time.Duration // how long a waiter lets one holder keep the lock
+	ttl    time.Duration // how long it outlasts a holder that has stopped
 }
 
-// acquire waits for the lock and returns the fencing token. It takes the lock over once
-// it has seen the same version for a whole lease, so it needs no synchronized clocks.
-//
-// After an error the caller does not hold the lock. If the write was applied anyway,
-// the next waiter takes over as it would from a crashed holder.
-func (l lock) acquire(ctx context.Context, holder string) (client.ETag, error) {
-	var seen client.ETag
-	var since time.Time
+// hold is one acquisition of a lock.
+type hold struct {
+	lock
+	token client.Version // the fencing token; every later holder has a higher one
+	etag  client.ETag    // changes with every renewal
+	until time.Time      // the lock lasts at least this long, unless clocks jump
+}
+
+// acquire waits for the lock. After an error the caller does not hold it. If the write
+// was applied anyway, the lock expires like that of a crashed holder.
+func (l lock) acquire(ctx context.Context, holder string) (*hold, error) {
 	for {
-		v, err := l.bucket.Head(ctx, l.key)
-		switch {
-		case errors.Is(err, client.ErrNotFound):
-			seen = ""
-		case err != nil:
-			return "", err
-		case v.ETag != seen:
-			seen, since = v.ETag, time.Now()
+		asked := time.Now() // the ttl may begin at any moment after this
+		r, err := l.bucket.Put(ctx, l.key, []byte(holder), client.IfAbsent(), client.TTL(l.ttl))
+		if err == nil {
+			token, _ := r.ETag.Version()
+			return &hold{lock: l, token: token, etag: r.ETag, until: asked.Add(l.ttl)}, nil
 		}
-		if seen == "" || time.Since(since) >= l.lease {
-			r, err := l.bucket.PutIf(ctx, l.key, []byte(holder), seen)
-			if err == nil {
-				return r.ETag, nil
-			}
-			if !errors.Is(err, client.ErrPreconditionFailed) {
-				return "", err
-			}
+		if !errors.Is(err, client.ErrPreconditionFailed) {
+			return nil, err
 		}
 		select {
-		case <-time.After(l.lease / 10):
+		case <-time.After(min(l.ttl/10, time.Second)):
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
 }
 
-// release frees the lock unless another holder has taken it over. It is safe to retry.
-func (l lock) release(ctx context.Context, token client.ETag) error {
-	_, err := l.bucket.DeleteIf(ctx, l.key, token)
+// renew restarts the ttl. It fails if the lock has expired or may have: it gives up when
+// the time that it is sure of has passed.
+func (h *hold) renew(ctx context.Context) error {
+	ctx, cancel := context.WithDeadline(ctx, h.until)
+	defer cancel()
+	asked := time.Now()
+	r, err := h.bucket.Expire(ctx, h.key, h.ttl, client.IfMatch(h.etag))
+	if err != nil {
+		return fmt.Errorf("the lock is lost: %w", err)
+	}
+	h.etag, h.until = r.ETag, asked.Add(h.ttl)
+	return nil
+}
+
+// release frees the lock unless it has expired. It is safe to retry.
+func (h *hold) release(ctx context.Context) error {
+	_, err := h.bucket.DeleteIf(ctx, h.key, h.etag)
 	if errors.Is(err, client.ErrPreconditionFailed) {
 		return nil
 	}
 	return err
+}
+
+// while keeps the lock alive as long as work runs, and then releases it. If the lock is
+// lost, it cancels work's context and waits for work to return.
+func (h *hold) while(ctx context.Context, work func(context.Context) error) error {
+	held, lose := context.WithCancel(ctx)
+	defer lose()
+	done := make(chan error, 1)
+	go func() { done <- work(held) }()
+	for {
+		select {
+		case err := <-done:
+			return errors.Join(err, h.release(ctx))
+		case <-time.After(time.Until(h.until) - h.ttl*2/3):
+			if err := h.renew(ctx); err != nil {
+				lose()
+				return errors.Join(err, <-done)
+			}
+		}
+	}
 }
 
 // resource represents the system that the lock protects. A real one must store the
@@ -79,14 +107,13 @@ type resource struct {
 }
 
 // write stores data unless a later holder has written, and reports whether it did.
-func (r *resource) write(token client.ETag, data string) bool {
+func (r *resource) write(token client.Version, data string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v, ok := token.Version()
-	if !ok || v.Compare(r.newest) < 0 {
+	if token.Compare(r.newest) < 0 {
 		return false
 	}
-	r.newest, r.data = v, data
+	r.newest, r.data = token, data
 	return true
 }
 
@@ -109,21 +136,24 @@ func run(addr string, out io.Writer) error {
 	if _, err := c.Buckets().Create(ctx, client.BucketConfig{Name: "example-locks", Mode: "strong"}); err != nil {
 		return err
 	}
-	l := lock{bucket: c.Bucket("example-locks"), key: "report", lease: 300 * time.Millisecond}
+	l := lock{bucket: c.Bucket("example-locks"), key: "report", ttl: 300 * time.Millisecond}
 	var report resource
 
 	alice, err := l.acquire(ctx, "alice")
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "alice holds the lock; write accepted:", report.write(alice, "alice's draft"))
+	fmt.Fprintln(out, "alice holds the lock; write accepted:", report.write(alice.token, "alice's draft"))
 
+	l.ttl = 30 * time.Second
 	bob, err := l.acquire(ctx, "bob")
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "alice stalls and bob takes over; write accepted:", report.write(bob, "bob's draft"))
-	fmt.Fprintln(out, "alice resumes; write accepted:", report.write(alice, "alice's late draft"))
-	fmt.Fprintln(out, "the report holds", report.data)
-	return errors.Join(l.release(ctx, alice), l.release(ctx, bob))
+	return bob.while(ctx, func(context.Context) error {
+		fmt.Fprintln(out, "alice stalls, her lock expires and bob takes it; write accepted:", report.write(bob.token, "bob's draft"))
+		fmt.Fprintln(out, "alice resumes; write accepted:", report.write(alice.token, "alice's late draft"))
+		fmt.Fprintln(out, "the report holds", report.data)
+		return nil
+	})
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -12,7 +13,7 @@ import (
 )
 
 const want = `alice holds the lock; write accepted: true
-alice stalls and bob takes over; write accepted: true
+alice stalls, her lock expires and bob takes it; write accepted: true
 alice resumes; write accepted: false
 the report holds bob's draft
 `
@@ -32,9 +33,9 @@ func TestExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lossy.Close()
-	l := lock{bucket: lossy.Bucket("example-locks"), key: "k", lease: 50 * time.Millisecond}
-	if token, err := l.acquire(t.Context(), "lost"); token != "" || !errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatalf("acquire: %q, %v; want an unknown outcome", token, err)
+	l := lock{bucket: lossy.Bucket("example-locks"), key: "k", ttl: 50 * time.Millisecond}
+	if h, err := l.acquire(t.Context(), "lost"); h != nil || !errors.Is(err, client.ErrOutcomeUnknown) {
+		t.Fatalf("acquire: %v, %v; want an unknown outcome", h, err)
 	}
 	c, err := client.New(client.Config{Endpoints: []string{addr}, Timeout: time.Minute})
 	if err != nil {
@@ -42,33 +43,58 @@ func TestExample(t *testing.T) {
 	}
 	defer c.Close()
 	l.bucket = c.Bucket("example-locks")
-	start := time.Now()
-	tokens := make([]client.ETag, 4)
+	former := takeTurns(t, l)
+
+	l.ttl = time.Hour
+	last, err := l.acquire(t.Context(), "last")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range former {
+		h.until = time.Now().Add(time.Minute) // as if its clock had stood still
+		if err := h.renew(t.Context()); !errors.Is(err, client.ErrPreconditionFailed) || h.release(t.Context()) != nil || h.token.Compare(last.token) >= 0 {
+			t.Errorf("a former holder with token %v renews with %v", h.token, err)
+		}
+	}
+	keepAlive(t, last)
+}
+
+// takeTurns lets four waiters acquire the lock and never release it.
+func takeTurns(t *testing.T, l lock) []*hold {
+	start, holds := time.Now(), make([]*hold, 4)
 	var g errgroup.Group
-	for i := range tokens {
+	for i := range holds {
 		g.Go(func() (err error) {
-			tokens[i], err = l.acquire(t.Context(), "waiter")
+			holds[i], err = l.acquire(t.Context(), "waiter")
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took < 4*l.lease {
-		t.Errorf("four takeovers took %v: a holder did not get its whole lease", took)
+	if took := time.Since(start); took < 3*(l.ttl-2*time.Millisecond) {
+		t.Errorf("three expiries took %v: a holder did not get its whole ttl", took)
 	}
+	return holds
+}
 
-	// Former holders cannot release the current holder's lock.
-	last, err := l.acquire(t.Context(), "last")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, token := range tokens {
-		if err := l.release(t.Context(), token); err != nil {
-			t.Error(err)
+// keepAlive makes a renewal due, waits for it, and then lets the next one find the lock gone.
+func keepAlive(t *testing.T, h *hold) {
+	acquired := h.etag
+	h.until = time.Now().Add(time.Minute)
+	err := h.while(t.Context(), func(ctx context.Context) error {
+		for {
+			if v, err := h.bucket.Get(ctx, h.key); err != nil || v.ETag != acquired {
+				return err
+			}
 		}
+	})
+	if _, gone := h.bucket.Get(t.Context(), h.key); err != nil || h.etag == acquired || !errors.Is(gone, client.ErrNotFound) {
+		t.Errorf("after the work: %v, and the key is %v; want it renewed and released", err, gone)
 	}
-	if v, err := l.bucket.Head(t.Context(), l.key); err != nil || v.ETag != last {
-		t.Errorf("the lock is %+v, %v; want version %s", v, err, last)
+	h.until = time.Now().Add(time.Minute)
+	err = h.while(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return nil })
+	if !errors.Is(err, client.ErrPreconditionFailed) {
+		t.Errorf("work without the lock ended with %v", err)
 	}
 }

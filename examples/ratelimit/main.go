@@ -1,8 +1,8 @@
 // Ratelimit implements a token-bucket rate limiter that many processes can share.
 //
 // It keeps one key per user in a strong bucket and updates it by compare-and-set. A
-// counter per time window would be simpler, but keys in strong buckets do not expire,
-// so old windows would pile up.
+// counter per time window, incremented with a TTL, is simpler, but lets twice the limit
+// pass around the end of a window.
 package main
 
 import (

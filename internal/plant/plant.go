@@ -99,7 +99,7 @@ const (
 
 // All lists the bugs that have a scripted scenario in sim.
 func All() []Bug {
-	return slices.Concat(eventual(), counters(), hotReads(), StrongCluster(), StrongCore())
+	return slices.Concat(eventual(), counters(), hotReads(), strongExpiry(), StrongCluster(), StrongCore())
 }
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.
@@ -117,6 +117,5 @@ func eventual() []Bug {
 func Core() []Bug {
 	return []Bug{MarkOldGeneration, MarkNotRenewed, OrphansDropped, PurgeUnproven, PurgeStale, PurgeSkipsHints, PurgeSkipsPasses, ReportBeforeSync,
 		ReportUnconfirmed, ExpiredByOwnClock, TreeForgets, ExchangeBeforeSync, ExchangeCutCounts, ExchangeOtherStage, ExchangeLooksOnce,
-		FilledOldSession, MendFromOne, MismatchServed, ForceAnyway, ForceForgets, ForceKeepsClock, RecoverAnyway,
-		StrongTTLFromLog, StrongExpiryUnlogged, StrongExpiryUncommitted, StrongOverdueServed, StrongNoSweep}
+		FilledOldSession, MendFromOne, MismatchServed, ForceAnyway, ForceForgets, ForceKeepsClock, RecoverAnyway}
 }

@@ -68,11 +68,12 @@ const (
 	StrongLeaseDrift         Bug = "strong-lease-drift"         // S11: clock drift is ignored
 	StrongLeaseMono          Bug = "strong-lease-mono"          // S11: a lease is measured by a clock that stops in suspend
 	StrongLeaseOldClock      Bug = "strong-lease-old-clock"     // S11: a lease is checked with a time from before the read arrived
-	StrongTTLFromLog         Bug = "strong-ttl-from-log"        // X1: a ttl counts from the log's time, which may have stood still
-	StrongExpiryUnlogged     Bug = "strong-expiry-unlogged"     // X2: a primary treats an overdue key as absent without logging its expiry
-	StrongExpiryUncommitted  Bug = "strong-expiry-uncommitted"  // X2: a read reports an expiry before it is committed
-	StrongOverdueServed      Bug = "strong-overdue-served"      // X3: a read that bypasses the primary returns an overdue value
-	StrongNoSweep            Bug = "strong-no-sweep"            // X4: keys that no request touches never expire
+	StrongTTLFromLog         Bug = "strong-ttl-from-log"        // Y1: a ttl counts from the log's time, which may have stood still
+	StrongExpiryUnlogged     Bug = "strong-expiry-unlogged"     // Y2: a primary treats an overdue key as absent without logging its expiry
+	StrongExpiryUncommitted  Bug = "strong-expiry-uncommitted"  // Y2: a read reports an expiry before it is committed
+	StrongExpiryOwnClock     Bug = "strong-expiry-own-clock"    // Y2: a primary finds keys overdue by its own clock
+	StrongOverdueServed      Bug = "strong-overdue-served"      // Y3: a read that bypasses the primary returns an overdue value
+	StrongNoSweep            Bug = "strong-no-sweep"            // Y4: keys that no request touches never expire
 	StrongLeaseKept          Bug = "strong-lease-kept"          // S11: a primary uses a lease that it released in a handover
 	StrongLeaseOneSet        Bug = "strong-lease-one-set"       // S11: in a joint epoch one set suffices for a lease
 )
@@ -106,6 +107,11 @@ func Strong() []Bug {
 // StrongCluster lists the bugs of strong mode that the simulator of whole clusters finds.
 func StrongCluster() []Bug {
 	return []Bug{StrongNoSwap, StrongEpochKept, StrongSubstitutes, StrongAbortForward, StrongSnapshotUnproven, StrongStrayForgotten}
+}
+
+// strongExpiry lists the bugs in the expiry of strong values.
+func strongExpiry() []Bug {
+	return []Bug{StrongTTLFromLog, StrongExpiryUnlogged, StrongExpiryUncommitted, StrongExpiryOwnClock, StrongOverdueServed, StrongNoSweep}
 }
 
 // StrongTold lists the bugs of Strong that also have a scripted scenario in sim.

@@ -82,7 +82,7 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		{Params{Op: core.OpPut, W: 1}, InvalidArgument},
 		{Params{Op: core.OpPut, PW: 1}, InvalidArgument},
 		{Params{Op: core.OpPut, Consistency: "leader"}, InvalidArgument},
-		{Params{Op: core.OpPut, TTL: 1}, NotSupported},
+		{Params{Op: core.OpPut, TTL: 1}, InvalidArgument},
 		{Params{Op: core.OpDelete, Context: token}, ContextInvalid},
 		{Params{Op: core.OpPut, IfMatch: "*", IfNoneMatch: "*"}, InvalidArgument},
 		{Params{Op: core.OpIncrement, W: 2}, InvalidArgument},

@@ -22,7 +22,7 @@ const (
 // Params holds the parsed but unvalidated parameters of a single-key request. A zero field means that the
 // parameter was not given.
 type Params struct {
-	Op             core.Op // OpGet, OpPut, OpDelete or OpIncrement
+	Op             core.Op // OpGet, OpPut, OpDelete, OpIncrement or OpExpire
 	Bucket         string  // required
 	Key            []byte
 	Value          []byte // put only
@@ -34,7 +34,7 @@ type Params struct {
 	Consistency    string // one, quorum or all; in strong buckets leader, quorum, replica or stale
 	R, W, PW       uint32
 	Sloppy         core.Tri
-	TTL            time.Duration // put only
+	TTL            time.Duration // writes other than a delete
 	Timeout        time.Duration
 	OwnerOnly      bool
 	Newest         bool   // resolve=newest; reads only
@@ -140,13 +140,13 @@ func (p *Params) checkApplicable() *Fault {
 		case p.TTL != 0:
 			extra = "ttl"
 		}
-	case core.OpPut, core.OpDelete, core.OpIncrement:
+	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
 		switch {
 		case p.R != 0:
 			extra = "r"
 		case p.Newest:
 			extra = "resolve"
-		case p.Op != core.OpPut && p.TTL != 0:
+		case p.Op == core.OpDelete && p.TTL != 0:
 			extra = "ttl"
 		}
 	default:
@@ -156,7 +156,7 @@ func (p *Params) checkApplicable() *Fault {
 		return Refuse(UnknownParameter, "the operation has no parameter "+extra)
 	}
 	if p.Op != core.OpPut && len(p.Value) != 0 {
-		return Refuse(InvalidArgument, "a "+[...]string{core.OpGet: "GET", core.OpDelete: "DELETE", core.OpIncrement: "counter"}[p.Op]+" must not have a body")
+		return Refuse(InvalidArgument, "a "+[...]string{core.OpGet: "GET", core.OpDelete: "DELETE", core.OpIncrement: "counter", core.OpExpire: "change of ttl"}[p.Op]+" must not have a body")
 	}
 	return nil
 }

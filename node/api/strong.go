@@ -21,18 +21,18 @@ type StrongParams struct {
 // Fill validates a and sets the strong fields of req. Parameters that do not apply to strong buckets are
 // rejected, never ignored.
 func (a *StrongParams) Fill(req *core.Request) (f *Fault) {
-	write := writes(req.Op)
+	write := req.Op.Writes()
 	switch {
 	case a.Counts != "":
 		return Refuse(InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read takes consistency leader, quorum, replica or stale")
-	case req.TTL != 0 && req.TTL != core.Forever:
-		return Refuse(NotSupported, "values in strong buckets do not expire: ttl is not supported")
 	case a.Token != "":
 		return Refuse(ContextInvalid, a.Token+" is for eventual buckets; a strong bucket compares ETags (If-Match) and its reads need no token")
 	case write && a.Consistency != "":
 		return Refuse(InvalidArgument, "a strong write always needs a majority; consistency is for reads")
 	}
-	req.TTL = 0 // strong values never expire
+	if f = checkStrongTTL(req); f != nil {
+		return f
+	}
 	if !write {
 		req.Level, f = ParseLevel(a.Consistency)
 		return f
@@ -54,8 +54,15 @@ func (a *StrongParams) FillStep(step *core.Request) (f *Fault) {
 	return f
 }
 
-func writes(op core.Op) bool {
-	return op == core.OpPut || op == core.OpDelete || op == core.OpIncrement
+// checkStrongTTL checks the time to live of a request to a strong bucket.
+func checkStrongTTL(req *core.Request) *Fault {
+	switch {
+	case req.TTL == 0 && req.Op == core.OpExpire:
+		return Refuse(InvalidArgument, "ttl is missing; it must be a duration such as 30s, or 0 for no expiry")
+	case req.TTL == 0, req.TTL == core.KeepTTL && req.Op == core.OpPut:
+		return nil
+	}
+	return CheckTTL(req.TTL)
 }
 
 // levelNames are the consistency levels of strong buckets.

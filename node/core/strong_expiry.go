@@ -16,7 +16,7 @@ func (r *Request) asksExpiry() bool {
 }
 
 // mayBeOverdue reports whether a read that bypassed the primary must go there after all, because only the
-// primary can expire the value (X3). The clock decides who answers, not what.
+// primary can expire the value (Y3). The clock decides who answers, not what.
 func (o *strongOp) mayBeOverdue(r *strong.Reply) bool {
 	return (o.level == LevelReplica || o.level == LevelQuorum) && r.Value.Overdue(o.c.now.ClusterMS) && !plant.Is(plant.StrongOverdueServed)
 }

@@ -14,6 +14,7 @@ type StrongStats struct {
 	Rounds       uint64        // confirmation rounds completed by local primaries
 	Commits      uint64        // writes committed and answered by local primaries
 	CommitTime   time.Duration // their total time from arrival to answer
+	Expired      uint64        // expiries appended by local primaries
 	Refused      uint64        // eventual messages about strong buckets (S15)
 	NoRoom       uint64        // messages dropped or truncated for lack of capacity
 	Broken       uint64        // damaged partitions and reads
@@ -52,6 +53,7 @@ func (c *strongDriver) currentStats() StrongStats {
 		}
 		st := sp.r.Status()
 		s.Rounds += sp.r.Rounds()
+		s.Expired += sp.r.Expired()
 		s.add(&st)
 		if sp.r.Config().Primary == c.cfg.Self {
 			s.Led++

@@ -198,7 +198,7 @@ func (r *reader) behind(seen uint64) bool {
 // strongSince is the first message version that supports strong buckets.
 const strongSince = 2
 
-// hotSince is the first message version whose replies tell of hot keys and cached reads.
+// hotSince is the first message version whose replies tell of hot keys, cached reads and ttls.
 const hotSince = 3
 
 // served is a sentinel: the request has already been answered.
@@ -269,6 +269,8 @@ func coreOp(op wire.ClientOp) core.Op {
 		return core.OpDelete
 	case wire.ClientIncrement:
 		return core.OpIncrement
+	case wire.ClientExpire:
+		return core.OpExpire
 	}
 	return 0
 }

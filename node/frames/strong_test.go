@@ -116,7 +116,6 @@ func TestStrongBuckets(t *testing.T) {
 	}
 	for code, change := range map[string]func(*wire.ClientRequest){
 		"400 invalid_argument": func(q *wire.ClientRequest) { q.W = 1 },
-		"422 not_supported":    func(q *wire.ClientRequest) { q.TTL = 1e9 },
 		"400 context_invalid":  func(q *wire.ClientRequest) { q.Context = "AA" },
 	} {
 		g = ask(wire.ClientPut, change)

@@ -118,7 +118,7 @@ func downgrade(rep *wire.ClientReply, to uint16) {
 		rep.Strong = wire.ClientStrong{}
 	}
 	if to < hotSince {
-		rep.AgeMS, rep.Strong.Hot = 0, false
+		rep.AgeMS, rep.Strong.Hot, rep.Strong.TTL = 0, false, 0
 	}
 }
 

@@ -52,7 +52,7 @@ func (x *printer) label(rep *core.Reply) {
 		return
 	}
 	to := &x.rep.Strong
-	to.Hot = s.Hot
+	to.Hot, to.TTL = s.Hot, s.TTL
 	if to.Level = s.Level; s.Level == core.LevelDefault {
 		to.Level = core.LevelLeader
 	}

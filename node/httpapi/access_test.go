@@ -62,6 +62,8 @@ var doors = map[string]door{
 	"POST /v1/counter/{bucket}/{key}": {rule: "write:fixed/in/", body: `{"delta":1}`},
 	"GET /v1/counter/{bucket}":        {rule: "read:fixed/in/", query: "key64=" + inKey64},
 	"POST /v1/counter/{bucket}":       {rule: "write:fixed/in/", query: "key64=" + inKey64, body: `{"delta":1}`},
+	"POST /v1/expire/{bucket}/{key}":  {rule: "write:fixed/in/", query: "ttl=1s"},
+	"POST /v1/expire/{bucket}":        {rule: "write:fixed/in/", query: "ttl=1s&key64=" + inKey64},
 	"GET /v1/cluster/locate":          {rule: "read:fixed/in/", query: "bucket=fixed&key=in/" + hidden},
 
 	"GET /v1/buckets":             {rule: anyToken},

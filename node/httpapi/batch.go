@@ -63,6 +63,7 @@ type batchResult struct {
 	Receipt     string        `json:"receipt,omitempty"`
 	Consistency string        `json:"consistency,omitempty"` // the Quorate-Consistency header of a strong read
 	Stale       string        `json:"stale,omitempty"`       // the Quorate-Stale header
+	TTLMS       int64         `json:"ttl_ms,omitempty"`      // the Quorate-TTL header
 	ContentType string        `json:"content_type,omitempty"`
 	Value       []byte        `json:"value,omitzero"`
 	Count       int           `json:"siblings_count,omitempty"` // when above 1

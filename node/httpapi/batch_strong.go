@@ -51,6 +51,7 @@ func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Rep
 		return
 	}
 	if s := rep.Strong; s != nil {
+		res.TTLMS = s.TTL.Milliseconds()
 		if res.Consistency = api.LevelName(s.Level); s.Level == core.LevelStale {
 			res.Stale = string(api.AppendStale(nil, s))
 		}

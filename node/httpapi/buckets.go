@@ -211,6 +211,11 @@ func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.D
 	if body.Limits != nil {
 		return 0, api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
 	}
+	return bucketTTL(body)
+}
+
+// bucketTTL validates ttl_ms.
+func bucketTTL(body *bucketBody) (time.Duration, *api.Fault) {
 	if body.TTLMS == nil {
 		return 0, nil
 	}
@@ -238,7 +243,7 @@ func (c *call) patchBucket() {
 		f = c.awaitFeature(hashring.FeatureTrust, "a restore")
 	}
 	if f == nil && b.Mode == hashring.Strong {
-		f = checkStrong(&body)
+		f = c.checkStrong(&body)
 	}
 	if f == nil && body.N != nil {
 		f = c.checkResize(b)

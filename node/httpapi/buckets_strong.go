@@ -11,7 +11,7 @@ import (
 )
 
 // newStrong builds a strong bucket. Its replication is not configurable: it uses the partition's whole
-// replica list and majority writes. Values that restate this (r and w 0, sloppy false, ttl_ms 0, conflict
+// replica list and majority writes. Values that restate this (r and w 0, sloppy false, conflict
 // siblings, n the list's length) are accepted, so that the output of GET can be posted again.
 func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	b = hashring.Bucket{Name: *body.Name, Mode: hashring.Strong, Conflict: hashring.Siblings, N: ring.Replicas}
@@ -25,7 +25,10 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 	case body.Conflict != nil && *body.Conflict == hashring.LWW:
 		return b, api.Refuse(api.InvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
 	}
-	if f = checkStrong(body); f == nil {
+	if f = c.checkStrong(body); f == nil {
+		b.TTL, f = bucketTTL(body)
+	}
+	if f == nil {
 		f = c.awaitFeature(hashring.FeatureStrong, "mode strong")
 	}
 	if setIf(&b.Tags, body.Tags); f == nil && b.Tags {
@@ -35,18 +38,18 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 }
 
 // checkStrong rejects settings that do not apply to strong buckets.
-func checkStrong(body *bucketBody) *api.Fault {
+func (c *call) checkStrong(body *bucketBody) *api.Fault {
 	switch {
 	case body.R != nil && *body.R != 0, body.W != nil && *body.W != 0:
 		return api.Refuse(api.InvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
 	case body.Sloppy != nil && *body.Sloppy:
 		return api.Refuse(api.InvalidArgument, "a strong bucket cannot be sloppy")
-	case body.TTLMS != nil && *body.TTLMS != 0:
-		return api.Refuse(api.NotSupported, "values in strong buckets do not expire: ttl_ms is not supported")
 	case body.CacheMS != nil && *body.CacheMS != 0:
 		return api.Refuse(api.NotSupported, "reads of a strong bucket are never cached: cache_ms is not supported")
 	case body.Limits != nil:
 		return api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
+	case body.TTLMS != nil && *body.TTLMS > 0:
+		return c.awaitFeature(hashring.FeatureExpiry, "ttl_ms in a strong bucket")
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ const (
 	hdrSiblings    = "Quorate-Siblings"
 	hdrHot         = "Quorate-Hot"
 	hdrStale       = "Quorate-Stale"
+	hdrTTL         = "Quorate-Ttl"
 	hdrTimeout     = "Quorate-Timeout"
 )
 
@@ -66,7 +67,7 @@ var (
 )
 
 // headerMax is the capacity of a headerList.
-const headerMax = 16
+const headerMax = 17
 
 // headerList collects header values in one buffer, so that a reply costs two
 // allocations for all of them: the text and the slice the map points into.

@@ -103,6 +103,19 @@ func (c *call) del() {
 	c.showWrite(req, c.do(c.ctx, req))
 }
 
+// expire changes a key's time to live and keeps its value.
+func (c *call) expire() {
+	req, f := c.data(core.OpExpire)
+	if f == nil && c.length != 0 {
+		f = api.Refuse(api.InvalidArgument, "a change of ttl must not have a body")
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.showWrite(req, c.do(c.ctx, req))
+}
+
 // bindID applies api.BindID if the request has an Idempotency-Key.
 func (c *call) bindID(req *core.Request) {
 	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
@@ -123,7 +136,7 @@ func contentType(h headers) (string, *api.Fault) {
 	return keptType(kind), f
 }
 
-// showWrite answers a PUT or DELETE.
+// showWrite answers a PUT, a DELETE or a change of ttl.
 func (c *call) showWrite(req *core.Request, rep *core.Reply) {
 	if f := api.FromReply(rep); f != nil {
 		c.fail(f)

@@ -314,7 +314,7 @@ func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *api.F
 	if !api.Intact(v) {
 		return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
 	}
-	row.Counter, row.Stripes = v.Counter, v.Stripes
+	row.Counter, row.Stripes, row.ExpiresMS = v.Counter, v.Stripes, v.ExpiryMS
 	if row.Value = v.Data; row.Value == nil {
 		row.Value = []byte{}
 	}

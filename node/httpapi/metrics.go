@@ -31,6 +31,7 @@ const (
 	opHints
 	opRepair
 	opCounter
+	opExpire
 	opBackup
 	opProbe
 	opMetrics
@@ -39,7 +40,7 @@ const (
 )
 
 var opNames = [opCount]string{"other", "get", "head", "put", "delete", "list", "multi_get", "batch", "buckets",
-	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "backup", "probe", "metrics", "reserved"}
+	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "expire", "backup", "probe", "metrics", "reserved"}
 
 // Bucket modes as labels.
 var modeNames = [...]string{"none", string(hashring.Eventual), string(hashring.Strong)}

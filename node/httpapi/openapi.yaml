@@ -38,7 +38,7 @@ info:
 
     Strong reads take a `consistency` of `leader` (the default), `lease` (like `leader`, but without contacting other nodes while
     the primary holds a lease), `quorum` or `replica`, all of which are linearizable, or `stale`, which is labelled in the
-    response. Strong buckets reject r, w, pw, sloppy and consistency on a write (400), a ttl (422 not_supported) and causal tokens
+    response. Strong buckets reject r, w, pw, sloppy and consistency on a write (400) and causal tokens
     (`context_invalid`); `resolve=newest` has no effect. While a partition has no active primary, requests wait until their
     deadline and then return 503 primary_unavailable (not applied).
 
@@ -130,6 +130,7 @@ paths:
             Quorate-Siblings: {$ref: '#/components/headers/Siblings'}
             Quorate-Consistency: {$ref: '#/components/headers/Consistency'}
             Quorate-Stale: {$ref: '#/components/headers/Stale'}
+            Quorate-TTL: {$ref: '#/components/headers/TTL'}
             Quorate-Hot: {$ref: '#/components/headers/Hot'}
           content: &value {application/octet-stream: {schema: {type: string, format: binary}}}
         '304':
@@ -385,6 +386,35 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/Batch'}}
       responses: *batchResponses
 
+  /v1/expire/{bucket}/{key}:
+    parameters:
+      - $ref: '#/components/parameters/bucketPath'
+      - $ref: '#/components/parameters/key'
+      - *timeout
+      - *clientRing
+      - *route
+    post: &expire
+      tags: [data]
+      operationId: expireKey
+      summary: Change the time to live of a key in a strong bucket
+      description: |
+        Keeps the value and gives it a new expiry, or none with `ttl=0`. This is a write, so the key gets a new ETag. With If-Match
+        it renews a lock, and returns 412 if the lock was lost. Without a condition, a key that has no value returns 404.
+      parameters:
+        - {name: ttl, in: query, required: true, description: 'The new time to live, such as 30s, or 0 for no expiry.', schema: {type: string}}
+        - {$ref: '#/components/parameters/idempotencyKey'}
+        - {$ref: '#/components/parameters/ifMatch'}
+      responses: *writeResponses
+  /v1/expire/{bucket}/:
+    description: The same operation, with the key given in key64.
+    parameters:
+      - $ref: '#/components/parameters/bucketPath'
+      - $ref: '#/components/parameters/key64'
+      - *timeout
+      - *clientRing
+      - *route
+    post: {<<: *expire, operationId: expireKey64}
+
   /v1/counter/{bucket}/{key}:
     parameters:
       - $ref: '#/components/parameters/bucketPath'
@@ -434,8 +464,10 @@ paths:
       description: |
         A missing key counts as 0. Returns 409 conflict if the value is not a counter or would overflow 64 bits. With an
         Idempotency-Key, retries are applied at most once. In an eventual bucket, such an increment needs a majority of the key's replicas,
-        and the reply has the value that the coordinating replica knows.
+        and the reply has the value that the coordinating replica knows. In a strong bucket, `ttl` applies if the increment creates the
+        counter; an existing one keeps its expiry.
       parameters:
+        - {$ref: '#/components/parameters/ttl'}
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
         - {$ref: '#/components/parameters/sloppy'}
@@ -1559,7 +1591,7 @@ components:
     r: {name: r, in: query, description: Owners that must answer. More than n returns 422 quorum_impossible., schema: {type: integer, minimum: 1}}
     w: {name: w, in: query, description: Stores that must have synced. More than n returns 422 quorum_impossible., schema: {type: integer, minimum: 1}}
     pw: {name: pw, in: query, description: 'How many of the w must be owners, not fallbacks; default 0.', schema: {type: integer, minimum: 0}}
-    ttl: {name: ttl, in: query, description: 'Time to live, such as 90s or 24h, measured by the median of the members'' clocks. 0 or 100 years means no expiry. Defaults to the bucket''s.', schema: {type: string, pattern: '^([0-9.]+(ms|s|m|h)|0$)'}}
+    ttl: {name: ttl, in: query, description: 'Time to live, such as 90s or 24h, measured by the median of the members'' clocks. 0 or 100 years means no expiry. Defaults to the bucket''s. In a strong bucket, `keep` makes a PUT keep the key''s expiry.', schema: {type: string, pattern: '^([0-9.]+(ms|s|m|h)|0$|keep$)'}}
     sloppy: {name: sloppy, in: query, description: Whether fallbacks count towards the quorum. Defaults to the bucket's setting., schema: {type: string, enum: ['true', 'false']}}
     consistencyQuery: {name: consistency, in: query, description: 'In eventual buckets, sets r for a read or w for a write: one, quorum (a majority), all (all current owners) or a number. For strong reads: leader, lease, quorum, replica or stale.', schema: {$ref: '#/components/schemas/Consistency'}}
     consistencyHeader: {name: Quorate-Consistency, in: header, description: Same as the query parameter., schema: {$ref: '#/components/schemas/Consistency'}}
@@ -1586,6 +1618,7 @@ components:
     Receipt: {description: 'The replicas that took part in the request. A read that was answered from the cache also has its age.', required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+(, age_ms=\d+)?$'}}
     Context: {description: Token to pass back with the next write or as Quorate-Read-After. Eventual buckets only., schema: {$ref: '#/components/schemas/Token'}}
     Consistency: {description: The level at which a strong read was served. It is leader if lease was requested but the primary had none., schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
+    TTL: {description: 'In a strong bucket, the time that the value has left. Absent if it does not expire.', schema: {type: string, pattern: '^\d+ms$'}}
     Stale: {description: 'For stale reads, the log index that the response reflects.', schema: {type: string, pattern: '^applied=\d+$'}}
     Siblings: {description: 'Concurrent values, when above 1.', schema: {type: integer, minimum: 2}}
     Ring: {description: Ring version; absent until the ring is known., schema: {type: integer, minimum: 1}}
@@ -1689,7 +1722,7 @@ components:
       type: object
       description: |
         Absent members take their defaults (eventual, siblings, n = --replicas, r = w = 0, sloppy, no ttl). `limits` is reserved
-        (422). A strong bucket has no options: a different n or a ttl returns 422 not_supported, and r, w, sloppy or conflict lww
+        (422). A strong bucket has no option but ttl_ms: a different n returns 422 not_supported, and r, w, sloppy or conflict lww
         returns 400. It is shown with conflict siblings, r = w = 0 and sloppy false. If a node's version lacks strong buckets,
         mode strong returns 422 not_supported and names the node. The response is sent once the bucket is committed; its
         partitions are active within 5 seconds.
@@ -1796,6 +1829,7 @@ components:
               receipt: {type: string}
               consistency: {type: string, description: The Quorate-Consistency header of a strong read.}
               stale: {type: string, description: The Quorate-Stale header.}
+              ttl_ms: {type: integer, format: int64, description: The Quorate-TTL header.}
               content_type: {type: string}
               value: *base64
               siblings_count: {type: integer, minimum: 2}

@@ -64,7 +64,7 @@ func parseBucket(path string) (string, *api.Fault) {
 // parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
 // headers. The core applies the bucket's defaults.
 func parseEventual(h headers, q *query, req *core.Request, out *parsed) *api.Fault {
-	write := isWriteOp(req.Op)
+	write := req.Op.Writes()
 	if f := parseConditions(h, write, out); f != nil {
 		return f
 	}

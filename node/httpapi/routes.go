@@ -86,10 +86,13 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/v1/inspect/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opInspect, params: paramSet(paramKey64), needs: needRead, run: (*call).inspect}}))
 	counter := a.endpoint(endpoint{
 		get:  &operation{name: opCounter, params: readParams &^ paramSet(paramResolve), needs: needRead, run: (*call).counter},
-		post: &operation{name: opCounter, params: writeParams &^ paramSet(paramTTL), needs: needWrite, run: (*call).increment, hasBody: true},
+		post: &operation{name: opCounter, params: writeParams, needs: needWrite, run: (*call).increment, hasBody: true},
 	})
 	m.Handle("/v1/counter/{bucket:[^/]*}/{key:.*}", counter)
 	m.Handle("/v1/counter/{bucket:[^/]*}", counter)
+	expire := a.endpoint(endpoint{post: &operation{name: opExpire, params: paramSet(paramTTL, paramKey64), needs: needWrite, run: (*call).expire}})
+	m.Handle("/v1/expire/{bucket:[^/]*}/{key:.*}", expire)
+	m.Handle("/v1/expire/{bucket:[^/]*}", expire)
 	m.Handle("/v1/buckets", a.endpoint(endpoint{
 		get:  &operation{name: opBuckets, needs: needAnyVerb, run: (*call).listBuckets},
 		post: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).createBucket, hasBody: true},

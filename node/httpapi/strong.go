@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
@@ -24,7 +25,9 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fa
 		if v, given := q.get(paramResolve); given && v != "newest" {
 			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
 		}
-		if f = parseTTL(q, req); f != nil {
+		if v, _ := q.get(paramTTL); v == "keep" {
+			req.TTL = core.KeepTTL
+		} else if f = parseTTL(q, req); f != nil {
 			return f
 		}
 	}
@@ -39,7 +42,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fa
 	if f != nil {
 		return f
 	}
-	if !isWriteOp(req.Op) {
+	if !req.Op.Writes() {
 		if len(h.Values(hdrReadAfter)) > 0 {
 			a.Token = hdrReadAfter
 		}
@@ -54,10 +57,6 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fa
 		a.IdempotencyKey = key[0]
 	}
 	return a.Fill(req)
-}
-
-func isWriteOp(op core.Op) bool {
-	return op == core.OpPut || op == core.OpDelete || op == core.OpIncrement
 }
 
 // parseLevel returns the consistency level from the query or the header.
@@ -129,13 +128,17 @@ func (c *call) showStrong(rep *core.Reply) {
 	c.send(v.Status, h, v.Value.Data)
 }
 
-// strongHeaders adds the consistency level at which a strong read was served.
+// strongHeaders adds the consistency level at which a strong read was served, and the time that its value has left.
 func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
 	s := rep.Strong
 	if s == nil || c.write {
 		return
 	}
 	h.text(hdrConsistency, api.LevelName(s.Level))
+	if s.TTL != 0 {
+		h.buf = append(strconv.AppendInt(h.buf, s.TTL.Milliseconds(), 10), "ms"...)
+		h.done(hdrTTL)
+	}
 	if s.Hot {
 		h.text(hdrHot, "1")
 	}

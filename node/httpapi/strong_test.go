@@ -129,7 +129,7 @@ func TestStrongRefusals(t *testing.T) {
 		{400, "invalid_argument", "PUT", "?consistency=quorum", nil},
 		{400, "invalid_argument", "PUT", "", []string{"Quorate-Consistency: leader"}},
 		{400, "invalid_argument", "DELETE", "?w=2", nil},
-		{422, "not_supported", "PUT", "?ttl=1m", nil},
+		{400, "invalid_argument", "PUT", "?ttl=1us", nil},
 		{400, "invalid_argument", "GET", "?consistency=one", nil},
 		{400, "invalid_argument", "GET", "?consistency=all", nil},
 		{400, "invalid_argument", "GET", "?consistency=", nil},
@@ -314,7 +314,10 @@ func TestCounters(t *testing.T) {
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/counter/s/k?w=2", `{"delta":1}`)
 	r.want(400, "invalid_argument", "POST", "/v1/counter/s/", `{"delta":1}`)
-	r.want(400, "unknown_parameter", "POST", "/v1/counter/default/k?ttl=1s", `{"delta":1}`)
+	r.want(400, "invalid_argument", "POST", "/v1/counter/s/k?ttl=keep", `{"delta":1}`)
+	r.want(400, "invalid_argument", "POST", "/v1/expire/s/k", "")
+	r.want(400, "invalid_argument", "POST", "/v1/expire/s/k?ttl=keep", "")
+	r.want(400, "invalid_argument", "POST", "/v1/expire/s/k?ttl=1s", "a body")
 	r.want(404, "bucket_not_found", "GET", "/v1/counter/none/k", "")
 	r.want(405, "method_not_allowed", "PUT", "/v1/counter/s/k", "")
 	if n := len(r.b.requests()); n != before {
@@ -362,7 +365,7 @@ func TestStrongBatches(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%s %d %s %s", *res.Key, res.Status, res.ETag, code))
 	}
-	want := []string{`a 201 "1.7.9" `, `b 204 "1.7.9" `, `c 204 "1.7.9" `, `lost 412 "1.7.4" precondition_failed`, "d 422  not_supported",
+	want := []string{`a 201 "1.7.9" `, `b 204 "1.7.9" `, `c 204 "1.7.9" `, `lost 412 "1.7.4" precondition_failed`, `d 204 "1.7.9" `,
 		"e 400  context_invalid", "f 400  invalid_argument", "g 400  invalid_argument"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q", got)
@@ -373,7 +376,7 @@ func TestStrongBatches(t *testing.T) {
 		stamps[string(req.Key)] = req.StrongID.StampMS
 		ids[req.StrongID] = true
 	}
-	if stamps["a"] != 1600000000000 || stamps["b"] != 1700000000000 || len(ids) != 4 {
+	if stamps["a"] != 1600000000000 || stamps["b"] != 1700000000000 || len(ids) != 5 {
 		t.Errorf("%v %v", stamps, ids)
 	}
 	r.b.reply = func(req *core.Request) *core.Reply {
@@ -453,7 +456,7 @@ func TestStrongBuckets(t *testing.T) {
 		`{"name":"c","mode":"strong","n":2}`:             "422 not_supported",
 		`{"name":"c","mode":"strong","n":5}`:             "422 not_supported",
 		`{"name":"c","mode":"strong","cache_ms":5}`:      "422 not_supported",
-		`{"name":"c","mode":"strong","ttl_ms":5}`:        "422 not_supported",
+		`{"name":"c","mode":"strong","ttl_ms":-5}`:       "400 invalid_argument",
 		`{"name":"c","mode":"strong","limits":{}}`:       "422 not_supported",
 		`{"name":"c","mode":"strong","n":0}`:             "400 invalid_argument",
 		`{"name":"c","mode":"strong","r":1}`:             "400 invalid_argument",
@@ -471,7 +474,7 @@ func TestStrongBuckets(t *testing.T) {
 	r.want(200, "", "PATCH", "/v1/buckets/b", `{"r":0,"sloppy":false}`)
 	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"w":2}`)
 	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"sloppy":true}`)
-	r.want(422, "not_supported", "PATCH", "/v1/buckets/b", `{"ttl_ms":5}`)
+	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"ttl_ms":-5}`)
 	r.want(204, "", "DELETE", "/v1/buckets/b", "")
 }
 

@@ -26,7 +26,7 @@ type Value struct {
 	ContentType string
 	ExpiryMS    int64 // unix milliseconds, 0: never
 
-	Counter bool // it has only the following fields
+	Counter bool // it has only ExpiryMS and the following fields
 	Sum     version.Sum
 	Stripes uint8
 }
@@ -61,11 +61,21 @@ func AppendRecord(dst []byte, r *Record) []byte {
 
 // AppendValue appends the encoding of v.
 func AppendValue(dst []byte, v *Value) []byte {
-	if v.Counter {
-		return append(binary.AppendVarint(binary.AppendVarint(append(dst, 1), v.Sum.Low), v.Sum.Wraps), v.Stripes)
+	switch {
+	case !v.Counter:
+		return appendBytes(appendBytes(binary.AppendUvarint(append(dst, kindPlain), uint64(v.ExpiryMS)), v.ContentType), v.Data)
+	case v.ExpiryMS != 0:
+		return binary.AppendVarint(binary.AppendUvarint(append(dst, kindExpiringCounter), uint64(v.ExpiryMS)), v.Sum.Low)
 	}
-	return appendBytes(appendBytes(binary.AppendUvarint(append(dst, 0), uint64(v.ExpiryMS)), v.ContentType), v.Data)
+	return append(binary.AppendVarint(binary.AppendVarint(append(dst, kindCounter), v.Sum.Low), v.Sum.Wraps), v.Stripes)
 }
+
+// The first byte of an encoded Value.
+const (
+	kindPlain = iota
+	kindCounter
+	kindExpiringCounter // it is from a strong bucket, so it fits 64 bits and has no stripes
+)
 
 func appendBytes[T string | []byte](dst []byte, b T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
@@ -131,7 +141,14 @@ func (d *decoder) record() (r Record) {
 }
 
 func (d *decoder) value() Value {
-	if d.uvarint(1) == 1 {
+	switch d.uvarint(kindExpiringCounter) {
+	case kindExpiringCounter:
+		v := Value{Counter: true, ExpiryMS: int64(d.uvarint(math.MaxInt64)), Sum: version.Sum{Low: d.varint(math.MaxUint64)}}
+		if v.ExpiryMS == 0 {
+			d.fail()
+		}
+		return v
+	case kindCounter:
 		return Value{Counter: true, Sum: version.Sum{Low: d.varint(math.MaxUint64), Wraps: d.varint(2 * maxWraps)}, Stripes: uint8(d.uvarint(core.MaxStripes))}
 	}
 	return Value{ExpiryMS: int64(d.uvarint(math.MaxInt64)), ContentType: string(d.take(d.uvarint(core.MaxContentType))), Data: d.take(d.uvarint(core.MaxValue))}

@@ -105,11 +105,13 @@ func recordOf(row *core.Row, nowMS int64) (r Record, intact bool) {
 		r.Values = append(r.Values, Value{Data: data, ContentType: contentType, ExpiryMS: expiryMS})
 		intact = intact && crc32.Checksum(data, castagnoli) == sum
 	}
-	if v := row.Strong; v.Live() && v.Counter {
+	switch v := row.Strong; {
+	case !v.Live():
+	case v.Counter:
 		n, err := strconv.ParseInt(string(v.Data), 10, 64)
-		r.Values, intact = []Value{{Counter: true, Sum: version.Sum{Low: n}, Stripes: v.Stripes}}, err == nil
-	} else if v.Live() {
-		plain(v.Data, v.ContentType, 0, v.Sum)
+		r.Values, intact = []Value{{Counter: true, Sum: version.Sum{Low: n}, Stripes: v.Stripes, ExpiryMS: v.ExpiryMS}}, err == nil
+	default:
+		plain(v.Data, v.ContentType, v.ExpiryMS, v.Sum)
 	}
 	for _, s := range row.Object.Live(nowMS) {
 		if s.Counter != nil {
@@ -147,7 +149,7 @@ func objectOf(values []Value, incarnation uint64) *version.Object {
 	for i, v := range slices.Backward(values) {
 		s := version.Sibling{Dot: version.Dot{Counter: uint64(len(values) - i)}}
 		if v.Counter {
-			s.Counter = counterOf(v, incarnation)
+			s.Counter, s.ExpiryMS = counterOf(v, incarnation), v.ExpiryMS
 		} else {
 			s.Value, s.ContentType, s.ExpiryMS, s.Sum = v.Data, v.ContentType, v.ExpiryMS, crc32.Checksum(v.Data, castagnoli)
 		}

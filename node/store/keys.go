@@ -25,7 +25,7 @@ const (
 	KindValue    Kind = 10 // generation, bucket, key -> value of strong mode
 	KindDone     Kind = 11 // generation, stamp, nonce -> completion record of strong mode
 	KindPack     Kind = 12 // number -> log entries of any partitions
-	KindExpiry   Kind = 13 // generation, expiry, bucket, key -> nothing; one for each KindValue with an expiry (X4)
+	KindExpiry   Kind = 13 // generation, expiry, bucket, key -> nothing; one for each KindValue with an expiry (Y4)
 	KindMeta     Kind = 15
 )
 

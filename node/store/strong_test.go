@@ -71,6 +71,26 @@ func strongFixtureOf(t testing.TB, s *Store, data string, beside ...strong.Write
 	return h
 }
 
+// The index of expiries follows the values, and a load starts at the expiry that its cursor names.
+func TestStrongExpiries(t *testing.T) {
+	s := openMem(t, crashfs.New(1), Options{})
+	put := func(key string, oldMS, ms int64) strong.Write {
+		w := putValue(9, key, strongValue(1, 1, "v"))
+		w.OldExpiryMS, w.Row.Value.ExpiryMS = oldMS, ms
+		return w
+	}
+	drop := strong.Write{Kind: strong.DropValue, Generation: 9, Row: strong.Row{Bucket: 2, Key: []byte("dropped")}, OldExpiryMS: 40}
+	commitAll(t, s, 0, strongBatch(1, put("renewed", 0, 10), put("kept", 0, 20), put("persisted", 0, 30), put("dropped", 0, 40), put("early", 0, 19), put("never", 0, 0)),
+		strongBatch(1, put("renewed", 10, 300), put("kept", 20, 20), put("persisted", 30, 0), drop))
+	got := ""
+	for _, row := range s.loadStrong(&core.Load{Partition: 1, Generation: 9, Part: strong.PartExpiries, After: []byte{7: 20}, MaxRows: 10, MaxBytes: 1000}).Strong {
+		got += fmt.Sprintf("%s@%d ", row.Key, row.Value.ExpiryMS)
+	}
+	if want := "kept@20 renewed@300 "; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestStrongEngine(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{})

@@ -43,10 +43,11 @@ const (
 	ClientDelete
 	ClientRing
 	ClientIncrement // since version 2
+	ClientExpire    // since version 3
 	clientOpEnd
 )
 
-var clientOpNames = [clientOpEnd]string{"", "get", "head", "put", "delete", "ring", "increment"}
+var clientOpNames = [clientOpEnd]string{"", "get", "head", "put", "delete", "ring", "increment", "expire"}
 
 func (o ClientOp) String() string {
 	if o < clientOpEnd {
@@ -56,7 +57,9 @@ func (o ClientOp) String() string {
 }
 
 // Write reports whether the operation is a write.
-func (o ClientOp) Write() bool { return o == ClientPut || o == ClientDelete || o == ClientIncrement }
+func (o ClientOp) Write() bool {
+	return o == ClientPut || o == ClientDelete || o == ClientIncrement || o == ClientExpire
+}
 
 // ClientRequest is a request from a client. Apart from Op, Bucket and Key, a zero field means that it was
 // not given. This package checks only the limits above; node/api validates the rest.
@@ -127,9 +130,10 @@ type ClientStrong struct {
 	Level   core.Level     // reads: the consistency level used
 	Stale   bool           // if set, Applied is the log index that the stale read reflects
 	Applied uint64
-	Hot     bool // leader reads: the client should spread them over the replicas; must be false before version 3
-	Again   bool // writes: an earlier copy of the request had already been applied
-	Counted bool // if set, Count is the counter's value
+	Hot     bool          // leader reads: the client should spread them over the replicas; must be false before version 3
+	TTL     time.Duration // reads: the time that the value has left, in whole milliseconds; must be zero before version 3
+	Again   bool          // writes: an earlier copy of the request had already been applied
+	Counted bool          // if set, Count is the counter's value
 	Count   int64
 }
 

@@ -34,13 +34,15 @@ const (
 	crsStale
 	crsAgain
 	crsCounted
-	crsHot        // since version 3
+	crsHot                   // since version 3
+	crsTTL        = crsAgain // in the reply to a read, which has a level; since version 3
 	crsKnown      = crsVersion | crsStale | crsAgain | crsCounted | crsHot
 	crsLevel byte = 5 // shift
 )
 
 func appendClientStrong(dst []byte, s *ClientStrong) []byte {
-	f := bitIf(!s.Version.IsZero(), crsVersion) | bitIf(s.Stale, crsStale) | bitIf(s.Again, crsAgain) | bitIf(s.Counted, crsCounted) | bitIf(s.Hot, crsHot)
+	f := bitIf(!s.Version.IsZero(), crsVersion) | bitIf(s.Stale, crsStale) | bitIf(s.Again, crsAgain) | bitIf(s.Counted, crsCounted) | bitIf(s.Hot, crsHot) |
+		bitIf(s.TTL != 0, crsTTL)
 	dst = append(dst, f|byte(s.Level)<<crsLevel)
 	if f&crsVersion != 0 {
 		dst = appendVersion(dst, s.Version)
@@ -51,13 +53,16 @@ func appendClientStrong(dst []byte, s *ClientStrong) []byte {
 	if f&crsCounted != 0 {
 		dst = binary.AppendVarint(dst, s.Count)
 	}
+	if s.TTL != 0 {
+		dst = binary.AppendUvarint(dst, uint64(s.TTL.Milliseconds()))
+	}
 	return dst
 }
 
 func (d *decoder) clientStrong(s *ClientStrong) {
 	f := d.flags(crsKnown | 7<<crsLevel)
 	s.Level = core.Level(f >> crsLevel)
-	s.Stale, s.Again, s.Counted, s.Hot = f&crsStale != 0, f&crsAgain != 0, f&crsCounted != 0, f&crsHot != 0
+	s.Stale, s.Again, s.Counted, s.Hot = f&crsStale != 0, f&crsAgain != 0 && s.Level == 0, f&crsCounted != 0, f&crsHot != 0
 	if f&crsVersion != 0 {
 		s.Version = d.version()
 	}
@@ -67,9 +72,17 @@ func (d *decoder) clientStrong(s *ClientStrong) {
 	if f&crsCounted != 0 {
 		s.Count = d.varint()
 	}
+	if f&crsTTL != 0 && s.Level != 0 {
+		s.TTL = d.milliseconds()
+	}
 	if s.Level > core.LevelLease || f == 0 || f&crsVersion != 0 && s.Version.IsZero() {
 		d.fail()
 	}
+}
+
+// milliseconds reads a duration above zero.
+func (d *decoder) milliseconds() time.Duration {
+	return time.Duration(d.nonZero(d.uvarintTo(uint64(math.MaxInt64/time.Millisecond)))) * time.Millisecond
 }
 
 // texts returns the text fields in wire order.
@@ -241,7 +254,7 @@ func (d *decoder) clientReply(r *ClientReply) {
 	r.RequestID = d.id16()
 	r.Retryable, r.Quorum, r.HasETag, r.HasPlace = f&crpRetryable != 0, f&crpQuorum != 0, f&crpETag != 0, f&crpPlace != 0
 	if f&crpRetryAfter != 0 {
-		r.RetryAfter = time.Duration(d.nonZero(d.uvarintTo(uint64(math.MaxInt64/time.Millisecond)))) * time.Millisecond
+		r.RetryAfter = d.milliseconds()
 	}
 	if f&crpReceipt != 0 {
 		c := &r.Receipt

@@ -32,7 +32,7 @@ func (v *Value) Expiry() int64 {
 }
 
 // expiryOf returns the expiry of the value that op writes over old, or 0 for none. A TTL counts from the
-// cluster time, because the log's time stands still until a new primary knows the members' clocks (X1).
+// cluster time, because the log's time stands still until a new primary knows the members' clocks (Y1).
 func (r *Replica) expiryOf(op *Op, old *Value) int64 {
 	ttl := op.TTL
 	switch {
@@ -56,9 +56,14 @@ func (r *Replica) expiryOf(op *Op, old *Value) int64 {
 }
 
 // overdue is Value.Overdue by the log's time.
-func (r *Replica) overdue(v *Value) bool { return v.Expiry() != 0 && v.Overdue(r.logTime()) }
+func (r *Replica) overdue(v *Value) bool {
+	if plant.Is(plant.StrongExpiryOwnClock) {
+		return v.Overdue(r.now.WallMS)
+	}
+	return v.Expiry() != 0 && v.Overdue(r.logTime())
+}
 
-// unexpired is current for the primary. If the key is overdue, it appends the expiry and returns that (X2).
+// unexpired is current for the primary. If the key is overdue, it appends the expiry and returns that (Y2).
 func (r *Replica) unexpired(b hashring.BucketID, key []byte) (v *Value, index uint64, err error) {
 	if v, index, err = r.current(b, key); err != nil || !r.overdue(v) {
 		return v, index, err
@@ -83,7 +88,7 @@ func (r *Replica) appendExpiry(b hashring.BucketID, key []byte, old *Value) *Ent
 // Expired returns the number of expiries that this store has appended since the process started.
 func (r *Replica) Expired() uint64 { return r.expired }
 
-// sweep is the primary's search for overdue keys (X4). The storage keeps the keys in the order of their
+// sweep is the primary's search for overdue keys (Y4). The storage keeps the keys in the order of their
 // expiry, so a sweep reads only those that are due, and one more slice at most.
 type sweep struct {
 	// nextMS is at most the earliest expiry among the applied values. While a slice is loading, it covers

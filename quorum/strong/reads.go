@@ -68,7 +68,7 @@ func (r *Replica) found(reply Reply, v *Value, index uint64, err error) Reply {
 }
 
 // execute reads the key of a waiter that is ready. If the value is overdue, the answer is the entry that
-// replaces it, so the waiter must wait for that entry too (X2).
+// replaces it, so the waiter must wait for that entry too (Y2).
 func (r *Replica) execute(w *waiter) {
 	q := w.read
 	w.reply.Lease = w.lease

@@ -105,7 +105,9 @@ type Op struct {
 	Version string
 	// Delta is an Add's increment. Count is the value that an Add or Total returned.
 	Delta, Count int64
-	Node         string
+	// TTL is set if the value may expire: not before this long after Call. See WithExpiries.
+	TTL  Time
+	Node string
 	// Resent marks a write that a client or node may have sent twice, so that it may be applied again
 	// after being overwritten (rule E16).
 	Resent bool

@@ -181,21 +181,25 @@ func TestLargeValuesAndExpiry(t *testing.T) {
 	r := newRig(t)
 	before := time.Now()
 	r.do("PUT", "/v1/kv/e/expires?ttl=1h", "v")
+	r.do("PUT", "/v1/kv/s/expires?ttl=1h", "v")
+	r.do("POST", "/v1/counter/s/counter?ttl=1h", `{"delta":5}`)
 	after := time.Now()
 	for i := range 24 {
 		r.do("PUT", fmt.Sprint("/v1/kv/e/large", i), strings.Repeat("x", 1<<20))
 	}
-	m := r.create(65)
+	m := r.create(67)
 	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
 	if len(m.Buckets[0].Chunks()) <= len(m.Buckets[0].Parts) || !r.equal(m, "2") {
 		t.Errorf("%+v", m.Buckets[0].Chunks())
 	}
 	src, err := r.job().source(r.ctx)
 	r.must(err)
-	got, err := r.job().caller(r.ctx, "e2")(snapshot.Read, &snapshot.Message{Bucket: findBucket(src, "e2").ID, Records: []snapshot.Record{{Key: []byte("expires")}}})
-	r.must(err)
-	if written := got.Records[0].Values[0].ExpiryMS - time.Hour.Milliseconds(); written < before.UnixMilli()-1 || written > after.UnixMilli()+1 {
-		t.Errorf("a value written at %v has become %+v", before, got.Records[0])
+	for _, at := range [][2]string{{"e2", "expires"}, {"s2", "expires"}, {"s2", "counter"}} {
+		got, err := r.job().caller(r.ctx, at[0])(snapshot.Read, &snapshot.Message{Bucket: findBucket(src, at[0]).ID, Records: []snapshot.Record{{Key: []byte(at[1])}}})
+		r.must(err)
+		if written := got.Records[0].Values[0].ExpiryMS - time.Hour.Milliseconds(); written < before.UnixMilli()-1000 || written > after.UnixMilli()+1000 {
+			t.Errorf("%v, written at %v, has become %+v", at, before, got.Records[0])
+		}
 	}
 }
 

@@ -41,8 +41,9 @@ type Value struct {
 
 // Counter is the value of a counter. Stripes is 0 unless it is striped.
 type Counter struct {
-	Value   int64
-	Stripes uint8
+	Value     int64
+	Stripes   uint8
+	ExpiresMS int64 // as in Value
 }
 
 // Properties are a bucket's properties. They have the JSON form of the HTTP API.

@@ -122,7 +122,7 @@ var sample = []Record{
 	{Bucket: "b", Key: "<é>\n", Values: []Value{{[]byte{0, 0xff}, "image/png", 17}}, ETag: `"e"`, Context: "c"},
 	{Bucket: "b", Key: "\xff", Values: []Value{{Data: []byte{}}}},
 	{Bucket: "b", Key: "s", Values: []Value{{Data: []byte("new")}, {[]byte{}, "text/plain", 9}}},
-	{Bucket: "b", Key: "n", Counter: &Counter{-1 << 63, 8}},
+	{Bucket: "b", Key: "n", Counter: &Counter{Value: -1 << 63, Stripes: 8}},
 }
 
 func TestExportRoundTrip(t *testing.T) {

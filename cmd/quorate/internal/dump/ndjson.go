@@ -95,7 +95,7 @@ func (w *Writer) Write(r Record) error {
 	case r.Properties != nil:
 		return w.enc.Encode(l)
 	case r.Counter != nil:
-		l.Counter, l.Stripes = strconv.FormatInt(r.Counter.Value, 10), r.Counter.Stripes
+		l.Counter, l.Stripes, l.ExpiresMS = strconv.FormatInt(r.Counter.Value, 10), r.Counter.Stripes, r.Counter.ExpiresMS
 	case len(r.Values) == 1:
 		l.Value = r.Values[0]
 	default:
@@ -207,17 +207,17 @@ func (l *line) record() (r Record, err error) {
 	if r.Key, err = l.Decode(); err != nil {
 		return r, err
 	}
-	single := l.Data != nil || l.ContentType != "" || l.ExpiresMS != 0
+	single := l.Data != nil || l.ContentType != ""
 	switch {
 	case l.Counter != "" && !single && l.Values == nil:
 		n, err := strconv.ParseInt(l.Counter, 10, 64)
 		if err != nil || l.Stripes > core.MaxStripes {
 			return r, fmt.Errorf("want a counter of 64 bits with at most %d stripes", core.MaxStripes)
 		}
-		r.Counter = &Counter{n, l.Stripes}
-	case l.Counter != "" || l.Stripes != 0 || single == (len(l.Values) > 0):
+		r.Counter = &Counter{n, l.Stripes, l.ExpiresMS}
+	case l.Counter != "" || l.Stripes != 0 || (single || l.ExpiresMS != 0) == (len(l.Values) > 0):
 		return r, errors.New("want exactly one of value, values and counter")
-	case single:
+	case len(l.Values) == 0:
 		r.Values = []Value{l.Value}
 	default:
 		r.Values = l.Values

@@ -136,7 +136,7 @@ func (e *Export) write(w *dump.Writer, b *bucket, rows []row) error {
 			if err != nil {
 				return fmt.Errorf("the counter %q exceeds 64 bits; bring it back into range or delete it", key)
 			}
-			rec.Counter = &dump.Counter{Value: n, Stripes: r.Stripes}
+			rec.Counter = &dump.Counter{Value: n, Stripes: r.Stripes, ExpiresMS: r.ExpiresMS}
 		} else if r.Values == nil {
 			rec.Values = []dump.Value{r.Value}
 		}

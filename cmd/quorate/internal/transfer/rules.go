@@ -21,9 +21,9 @@ const (
 	Expired   Fate = "expired"
 
 	Exists      Fate = "exists with another value (--replace)"
-	HasExpiry   Fate = "expiry on a counter or in a strong bucket (--drop-expiry)"
+	HasExpiry   Fate = "expiry on a counter in an eventual bucket (--drop-expiry)"
 	HasSiblings Fate = "siblings in a strong or lww bucket (--newest)"
-	IsCounter   Fate = "counter in a bucket with a ttl"
+	IsCounter   Fate = "counter in an eventual bucket with a ttl"
 
 	undecided Fate = ""
 )
@@ -51,11 +51,28 @@ func (r *Rules) adapt(rec *dump.Record, b *bucket, nowMS int64) Fate {
 	if rec.Values != nil {
 		fate = r.adaptValues(rec, b, nowMS)
 	}
-	// The node would refuse it too, but only after --replace has deleted the key's value.
-	if rec.Counter != nil && b.TTLMS != 0 {
-		return IsCounter
+	if rec.Counter != nil {
+		fate = r.adaptCounter(rec.Counter, b, nowMS)
 	}
 	return fate
+}
+
+// adaptCounter leaves out what the node would refuse too, but only after --replace has deleted the key's value.
+func (r *Rules) adaptCounter(c *dump.Counter, b *bucket, nowMS int64) Fate {
+	if c.ExpiresMS != 0 && c.ExpiresMS <= nowMS {
+		return Expired
+	}
+	if r.DropExpiry {
+		c.ExpiresMS = 0
+	}
+	switch {
+	case b.strong():
+	case c.ExpiresMS != 0:
+		return HasExpiry
+	case b.TTLMS != 0:
+		return IsCounter
+	}
+	return undecided
 }
 
 func (r *Rules) adaptValues(rec *dump.Record, b *bucket, nowMS int64) Fate {
@@ -73,12 +90,8 @@ func (r *Rules) adaptValues(rec *dump.Record, b *bucket, nowMS int64) Fate {
 			rec.Values[i].ExpiresMS = 0
 		}
 	}
-	n, counter := r.integer(rec)
-	if rec.Values[0].ExpiresMS != 0 && (counter || b.strong()) {
-		return HasExpiry
-	}
-	if counter {
-		rec.Values, rec.Counter = nil, &dump.Counter{Value: n}
+	if n, ok := r.integer(rec); ok {
+		rec.Values, rec.Counter = nil, &dump.Counter{Value: n, ExpiresMS: rec.Values[0].ExpiresMS}
 	}
 	return undecided
 }

@@ -317,10 +317,42 @@ func refuseWrites(t *testing.T) tamper {
 func TestWhatAStrongBucketCannotHold(t *testing.T) {
 	t.Parallel()
 	r := Rules{Bucket: newName()}
-	mustImport(t, r, strong+onlyEventual, fates{"soon": HasExpiry, "both": HasSiblings, "gone": Expired})
-	r.Newest, r.DropExpiry = true, true
+	mustImport(t, r, strong+onlyEventual, fates{"soon": Written, "both": HasSiblings, "gone": Expired})
+	r.Newest, r.DropExpiry, r.Replace = true, true, true
 	mustImport(t, r, onlyEventual, fates{"soon": Written, "both": Written, "gone": Expired})
 	holds(t, r.Bucket, map[string]string{"soon": "[x]", "both": "[z a/b]"})
+}
+
+func TestExpiryInAStrongBucket(t *testing.T) {
+	t.Parallel()
+	const later = 4102446600000
+	r := Rules{Bucket: newName(), Replace: true}
+	mustImport(t, r, `{"properties":{"mode":"strong","ttl_ms":3600000}}
+{"key":"n","counter":"1"}
+{"key":"m","counter":"1","expires_ms":4000000000000}`, nil)
+	mustImport(t, r, `{"key":"k","value":"eA==","expires_ms":4102446600000}
+{"key":"n","counter":"2","expires_ms":4102446600000}
+{"key":"m","counter":"2"}
+{"key":"lasting","value":"eA=="}
+{"key":"gone","counter":"2","expires_ms":1}`, fates{"k": Written, "n": Written, "m": Written, "lasting": Written, "gone": Expired})
+	text, err := export(t, newClient(nil), r.Bucket)
+	got := map[string]bool{}
+	if err == nil {
+		err = dump.Read(strings.NewReader(text), nil, func(rec dump.Record) error {
+			if rec.Counter != nil {
+				rec.Values = []dump.Value{{ExpiresMS: rec.Counter.ExpiresMS}}
+			}
+			for _, v := range rec.Values {
+				if got[rec.Key] = v.ExpiresMS != 0; got[rec.Key] && (v.ExpiresMS < later-1000 || v.ExpiresMS > later+60_000) {
+					t.Errorf("%s expires at %d", rec.Key, v.ExpiresMS)
+				}
+			}
+			return nil
+		})
+	}
+	if want := map[string]bool{"k": true, "n": true, "m": false, "lasting": false}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("which keys expire: %v, %v; want %v", got, err, want)
+	}
 }
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }

@@ -165,10 +165,10 @@ func (r *result) held() ([]dump.Value, error) {
 // siblings. The oldest goes first, which keeps their order.
 func (w *writer) puts(b *bucket, e *entry, found *result, nowMS int64) (ops []operation) {
 	for i, v := range slices.Backward(e.Values) {
-		op := operation{Op: "put", Name: dump.NameOf(e.Key), Value: v.Data, ContentType: v.ContentType, ID: rest.NewIdempotencyKey(time.Now())}
+		op := operation{Op: "put", Name: dump.NameOf(e.Key), Value: v.Data, ContentType: v.ContentType, TTLMS: new(ttlMS(v.ExpiresMS, nowMS)), ID: rest.NewIdempotencyKey(time.Now())}
 		switch {
 		case !b.strong():
-			op.Context, op.TTLMS, op.ID = found.Context, new(ttlMS(v.ExpiresMS, nowMS)), fmt.Sprint(e.id, i)
+			op.Context, op.ID = found.Context, fmt.Sprint(e.id, i)
 		case !w.Replace:
 			op.IfNoneMatch = "*"
 		}
