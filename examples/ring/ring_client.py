@@ -45,8 +45,12 @@ def murmur3(data: bytes) -> int:
     return (_finish(h1) + _finish(h2)) & MASK
 
 
-def key_hash(bucket: str, key: bytes) -> int:
-    """Returns a key's position on the ring."""
+def key_hash(bucket: str, key: bytes, tags: bool = False) -> int:
+    """Returns a key's position on the ring. tags is the bucket's property of that name."""
+    if tags:
+        tag, closed, _ = key.partition(b"{")[2].partition(b"}")
+        if tag and closed:
+            key = tag
     return murmur3(bucket.encode() + b"\0" + key)
 
 
@@ -74,7 +78,8 @@ class Bucket:
     def partition(self, key: bytes) -> dict:
         """Returns the ring's entry for the key's partition."""
         partitions = self.ring["partitions"]
-        return partitions[partition_of(key_hash(self.name, key), len(partitions))]
+        position = key_hash(self.name, key, self.properties.get("tags", False))
+        return partitions[partition_of(position, len(partitions))]
 
     def owners(self, key: bytes) -> list:
         """Returns the names of the key's owners, the best first."""

@@ -27,13 +27,13 @@ class Test(unittest.TestCase):
     def test_vectors(self):
         for v in VECTORS:
             with self.subTest(v["about"]):
-                position = ring_client.key_hash(v["bucket"], bytes.fromhex(v["key_hex"]))
+                position = ring_client.key_hash(v["bucket"], bytes.fromhex(v["key_hex"]), v.get("tags", False))
                 self.assertEqual(f"{position:016x}", v["hash_hex"])
                 for count, partition in v["partition_of"].items():
                     self.assertEqual(ring_client.partition_of(position, int(count)), partition)
 
     def test_nodes_agree(self):
-        for bucket in create("example-ring", n=1), create("example-ring-strong", mode="strong"):
+        for bucket in create("example-ring", n=1), create("example-ring-tags", mode="strong", tags=True):
             for v in VECTORS:
                 key = bytes.fromhex(v["key_hex"])
                 self.assertEqual(int(self.put(bucket, key)["Quorate-Partition"]), bucket.partition(key)["id"])

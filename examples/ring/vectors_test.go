@@ -14,6 +14,7 @@ import (
 func TestVectors(t *testing.T) {
 	var vectors []struct {
 		About, Bucket string
+		Tags          bool
 		Key           string         `json:"key_hex"`
 		Hash          string         `json:"hash_hex"`
 		PartitionOf   map[int]uint32 `json:"partition_of"`
@@ -27,7 +28,8 @@ func TestVectors(t *testing.T) {
 	}
 	for _, v := range vectors {
 		key, err := hex.DecodeString(v.Key)
-		hash := hashring.Hash(v.Bucket, key)
+		bucket := hashring.Bucket{Name: v.Bucket, Tags: v.Tags}
+		hash := bucket.Placement(key)
 		if err != nil || fmt.Sprintf("%016x", hash) != v.Hash || len(v.PartitionOf) == 0 {
 			t.Errorf("%s: hash %016x, want %s: %v", v.About, hash, v.Hash, err)
 		}
