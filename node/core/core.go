@@ -58,13 +58,15 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	held := c.requests.sendHeld()
 	c.sharer.beginDue()
 	c.strong.wakeDue()
-	c.strong.finishSteps()
-	for c.sharer.beginDue() { // the replicas have ended rounds that others waited for
+	for more := true; more; more = len(c.strong.stepping) > 0 { // background work may give a replica input
 		c.strong.finishSteps()
+		for c.sharer.beginDue() { // the replicas have ended rounds that others waited for
+			c.strong.finishSteps()
+		}
+		c.strong.sendBeats()
+		c.strong.flushDue()
+		c.runBackground()
 	}
-	c.strong.sendBeats()
-	c.strong.flushDue()
-	c.runBackground()
 	c.closeBatch()
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strong.nextFlush())
 	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
