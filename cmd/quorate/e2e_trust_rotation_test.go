@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -110,9 +111,15 @@ func TestE2ETrustUnderLoad(t *testing.T) {
 			t.Errorf("%s: %d requests failed at first", what, retries)
 		}
 	}
+	waitFor(t, "a token is created", readyWithin, func() error { // the last plain connection may still be open
+		if r := p.admin("token", "create", "app", "--allow", "read:default"); r.code != 0 && r.code != exitConflict {
+			return errors.New(r.err)
+		}
+		return nil
+	})
 	var first trustDoc
 	step("require and renew", func() {
-		if r := p.admin("trust", "require"); r.code != 0 {
+		if r := p.admin("trust", "require"); r.code != 0 || !strings.Contains(r.err, "token app stays valid") {
 			t.Fatal(r.err)
 		}
 		first = p.awaitStatus("the cluster requires trust", settled)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -130,7 +131,10 @@ func newTrustRequire(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "require", Short: "Stop accepting plain connections and clients without credentials", Args: cobra.NoArgs,
 		Long: `Make a cluster that began without trust require it, on all ports of all nodes. This cannot be
 undone. It is refused while a node is down or still speaks plain. It does not check clients:
-those without TLS and credentials are refused from then on.`,
+those without TLS and credentials are refused from then on.
+
+Until then, anybody who reached the peer port could act as a node. The command therefore ends
+by naming the tokens that stay valid. Revoke any that you did not create.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			req, err := jsonRequest(http.MethodPost, "/v1/cluster/trust", map[string]string{"mode": "require"})
 			if err != nil {
@@ -144,10 +148,22 @@ those without TLS and credentials are refused from then on.`,
 			if err != nil {
 				return err
 			}
+			a.noteTokens(c.Context())
 			var g grid
 			g.add("trust mode:", d.Mode)
 			return a.show(view{doc: doc, table: g.String, raw: g.raw})
 		}}
 	a.clientFlags(c, asTable)
 	return c
+}
+
+// noteTokens names the cluster's tokens on standard error.
+func (a *app) noteTokens(ctx context.Context) {
+	_, all, err := a.tokens(ctx)
+	if err != nil {
+		fmt.Fprintf(a.stderr, "check \"quorate token list\" for tokens that you did not create; it failed just now: %v\n", err)
+	}
+	for _, t := range all {
+		fmt.Fprintf(a.stderr, "token %s stays valid: it allows %s\n", t.Name, printable(strings.Join(t.Allow, " ")))
+	}
 }

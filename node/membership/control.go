@@ -174,6 +174,9 @@ func (l *Lifecycle) onPropose(ctx context.Context, parts *components, from peer.
 	if !remoteKinds[c.Kind] {
 		return nil, fmt.Errorf("command %s is not accepted from another node", c.Kind)
 	}
+	if err := checkVerified(c.Kind, from); err != nil {
+		return proposed(nil, err)
+	}
 	if err := errors.Join(checkName(&c, from), authorize(&c, from.SID, parts.gossip.View(), l.ring.Load())); err != nil {
 		return nil, err
 	}

@@ -48,6 +48,16 @@ func checkName(c *hashring.Command, from peer.Hello) error {
 	return nil
 }
 
+// checkVerified refuses a command that changes who has access, unless a node with a certificate proposes it.
+// Anybody can be a plain peer, and a token would still be valid once trust is required (X3). The error is a
+// *hashring.Refusal, so that the proposer does not retry.
+func checkVerified(kind hashring.CommandKind, from peer.Hello) error {
+	if from.Verified || kind != hashring.KindCreateToken && kind != hashring.KindRevokeToken && kind != hashring.KindRequireTrust {
+		return nil
+	}
+	return &hashring.Refusal{Code: "not_verified", Detail: fmt.Sprintf("%s reached the Raft leader without TLS: first restart all nodes with --trust", kind)}
+}
+
 // checkAnswer refuses an answer that describes another node's store as the answerer's own.
 func (l *Lifecycle) checkAnswer(answer versioned, from peer.Hello) error {
 	var sid hashring.SID

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -71,4 +72,48 @@ func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 			t.Errorf("a survey answered for %s: %v", sid.Short(), err)
 		}
 	}
+}
+
+// X3: while plain peers are accepted, none of them may change who has access afterwards.
+func TestAPlainPeerCannotChangeAccess(t *testing.T) {
+	all := fakeLives(2)
+	a, b := all[0], all[1]
+	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureTrust, Replicas: 3}
+	for _, l := range all {
+		must(t, l.cfg.Store.SetCluster(st.Cluster))
+		st.Stores = append(st.Stores, l.me())
+	}
+	a.publish(hashring.NewRing(st))
+	parts, leader := *a.parts.Load(), &committing{state: st}
+	parts.raft = leader
+	a.parts.Store(&parts)
+	for _, cmd := range []hashring.Command{{Kind: hashring.KindCreateToken, CreateToken: &access.Token{Name: "t", Rules: access.Everything}},
+		{Kind: hashring.KindRevokeToken, RevokeToken: &hashring.RevokeToken{Name: "t"}}, {Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}}} {
+		encoded, err := hashring.EncodeCommand(cmd)
+		must(t, err)
+		payload, err := encodePayload(proposeRequest{head: head{payloadFormat}, Command: encoded})
+		must(t, err)
+		for _, verified := range []bool{false, true} {
+			from, before, out := b.Hello(1, wire.ProtocolMax), leader.commands, proposeResponse{}
+			from.Verified = verified
+			answer, err := a.Control(t.Context(), from, methodPropose, payload)
+			must(t, err)
+			must(t, decodePayload(answer, &out))
+			if (leader.commands > before) != verified || (out.Refusal == nil) != verified {
+				t.Errorf("%s, verified %v: %d proposals, refusal %v", cmd.Kind, verified, leader.commands-before, out.Refusal)
+			}
+		}
+	}
+}
+
+// committing is a Raft leader that counts its proposals.
+type committing struct {
+	raftGroup
+	state    *hashring.State
+	commands int
+}
+
+func (c *committing) Propose(context.Context, hashring.Command) (*hashring.State, error) {
+	c.commands++
+	return c.state, nil
 }
