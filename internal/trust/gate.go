@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Lifetime is how long a connection between nodes may be used.
+// Lifetime is how long a TLS connection may be used, by a node or a client.
 const Lifetime = time.Hour
 
 // Gate secures the connections between nodes. The zero Gate, that of a node without a trust directory,

@@ -13,9 +13,10 @@ import (
 	"github.com/quoratedb/quorate/internal/trust"
 )
 
-// connLife is the age at which a TLS connection is asked to end, so that its client gets new keys and sees the
-// node's current certificate.
-const connLife = time.Hour
+// A TLS connection is closed at the age of trust.Lifetime, so that its client gets new keys and sees the node's
+// current certificate. It is asked to end connNotice earlier, which is longer than a connection may be idle or an
+// ordinary request may take.
+const connNotice = 10 * time.Minute
 
 // Listen returns a listener whose connections are all of type *Conn.
 func (g *Guard) Listen(l net.Listener) net.Listener { return listener{l, g} }
@@ -47,6 +48,7 @@ type Conn struct {
 
 	user            atomic.Pointer[Caller] // whose limit of connections it counts against
 	surplus, closed atomic.Bool
+	end             atomic.Pointer[time.Timer] // closes a TLS connection
 }
 
 // certificate is a client's verified certificate.
@@ -94,6 +96,10 @@ func (c *Conn) begin() error {
 		return err
 	}
 	c.secure = true
+	end := time.AfterFunc(trust.Lifetime-c.g.cfg.Now().Sub(c.born), func() { _ = c.Close() }) // the front end sees its reads fail
+	if c.end.Store(end); c.closed.Load() {
+		end.Stop()
+	}
 	if id, ok := trust.Holder(secure.ConnectionState()); ok {
 		c.cert = &certificate{Identity: id, state: secure.ConnectionState()}
 	}
@@ -127,6 +133,9 @@ func (c *Conn) CloseWrite() error {
 // Close closes the socket. It sends no TLS alert, which could block; both protocols delimit their messages.
 func (c *Conn) Close() error {
 	c.closed.Store(true)
+	if end := c.end.Load(); end != nil {
+		end.Stop()
+	}
 	c.setUser(nil)
 	return c.Conn.Close()
 }
@@ -137,5 +146,5 @@ func (c *Conn) Secure() bool { return c.secure }
 // Spent reports whether the front end should end the connection once its requests are answered: it is too old,
 // or beyond its token's limit.
 func (c *Conn) Spent(now time.Time) bool {
-	return c.surplus.Load() || c.secure && now.Sub(c.born) > connLife
+	return c.surplus.Load() || c.secure && now.Sub(c.born) > trust.Lifetime-connNotice
 }

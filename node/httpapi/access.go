@@ -65,15 +65,16 @@ func (c *call) authorize() *api.Fault {
 		return api.Refuse(api.Internal, "the connection did not pass the node's guard")
 	}
 	n := c.op.needs
-	if n.scope == onNothing {
-		return nil
-	}
 	var no *access.Refusal
-	c.who, no = c.conn.Identify(c.ctx, bearer(c.h), c.start)
+	if n.scope != onNothing {
+		c.who, no = c.conn.Identify(c.ctx, bearer(c.h), c.start)
+	}
 	if c.conn.Spent(c.start) {
 		c.closeAfter()
 	}
 	switch {
+	case n.scope == onNothing:
+		return nil
 	case no != nil:
 	case n.scope == undeclared,
 		n.scope == onBucket && !c.who.Rules().Mention(n.verb),

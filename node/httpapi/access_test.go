@@ -517,6 +517,11 @@ func TestCertificates(t *testing.T) {
 	if a := g.expect(200, admin, "", "GET /v1/buckets", ""); !a.Close {
 		t.Error("a connection outlives its hour")
 	}
+	g.expect(200, admin, "", "GET /livez", "")
+	g.ahead.Add(int64(time.Hour))
+	if a := g.expect(200, admin, "", "GET /livez", ""); !a.Close {
+		t.Error("a probe's connection outlives its hour")
+	}
 	g.ahead.Add(int64(24 * time.Hour))
 	g.expect(401, admin, "", "GET /v1/buckets", "")
 }
