@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+
+	"github.com/quoratedb/quorate/internal/atomicfile"
 )
 
 // sparePiece is the space freed after each disk-full error. A killed process may waste most of its last
@@ -76,7 +78,7 @@ func (s *Spare) Keep(size, free int64) error {
 		return errors.Join(err, f.Truncate(s.held), f.Close())
 	}
 	s.held = size
-	return errors.Join(f.Close(), SyncDir(filepath.Dir(s.path)))
+	return errors.Join(f.Close(), atomicfile.SyncDir(filepath.Dir(s.path)))
 }
 
 // fill allocates space by writing, for file systems without fallocate. It writes random bytes, because

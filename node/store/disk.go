@@ -11,6 +11,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/quoratedb/quorate/internal/atomicfile"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/logdb"
 )
@@ -52,7 +53,7 @@ type dirDisk struct {
 
 // openDir creates dir if necessary and locks it.
 func openDir(dir string) (*dirDisk, error) {
-	if err := leveldisk.MkdirAll(dir); err != nil {
+	if err := atomicfile.MkdirAll(dir); err != nil {
 		return nil, unwritable(dir, err)
 	}
 	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(leveldisk.FileMode)), leveldisk.OpenSpare(filepath.Join(dir, spareName))}
@@ -92,13 +93,13 @@ func (d *dirDisk) ReadFile(name string) ([]byte, error) {
 }
 
 func (d *dirDisk) ReplaceFile(name string, b []byte) error {
-	if err := d.spare.Try(func() error { return replaceFile(filepath.Join(d.dir, name), b) }); err != nil {
+	if err := d.spare.Try(func() error { return atomicfile.Write(filepath.Join(d.dir, name), b) }); err != nil {
 		return unwritable(d.dir, err)
 	}
 	return nil
 }
 
-func (d *dirDisk) SyncDir() error { return leveldisk.SyncDir(d.dir) }
+func (d *dirDisk) SyncDir() error { return atomicfile.SyncDir(d.dir) }
 
 func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
 	if tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create); err != nil {

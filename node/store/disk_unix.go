@@ -2,18 +2,7 @@
 
 package store
 
-import (
-	"path/filepath"
-	"syscall"
-
-	"github.com/google/renameio/v2"
-)
-
-// replaceFile puts its temporary file next to path. By default renameio may use $TMPDIR, where a file left
-// by a crash would never be removed.
-func replaceFile(path string, b []byte) error {
-	return renameio.WriteFile(path, b, 0o600, renameio.WithTempDir(filepath.Dir(path)))
-}
+import "syscall"
 
 // fileLimit returns the limit on open files, which Go raises to the hard limit at start.
 func fileLimit() (uint64, error) {

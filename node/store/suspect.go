@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/atomicfile"
 )
 
 // Damage records damage that the scan before opening would miss, such as a bad table. Open refuses a store
@@ -153,14 +153,14 @@ func (w *Suspect) SetAside(why error) (where string, err error) {
 	if err := w.mark(why); err != nil {
 		return "", err
 	}
-	if err := leveldisk.MkdirAll(where); err != nil {
+	if err := atomicfile.MkdirAll(where); err != nil {
 		return "", unwritable(where, err)
 	}
 	b, err := EncodeIdentity(w.id)
 	if err != nil {
 		return "", err
 	}
-	if err := w.disk.spare.Try(func() error { return replaceFile(filepath.Join(where, identityName), b) }); err != nil {
+	if err := w.disk.spare.Try(func() error { return atomicfile.Write(filepath.Join(where, identityName), b) }); err != nil {
 		return "", unwritable(where, err)
 	}
 	for _, part := range []string{databaseName, raftName} {
@@ -168,7 +168,7 @@ func (w *Suspect) SetAside(why error) (where string, err error) {
 			return "", unwritable(where, err)
 		}
 	}
-	if err := errors.Join(leveldisk.SyncDir(where), w.disk.SyncDir()); err != nil {
+	if err := errors.Join(atomicfile.SyncDir(where), w.disk.SyncDir()); err != nil {
 		return "", unwritable(where, err)
 	}
 	next := Identity{SID: newSID(), Cluster: w.id.Cluster, Replaces: &Replaced{SID: w.id.SID, Aside: name}, formatting: true}

@@ -54,25 +54,10 @@ func (d Dir) path(name string) string { return filepath.Join(string(d), filepath
 
 func (d Dir) Put(_ context.Context, name string, data []byte) error {
 	path := d.path(name)
-	if err := makeDir(filepath.Dir(path)); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return atomicfile.Write(path, data)
-}
-
-// makeDir is a durable os.MkdirAll.
-func makeDir(dir string) error {
-	parent := filepath.Dir(dir)
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
-		return err
-	}
-	if err := makeDir(parent); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return atomicfile.SyncDir(parent)
 }
 
 func (d Dir) Get(_ context.Context, name string) ([]byte, error) {

@@ -1,6 +1,4 @@
-//go:build linux || darwin
-
-package store
+package atomicfile
 
 import (
 	"os"
@@ -10,14 +8,14 @@ import (
 )
 
 // A node that is killed in a write of its identity file leaves nothing outside its directory.
-func TestReplaceFileWritesBesideIt(t *testing.T) {
+func TestWriteStaysInItsDirectory(t *testing.T) {
 	outside, path := t.TempDir(), filepath.Join(t.TempDir(), "file")
 	t.Setenv("TMPDIR", outside)
 	long := time.Now().Add(-time.Hour).Truncate(time.Second)
 	if err := os.Chtimes(outside, long, long); err != nil {
 		t.Fatal(err)
 	}
-	if err := replaceFile(path, []byte("x")); err != nil {
+	if err := Write(path, []byte("x")); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(path); err != nil || string(b) != "x" {
