@@ -51,6 +51,7 @@ copied. If a backup is interrupted, the next one continues its work.
 // backupRow summarizes a backup.
 type backupRow struct {
 	ID       string   `json:"id"`
+	Cluster  string   `json:"cluster,omitempty"` // the beginning of its id
 	Complete bool     `json:"complete"`
 	Buckets  []string `json:"buckets"`
 	Bytes    int64    `json:"bytes"`       // of all files that it needs
@@ -62,7 +63,7 @@ type backupRow struct {
 }
 
 func backupRowOf(m *backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, Complete: m.Complete(), Buckets: []string{}}
+	row := backupRow{ID: m.ID, Cluster: m.Cluster.Short(), Complete: m.Complete(), Buckets: []string{}}
 	for _, b := range m.Buckets {
 		all, added := b.Sizes(m.ID)
 		row.Buckets, row.Bytes, row.Added = append(row.Buckets, b.Name), row.Bytes+all, row.Added+added
@@ -71,7 +72,7 @@ func backupRowOf(m *backup.Manifest) backupRow {
 }
 
 func (a *app) showBackups(doc any, rows ...backupRow) error {
-	g, lines := grid{head: []string{"id", "state", "size", "added", "buckets"}, nums: []int{3, 4}}, []any{}
+	g, lines := grid{head: []string{"id", "cluster", "state", "size", "added", "buckets"}, nums: []int{4, 5}}, []any{}
 	for _, r := range rows {
 		state := "incomplete"
 		if r.Complete {
@@ -80,7 +81,7 @@ func (a *app) showBackups(doc any, rows ...backupRow) error {
 			state = "unreadable"
 			fmt.Fprintln(a.stderr, r.Problem)
 		}
-		g.add(r.ID, state, bytesText(r.Bytes), bytesText(r.Added), strings.Join(r.Buckets, ","))
+		g.add(r.ID, r.Cluster, state, bytesText(r.Bytes), bytesText(r.Added), strings.Join(r.Buckets, ","))
 		lines = append(lines, r)
 	}
 	return a.show(view{doc: doc, rows: lines, table: g.String, raw: g.raw})
@@ -165,22 +166,29 @@ func (a *app) showContents(m *backup.Manifest, rows []contentsRow) error {
 
 func newBackupPrune(a *app) *cobra.Command {
 	var keep int
+	var missing string
 	c := &cobra.Command{Use: "prune LOCATION --keep N", Short: "Remove old backups", Args: cobra.ExactArgs(1),
-		Long: `Remove all backups before the newest N complete ones. Files that those build on are kept.
-Do not run it while a backup into LOCATION is running.`,
+		Long: `Keep the newest N complete backups of each bucket of each cluster, with the files that they
+build on, and remove the rest. Backups of another cluster, or without a bucket, never replace
+those that have it. It is safe to run this during a backup.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if keep < 1 {
 				return usagef("--keep must be at least 1")
 			}
+			keepMissing, err := parseLifetime("--keep-missing", missing)
+			if err != nil {
+				return err
+			}
 			return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
-				removed, err := backup.Prune(ctx, j.Store, keep)
+				removed, err := j.Prune(ctx, keep, keepMissing)
 				for _, id := range removed {
 					j.Note("removed backup %s", id)
 				}
 				return err
 			})
 		}}
-	c.Flags().IntVar(&keep, "keep", 0, "the number of complete backups to keep")
+	c.Flags().IntVar(&keep, "keep", 0, "the number of complete backups to keep of each bucket")
+	c.Flags().StringVar(&missing, "keep-missing", "", "give up a bucket once newer backups have lacked it for this long, such as 90d (default: never)")
 	return c
 }
 
@@ -237,9 +245,13 @@ func (a *app) lookupEnv(name string) string {
 func (j *backupJob) find(ctx context.Context, id string) (*backup.Manifest, error) {
 	m, skipped, err := backup.Find(ctx, j.Store, id)
 	if err == nil && len(skipped) > 0 {
-		j.note("using backup %s, because the newer %s is incomplete", m.ID, skipped[0])
+		j.noteSkipped(m.ID, skipped[0])
 	}
 	return m, err
+}
+
+func (j *backupJob) noteSkipped(used, newer string) {
+	j.note("using backup %s, because the newer %s is incomplete", used, newer)
 }
 
 // note prints a line, in place of the progress line on a terminal. An empty one only removes that.

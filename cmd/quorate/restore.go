@@ -17,24 +17,29 @@ import (
 func newRestore(a *app) *cobra.Command {
 	var id string
 	var buckets []string
-	var merge, verify bool
+	var undelete, verify bool
 	c := &cobra.Command{Use: "restore LOCATION", Short: "Restore a backup into a cluster", Args: cobra.ExactArgs(1),
 		Long: `Restore a backup into a cluster of any size. It creates the buckets, or fills empty ones,
-and never overwrites a value. If it is interrupted, run it again: it continues.
+and never overwrites a value. It refuses the bucket that was backed up, and any that has keys,
+because it would bring back what was deleted there; --undelete asks for exactly that.
+If it is interrupted, run it again: it continues.
+
+It takes the newest complete backup. If an older one has a bucket that this one lacks, or is of
+another cluster, it restores nothing and lists the backups to choose from with --id.
 
 ` + locationHelp,
 		RunE: func(c *cobra.Command, args []string) error {
-			if merge && verify {
-				return usagef("--verify cannot be combined with --merge, after which a bucket may hold more than the backup")
+			if undelete && verify {
+				return usagef("--verify cannot be combined with --undelete, after which a bucket may hold more than the backup")
 			}
 			return a.backupJob(c.Context(), args[0], true, func(ctx context.Context, j *backupJob) error {
-				m, err := j.find(ctx, id)
+				m, err := j.choose(ctx, id, buckets)
 				if err != nil {
 					return err
 				}
 				targets, err := restoreTargets(m, buckets)
 				if err == nil {
-					err = j.Restore(ctx, m, targets, merge)
+					err = j.Restore(ctx, m, targets, undelete)
 				}
 				if err != nil {
 					return err
@@ -52,12 +57,47 @@ and never overwrites a value. If it is interrupted, run it again: it continues.
 				return a.show(view{doc: map[string]any{"id": m.ID, "keys": j.Keys.Load(), "buckets": names}, table: g.String, raw: g.raw})
 			})
 		}}
-	c.Flags().StringVar(&id, "id", "", "the backup to restore (default: the newest complete one)")
+	c.Flags().StringVar(&id, "id", "", "the backup to restore (default: the newest complete one, if it replaces all others)")
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "restore only these buckets; OLD=NEW restores one under another name")
-	c.Flags().BoolVar(&merge, "merge", false, "add the keys that a bucket lacks, including those deleted since the backup")
+	c.Flags().BoolVar(&undelete, "undelete", false, "add every key that a bucket lacks, including those deleted on purpose since the backup")
 	c.Flags().BoolVar(&verify, "verify", false, "afterwards, read the buckets and compare them with the backup")
 	a.clientFlags(c, asTable)
 	return c
+}
+
+// choose returns the backup with the id, or else the newest complete one of the buckets. It does not guess
+// between backups of which neither replaces the other (R6).
+func (j *backupJob) choose(ctx context.Context, id string, buckets []string) (*backup.Manifest, error) {
+	if id != "" {
+		return j.find(ctx, id)
+	}
+	var names []string
+	for _, text := range buckets {
+		old, _, _ := strings.Cut(text, "=")
+		names = append(names, old)
+	}
+	all, err := backup.Current(ctx, j.Store, names)
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrNewer) {
+		return nil, fmt.Errorf("%w; choose another backup with --id", err)
+	} else if err != nil {
+		return nil, err
+	}
+	complete := slices.DeleteFunc(slices.Clone(all), func(m *backup.Manifest) bool { return !m.Complete() })
+	switch len(complete) {
+	case 0:
+		return j.find(ctx, "") // for its error, or that of restoreTargets
+	case 1:
+		if all[0] != complete[0] {
+			j.noteSkipped(complete[0].ID, all[0].ID)
+		}
+		return complete[0], nil
+	}
+	var choices strings.Builder
+	for _, m := range complete {
+		r := backupRowOf(m)
+		fmt.Fprintf(&choices, "\n  --id %s   cluster %s, %s, buckets %s", r.ID, r.Cluster, bytesText(r.Bytes), strings.Join(r.Buckets, ","))
+	}
+	return nil, fmt.Errorf("the newest backup does not replace all older ones; %w. Choose one:%s", backup.ErrConflict, &choices)
 }
 
 // restoreTargets resolves the values of --bucket. None means all buckets.

@@ -82,7 +82,7 @@ func newTokenCreate(a *app) *cobra.Command {
 }
 
 func (a *app) createToken(ctx context.Context, o tokenOptions) error {
-	ttl, err := parseLifetime(o.expires)
+	ttl, err := parseLifetime("--expires", o.expires)
 	if err != nil {
 		return err
 	}
@@ -123,8 +123,8 @@ func (a *app) createToken(ctx context.Context, o tokenOptions) error {
 // wholeLimit rounds up, because 0 would mean no limit. The node rejects a number that is too large.
 func wholeLimit(v float64) int64 { return int64(math.Ceil(min(v, 2*access.MaxLimit))) }
 
-// parseLifetime reads a duration that may be given in days. "" is 0.
-func parseLifetime(text string) (time.Duration, error) {
+// parseLifetime reads a flag's duration, which may be given in days. "" is 0.
+func parseLifetime(flag, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -135,7 +135,7 @@ func parseLifetime(text string) (time.Duration, error) {
 		d = time.Duration(days) * 24 * time.Hour
 	}
 	if err != nil || d < time.Millisecond {
-		return 0, usagef("--expires: %q is not a time such as 90d or 12h", text)
+		return 0, usagef("%s: %q is not a time such as 90d or 12h", flag, text)
 	}
 	return d, nil
 }

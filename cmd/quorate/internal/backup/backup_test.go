@@ -168,7 +168,7 @@ func TestIncrementalBackups(t *testing.T) {
 			t.Errorf("a part has %d layers", len(p.Layers))
 		}
 	}
-	removed, err := Prune(r.ctx, r.store, 2)
+	removed, err := r.job().Prune(r.ctx, 2, 0)
 	if r.must(err); len(removed) != fullAtLayers+1 || !r.equal(last, "") {
 		t.Errorf("removed %v", removed)
 	}

@@ -26,10 +26,10 @@ const (
 	pauseMax = time.Second
 )
 
-// Job is one run of a backup, check or restore. Its counters may be read while it runs.
+// Job is one run of a backup, check, restore or prune. Its counters may be read while it runs.
 type Job struct {
 	Store  Store
-	Client *rest.Client // Check needs none
+	Client *rest.Client // Check and Prune need none
 	// Note tells the operator something, in one line. It must be safe for concurrent use.
 	Note func(format string, args ...any)
 	// SaveEvery is the least time between two records of progress.

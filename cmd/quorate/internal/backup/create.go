@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (j *Job) Create(ctx context.Context, names []string, full bool) (*Manifest,
 	if full {
 		ids = nil
 	}
-	bases, err := j.findBases(ctx, m, ids)
+	base, err := j.claimBase(ctx, m, ids)
 	if err != nil {
 		return nil, withFullHint(err)
 	}
@@ -52,7 +53,7 @@ func (j *Job) Create(ctx context.Context, names []string, full bool) (*Manifest,
 	for i := range m.Buckets {
 		b := &m.Buckets[i]
 		err := eachPart(ctx, b.Name, 0, len(b.Parts), func(ctx context.Context, p int) error {
-			part, err := j.copyPart(ctx, m.ID, b.Bucket, p, bases[i][p])
+			part, err := j.copyPart(ctx, m.ID, b.Bucket, p, base.Buckets[i].Parts[p])
 			if err != nil {
 				return err
 			}
@@ -62,12 +63,39 @@ func (j *Job) Create(ctx context.Context, names []string, full bool) (*Manifest,
 			b.Parts[p] = part
 			return progress.maybe(save)
 		})
-		if err != nil {
-			return nil, withFullHint(err)
+		if errors.Is(err, ErrDamaged) { // or else this backup was pruned, and with it the files that it builds on
+			return nil, cmp.Or(j.checkKept(ctx, m.ID), withFullHint(err))
+		} else if err != nil {
+			return nil, err
 		}
 	}
+	return m, j.complete(ctx, m)
+}
+
+// complete writes the manifest, and withdraws it if the backup was pruned while it ran.
+func (j *Job) complete(ctx context.Context, m *Manifest) error {
+	name := path.Join(m.ID, manifestName)
 	m.Finished = time.Now().UTC().Truncate(time.Millisecond)
-	return m, j.Store.Put(ctx, path.Join(m.ID, manifestName), m.encode())
+	if err := j.Store.Put(ctx, name, m.encode()); err != nil {
+		return err
+	}
+	err := j.checkKept(ctx, m.ID)
+	if errors.Is(err, errPruned) {
+		err = errors.Join(err, remove(ctx, j.Store, name))
+	}
+	return err
+}
+
+var errPruned = errors.New("was pruned meanwhile; run the command again")
+
+// checkKept returns errPruned if a prune has begun to remove one of the backups.
+func (j *Job) checkKept(ctx context.Context, ids ...string) error {
+	for _, id := range ids {
+		if kept, err := hasBase(ctx, j.Store, id); !kept {
+			return cmp.Or(err, fmt.Errorf("backup %s %w", id, errPruned))
+		}
+	}
+	return nil
 }
 
 func withFullHint(err error) error {
@@ -85,8 +113,7 @@ func (j *Job) newManifest(ctx context.Context, names, ids []string) (*Manifest, 
 	}
 	m := &Manifest{ID: time.Now().UTC().Format(idLayout), Cluster: src.Cluster}
 	if n := len(ids); n > 0 && m.ID <= ids[n-1] {
-		last, _ := time.Parse(idLayout, ids[n-1]) // IDs has checked it
-		m.ID = last.Add(time.Millisecond).Format(idLayout)
+		m.ID = timeOf(ids[n-1]).Add(time.Millisecond).Format(idLayout)
 	}
 	for _, name := range names {
 		if findBucket(src, name) == nil {
@@ -113,30 +140,57 @@ func findBucket(src *snapshot.Source, name string) *snapshot.Bucket {
 	return nil
 }
 
-// findBases returns the newest earlier copy of each part of each of m's buckets, or nil where there is none.
-func (j *Job) findBases(ctx context.Context, m *Manifest, ids []string) ([][]*Part, error) {
-	bases, wanted := make([][]*Part, len(m.Buckets)), 0
-	for i, b := range m.Buckets {
-		bases[i], wanted = make([]*Part, len(b.Parts)), wanted+len(b.Parts)
+// claimBase finds the parts that m builds on, and records them so that a prune keeps their files. A prune that
+// has missed the record has removed its backups before, which the check afterwards notices (R7).
+func (j *Job) claimBase(ctx context.Context, m *Manifest, ids []string) (*Manifest, error) {
+	base, sources, err := j.findBase(ctx, m, ids)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.Store.Put(ctx, path.Join(m.ID, baseName), base.encode()); err != nil {
+		return nil, err
+	}
+	return base, j.checkKept(ctx, sources...)
+}
+
+// findBase returns m with the newest earlier copy of each part, or nil where there is none, and the backups
+// that it took them from.
+func (j *Job) findBase(ctx context.Context, m *Manifest, ids []string) (base *Manifest, sources []string, err error) {
+	base, wanted := &Manifest{ID: m.ID, Cluster: m.Cluster}, 0
+	for _, b := range m.Buckets {
+		base.Buckets, wanted = append(base.Buckets, Bucket{b.Bucket, make([]*Part, len(b.Parts))}), wanted+len(b.Parts)
 	}
 	for n := len(ids) - 1; n >= max(0, len(ids)-lookBack) && wanted > 0; n-- {
+		if kept, err := hasBase(ctx, j.Store, ids[n]); err != nil {
+			return nil, nil, err
+		} else if !kept {
+			continue
+		}
 		old, err := Load(ctx, j.Store, ids[n])
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		for _, b := range old.Buckets {
-			i := slices.IndexFunc(m.Buckets, func(own Bucket) bool { return own.ID == b.ID && own.Name == b.Name && len(own.Parts) == len(b.Parts) })
-			if i < 0 || old.Cluster != m.Cluster {
-				continue
-			}
-			for p, part := range b.Parts {
-				if bases[i][p] == nil && part != nil {
-					bases[i][p], wanted = part, wanted-1
-				}
+		if taken := base.takeParts(old); taken > 0 {
+			sources, wanted = append(sources, old.ID), wanted-taken
+		}
+	}
+	return base, sources, nil
+}
+
+// takeParts fills the parts that m lacks from an earlier backup, and returns their number.
+func (m *Manifest) takeParts(old *Manifest) (taken int) {
+	for _, b := range old.Buckets {
+		i := slices.IndexFunc(m.Buckets, func(own Bucket) bool { return own.ID == b.ID && own.Name == b.Name && len(own.Parts) == len(b.Parts) })
+		if i < 0 || old.Cluster != m.Cluster {
+			continue
+		}
+		for p, part := range b.Parts {
+			if own := m.Buckets[i].Parts; own[p] == nil && part != nil {
+				own[p], taken = part, taken+1
 			}
 		}
 	}
-	return bases, nil
+	return taken
 }
 
 // copyPart copies one partition. base may be nil.

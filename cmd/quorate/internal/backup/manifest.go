@@ -25,6 +25,9 @@ const (
 	idLayout     = "20060102-150405.000"
 	manifestName = "manifest.json"
 	progressName = "progress.json" // the manifest so far
+	// baseName is the manifest of the earlier parts that the backup builds on. It is written once, before
+	// anything else, and Prune removes it before anything else (R7).
+	baseName = "base.json"
 )
 
 // Reasons why a backup cannot be read or restored.
@@ -138,6 +141,12 @@ func isID(name string) bool {
 	return err == nil
 }
 
+// timeOf returns the time at which a backup began.
+func timeOf(id string) time.Time {
+	t, _ := time.Parse(idLayout, id) // IDs has checked it
+	return t
+}
+
 // IDs returns the backups in a store, oldest first.
 func IDs(ctx context.Context, s Store) ([]string, error) {
 	names, err := s.List(ctx, "")
@@ -149,9 +158,26 @@ func IDs(ctx context.Context, s Store) ([]string, error) {
 	return names, err
 }
 
-// Load reads the manifest of a backup, which may be incomplete.
+// Load reads the manifest of a backup, which may be incomplete. One that was pruned has no buckets.
 func Load(ctx context.Context, s Store, id string) (*Manifest, error) {
-	for _, name := range []string{manifestName, progressName} {
+	m, err := loadFirst(ctx, s, id, manifestName)
+	if m != nil || err != nil {
+		return m, err
+	}
+	// A backup that was pruned while it ran may have saved its progress again.
+	begun, err := hasBase(ctx, s, id)
+	if begun {
+		m, err = loadFirst(ctx, s, id, progressName)
+	}
+	if m == nil && err == nil {
+		m = &Manifest{ID: id}
+	}
+	return m, err
+}
+
+// loadFirst reads the first of the named manifests that a backup has, or returns nil.
+func loadFirst(ctx context.Context, s Store, id string, names ...string) (*Manifest, error) {
+	for _, name := range names {
 		data, err := s.Get(ctx, path.Join(id, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -167,7 +193,16 @@ func Load(ctx context.Context, s Store, id string) (*Manifest, error) {
 		}
 		return m, nil
 	}
-	return &Manifest{ID: id}, nil
+	return nil, nil
+}
+
+// hasBase reports whether a backup has begun and has not been pruned.
+func hasBase(ctx context.Context, s Store, id string) (bool, error) {
+	_, err := s.Get(ctx, path.Join(id, baseName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Find returns the complete backup with the given id, or the newest one if id is empty. skipped lists the
@@ -184,7 +219,9 @@ func Find(ctx context.Context, s Store, id string) (m *Manifest, skipped []strin
 		if m, err = Load(ctx, s, next); err != nil || m.Complete() {
 			return m, skipped, err
 		}
-		skipped = append(skipped, next)
+		if len(m.Buckets) > 0 {
+			skipped = append(skipped, next)
+		}
 	}
 	switch {
 	case len(skipped) > 0:

@@ -30,8 +30,8 @@ type Target struct {
 }
 
 // Restore restores buckets of a backup, or continues to. It changes nothing unless all of them can be restored,
-// and otherwise returns ErrConflict. Without merge, a bucket must be absent, or else be empty and not the
-// one that was backed up (R4).
+// and otherwise returns ErrConflict. A merge adds every key that a bucket lacks, even one that was deleted.
+// Otherwise a bucket must be absent, or else be empty and not the one that was backed up (R4).
 func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge bool) error {
 	src, err := j.source(ctx)
 	if err != nil {
@@ -45,6 +45,12 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 		j.Parts.Add(int64(states[i].Left))
 	}
 	for i, t := range targets { // all at once, so that an interrupted restore shows in every bucket
+		if t.From.Restore.Left > 0 {
+			j.Note("bucket %s was only partly restored when it was backed up", t.From.Name)
+		}
+		if merge {
+			j.Note("bucket %s: adding the keys that it lacks, including those deleted since backup %s", t.Name, m.ID)
+		}
 		if err := j.begin(ctx, src, t, states[i], merge); err != nil {
 			return fmt.Errorf("bucket %s: %w", t.Name, err)
 		}
@@ -77,7 +83,7 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 // plan returns the state from which t is to be restored: a new one, or that of an earlier attempt.
 func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Target, merge bool) (hashring.Restore, error) {
 	b := findBucket(src, t.Name)
-	state := hashring.Restore{Source: m.ID + "/" + t.From.Name, Merge: merge, Left: uint32(len(t.From.Parts))}
+	state := hashring.Restore{Source: restoreSource(m.ID, t.From.Name), Merge: merge, Left: uint32(len(t.From.Parts))}
 	if merge { // Merge does not tell them apart: a restore into an emptied bucket has it too
 		state.Source += " (merge)"
 	}
@@ -89,7 +95,7 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 	refuse := func(why string) (hashring.Restore, error) {
 		return state, fmt.Errorf("bucket %s %s; %w. Restore it under another name with --bucket %s=NAME, or delete it first", t.Name, why, ErrConflict, t.From.Name)
 	}
-	const orMerge = " (--merge adds the keys that it lacks, including those deleted since)"
+	const orMerge = " (--undelete adds the keys that it lacks, including those deleted since the backup)"
 	switch old := b.Restore; {
 	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict || t.From.Tags && !b.Tags:
 		return refuse("has another mode, conflict or tags setting than the backup")

@@ -29,7 +29,7 @@ func TestS3(t *testing.T) {
 	r.create(40)
 	r.each("DELETE", "k1", "")
 	r.create(2)
-	removed, err := Prune(r.ctx, r.store, 1)
+	removed, err := r.job().Prune(r.ctx, 1, 0)
 	r.must(err)
 	m, _, err := Find(r.ctx, r.store, "")
 	r.must(err)

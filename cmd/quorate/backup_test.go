@@ -1,0 +1,61 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/node"
+)
+
+// R6: cron goes on backing up and pruning after a cluster was replaced by an empty one.
+func TestScheduledBackupsAfterADisaster(t *testing.T) {
+	t.Parallel()
+	start := func() string {
+		c, err := testcluster.Start(1, func(c *node.Config) { c.Partitions = 2 })
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Stop() })
+		return c.Endpoints[0]
+	}
+	lost, empty, dir := start(), start(), t.TempDir()
+	run := func(code int, addr string, args ...string) result {
+		t.Helper()
+		if addr != "" {
+			args = append(args, "--addrs", addr, "--timeout", "30s")
+		}
+		r := invoke(t, "", nil, args...)
+		if r.code != code {
+			t.Fatalf("%v: %+v", args, r)
+		}
+		return r
+	}
+	cron := func(addr string) result {
+		run(exitOK, addr, "backup", "create", dir)
+		return run(exitOK, "", "backup", "prune", dir, "--keep", "1")
+	}
+	run(exitOK, lost, "put", "k", "v")
+	cron(lost)
+	cron(empty)
+	if r := cron(empty); !strings.Contains(r.err, "no newer one replaces bucket default") {
+		t.Errorf("%+v", r)
+	}
+	choices := regexp.MustCompile(`--id (\S+)`).FindAllStringSubmatch(run(exitConflict, empty, "restore", dir).err, -1)
+	if len(choices) != 2 {
+		t.Fatalf("the choices are %v", choices)
+	}
+	run(exitOK, empty, "restore", dir, "--id", choices[1][1])
+	if r := cron(empty); strings.Count(r.err, "removed backup") != 2 {
+		t.Errorf("the restored bucket must replace both: %+v", r)
+	}
+
+	// R4
+	run(exitOK, empty, "delete", "k")
+	refused, asked := run(exitConflict, empty, "restore", dir), run(exitOK, empty, "restore", dir, "--undelete")
+	if !strings.Contains(refused.err, "--undelete") || !strings.Contains(asked.err, "including those deleted since backup") {
+		t.Errorf("%+v, then %+v", refused, asked)
+	}
+	run(exitOK, empty, "get", "k")
+}
