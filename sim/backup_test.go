@@ -97,7 +97,7 @@ func (op *operator) send(n *node, r core.Request, then func(*core.Reply)) {
 	c.then = func() { then(c.reply) }
 	r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
 	w.after(core.DefaultDeadline+replyGrace, event{kind: evGiveUp, p: c})
-	n.shards[int(n.ring.PartitionOf(hashring.Hash(r.Bucket, r.Key)))%len(n.shards)].take(core.Event{Request: &r})
+	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(core.Event{Request: &r})
 }
 
 // shards is the snapshot.Shards of node n.
@@ -205,9 +205,12 @@ func (op *operator) checkCut(p int, im image, cut core.Cut, committedBefore int)
 	}
 	want, got := map[string]string{}, map[string]string{}
 	for _, e := range log[:cut.Index] {
-		if e.Kind == strong.Effect && e.Bucket == op.w.strong.bucket {
-			if want[string(e.Key)] = string(e.Value.Data); e.Value.Tombstone {
-				delete(want, string(e.Key))
+		for c := range e.Changes {
+			if e.Bucket != op.w.strong.bucket {
+				continue
+			}
+			if want[string(c.Key)] = string(c.Value.Data); c.Value.Tombstone {
+				delete(want, string(c.Key))
 			}
 		}
 	}
@@ -332,5 +335,18 @@ func TestBackupAndRestore(t *testing.T) {
 			o := Options{Seed: seed + 1001, Nodes: []int{1, 3, 7}[seed%3], Duration: 20 * time.Second, Workloads: []string{"register"}}
 			operate(t, o, func(op *operator) { op.restore(backup, seed%2 == 1) })
 		})
+	}
+}
+
+// The cut of a partition never divides a batch.
+func TestBackupOfBatches(t *testing.T) {
+	var backup map[string]image
+	operate(t, Options{Seed: 3, Nodes: 5, Duration: 30 * time.Second, Workloads: []string{transferWorkload.name}}, func(op *operator) { backup = op.backUp() })
+	var sum int64
+	for _, r := range backup[strongBucket] {
+		sum += parseCount(r.Values[0].Data)
+	}
+	if len(backup[strongBucket]) == 0 || sum != 0 {
+		t.Errorf("the backup's %d accounts sum to %d", len(backup[strongBucket]), sum)
 	}
 }

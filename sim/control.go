@@ -58,7 +58,7 @@ func (a *authority) init(w *World) {
 		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &b})
 	}
 	if w.draw.Strong.On {
-		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: strongBucket, Mode: hashring.Strong}})
+		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: strongBucket, Mode: hashring.Strong, Tags: true}})
 		w.strong.bucket = a.state.Buckets[strongBucket].ID
 		a.lead()
 	}

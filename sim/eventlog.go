@@ -46,7 +46,8 @@ func formatStrong(m *core.Message) (out string) {
 	return out
 }
 
-var opNames = map[core.Op]string{core.OpGet: "GET", core.OpPut: "PUT", core.OpDelete: "DELETE", core.OpIncrement: "INCREMENT", core.OpExpire: "EXPIRE", core.OpInspect: "INSPECT", core.OpList: "LIST"}
+var opNames = map[core.Op]string{core.OpGet: "GET", core.OpPut: "PUT", core.OpDelete: "DELETE", core.OpIncrement: "INCREMENT", core.OpExpire: "EXPIRE", core.OpInspect: "INSPECT", core.OpList: "LIST",
+	core.OpAtomic: "BATCH"}
 
 func formatRequest(c *call) string {
 	r := c.req

@@ -351,6 +351,8 @@ func (l *load) send(w *World, c *call) {
 		shard = n.shards[int(c.counter.of.partition)%len(n.shards)]
 	case c.strong != nil:
 		shard = n.shards[int(c.strong.partition)%len(n.shards)]
+	case c.req.Op == core.OpAtomic:
+		shard = n.shards[int(n.ring.Locate(c.req.Bucket, c.req.Key))%len(n.shards)]
 	}
 	shard.take(core.Event{Request: l.carry(w, c)})
 }
@@ -394,7 +396,7 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 
 // fits checks that a reply is well formed.
 func (l *load) fits(w *World, c *call, r *core.Reply) {
-	isWrite := c.req.Op.Writes()
+	isWrite := c.req.IsWrite()
 	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
 		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
 	}

@@ -18,6 +18,7 @@ const (
 	forBursts
 	forCounters
 	forLeases
+	forTransfers
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

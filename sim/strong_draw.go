@@ -39,5 +39,6 @@ func (s *StrongDraw) options() strong.Options {
 
 // hasStrong reports whether any workload uses the strong bucket.
 func (d *Draw) hasStrong() bool {
-	return d.Workloads[leaseWorkload.name] > 0 || slices.ContainsFunc(strongWorkloads, func(l workload) bool { return d.Workloads[l.name] > 0 })
+	return d.Workloads[leaseWorkload.name] > 0 || d.Workloads[transferWorkload.name] > 0 ||
+		slices.ContainsFunc(strongWorkloads, func(l workload) bool { return d.Workloads[l.name] > 0 })
 }

@@ -52,12 +52,16 @@ func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *ha
 		l.send(w, c)
 		return c
 	}
+	if req.Op == core.OpAtomic {
+		l.askAtomic(w, c, 0)
+		return c
+	}
 	if old := w.strong.byID[req.StrongID]; old != nil && !req.StrongID.IsZero() { // a retry
 		c.strong, c.op = old, old.op
 		l.copyStrong(w, c)
 		return c
 	}
-	s := &strongTry{key: string(req.Key), partition: ring.PartitionOf(hashring.Hash(req.Bucket, req.Key)), level: req.Level, id: req.StrongID, op: len(l.history)}
+	s := &strongTry{key: string(req.Key), partition: ring.PartitionOf(b.Placement(req.Key)), level: req.Level, id: req.StrongID, op: len(l.history)}
 	if part := &w.auth.state.Partitions[s.partition]; part.Strong != nil && part.Strong.Activated {
 		s.epoch = part.Strong.Epoch
 	}

@@ -37,6 +37,7 @@ type strongPart struct {
 	effects  map[string][]*strong.Entry // committed effects, by key
 	writers  map[string]*strongTry      // the write behind each key's newest effect, if a client made it
 	requests map[strong.RequestID]uint64
+	refused  map[strong.RequestID]bool // batches that a client was told are not applied
 	views    map[*node]*strongView
 	configs  map[uint64]*strongConfig // by epoch
 	epoch    uint64                   // the latest epoch
@@ -65,7 +66,7 @@ func (t *strongTruth) part(p uint32) *strongPart {
 	s := t.parts[p]
 	if s == nil {
 		s = &strongPart{created: map[strong.Position]*strong.Entry{}, effects: map[string][]*strong.Entry{}, requests: map[strong.RequestID]uint64{},
-			writers: map[string]*strongTry{}, views: map[*node]*strongView{}, configs: map[uint64]*strongConfig{}, lost: map[hashring.SID]uint64{}}
+			refused: map[strong.RequestID]bool{}, writers: map[string]*strongTry{}, views: map[*node]*strongView{}, configs: map[uint64]*strongConfig{}, lost: map[hashring.SID]uint64{}}
 		t.parts[p] = s
 	}
 	return s
@@ -244,10 +245,14 @@ func sameEntry(a, b *strong.Entry) bool {
 	if a.At() != b.At() || a.Kind != b.Kind || a.Bucket != b.Bucket || !bytes.Equal(a.Key, b.Key) || (a.Value == nil) != (b.Value == nil) || (a.Done == nil) != (b.Done == nil) {
 		return false
 	}
-	if a.Done != nil && *a.Done != *b.Done {
+	if a.Done != nil && *a.Done != *b.Done || !slices.EqualFunc(a.More, b.More, sameChange) {
 		return false
 	}
 	return a.Value == nil || sameValue(a.Value, b.Value)
+}
+
+func sameChange(a, b strong.Change) bool {
+	return bytes.Equal(a.Key, b.Key) && sameValue(a.Value, b.Value)
 }
 
 func sameValue(a, b *strong.Value) bool {
@@ -300,6 +305,12 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 	}
 	t.w.probe.hitIf(e.Epoch < v.hard.Promised && e.Epoch < sp.epoch, pOldEntry)
 	sp.effects[string(e.Key)] = append(sp.effects[string(e.Key)], e)
+	for _, c := range e.More {
+		part := *e
+		part.Key, part.Value = c.Key, c.Value
+		sp.effects[string(c.Key)] = append(sp.effects[string(c.Key)], &part)
+	}
+	t.checkBank(p, sp, e)
 	try := t.tries[valueName(e.Value.Data)]
 	if e.Done != nil {
 		if old := sp.requests[e.Done.ID]; old != 0 {

@@ -34,7 +34,7 @@ type order struct {
 	burst   *burst        // if not nil, it decides the bucket and the key
 }
 
-var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload})
+var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload, transferWorkload})
 
 var eventualWorkloads = []workload{
 	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
@@ -75,6 +75,7 @@ func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
 		}
 	}
 	d.drawLeases(o)
+	d.drawTransfers(o)
 	if len(d.Workloads) == 0 {
 		d.Workloads["register"], d.Workloads["sets"] = 1, 1
 	}

@@ -388,7 +388,7 @@ func (w *world) answered(n *wnode, c *call, r *Reply) {
 	if c.reply != nil {
 		w.t.Fatalf("%s answered twice: %+v, then %+v", n.name, c.reply, r)
 	}
-	isWrite := c.req.Op.Writes()
+	isWrite := c.req.isWrite()
 	if isWrite != (r.Outcome != OutcomeNone) || isWrite && r.Code == OK && r.Outcome != Applied || r.Outcome == Applied && r.Code != OK {
 		w.t.Fatalf("op %d: %v with outcome %q", c.req.Op, r.Code, r.Outcome)
 	}

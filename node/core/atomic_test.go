@@ -1,0 +1,130 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// newTaggedWorld returns a world whose bucket s has tags.
+func newTaggedWorld(t *testing.T, partitions int) *strongWorld {
+	w := newExpiryWorld(t, partitions)
+	w.changeBuckets(func(s *hashring.State) {
+		b := s.Buckets["s"]
+		b.Tags = true
+		s.Buckets["s"] = b
+	})
+	return w
+}
+
+func (w *strongWorld) atomic(steps ...Request) *Reply {
+	r := &Request{Bucket: "s"}
+	r.Atomic(steps)
+	return w.do(w.node("c"), r)
+}
+
+// onKeys returns copies of step for n keys of one tag.
+func onKeys(n int, step Request) (steps []Request) {
+	for i := range n {
+		step.Key = fmt.Append(nil, "{t}", i)
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// Each batch comes after the expiry and before the next sweep, which a key that expired earlier has delayed.
+func TestAtomicExpiry(t *testing.T) {
+	for _, c := range []struct {
+		step Request
+		want Code
+	}{
+		{Request{Op: OpGet}, OK},
+		{Request{Op: OpPut, If: strong.Condition{IfNoneMatch: true}}, OK},
+		{Request{Op: OpCheck, If: strong.Condition{IfPresent: true}}, PreconditionFailed},
+	} {
+		w := newTaggedWorld(t, 1)
+		w.askKey(Request{Op: OpPut, TTL: time.Second})
+		w.atomic(onKeys(3, Request{Op: OpPut, TTL: 1100 * time.Millisecond})...)
+		if r := w.atomic(onKeys(3, Request{Op: OpGet})...); r.Code != OK || r.Strong.Values[2].Expiry() == 0 {
+			t.Fatalf("before the expiry: %+v", r)
+		}
+		w.run(1200 * time.Millisecond)
+		if r := w.atomic(onKeys(3, c.step)...); r.Code != c.want || r.Code == OK && r.Strong.Values[2] != nil {
+			t.Errorf("op %d: %v %+v, want %v", c.step.Op, r.Code, r.Strong, c.want)
+		}
+	}
+}
+
+func TestUntouchedKeysOfABatchExpire(t *testing.T) {
+	w := newTaggedWorld(t, 1)
+	steps := onKeys(3, Request{Op: OpPut, TTL: time.Second})
+	steps[0].TTL = 0
+	w.run(time.Second) // the first sweep finds nothing
+	w.atomic(steps...)
+	w.run(2*maxDeferTime + time.Second)
+	w.expect("the first key, at three stores", fmt.Sprint(w.liveOnDisk()), "3")
+}
+
+func TestTombstonesOfABatchAreDropped(t *testing.T) {
+	w := newTaggedWorld(t, 1)
+	steps := onKeys(3, Request{Op: OpDelete})
+	steps[0].Op = OpPut
+	w.atomic(steps...)
+	for range 600 { // until the log is cut
+		w.askKey(Request{Op: OpPut})
+	}
+	w.run(maxDeferTime + time.Second)
+	for _, n := range w.nodes {
+		part := n.disk.strong[0]
+		w.expect("rows", fmt.Sprint(len(part.gen(part.hard.Generation).values)), "2")
+	}
+}
+
+// A6: a slice whose log is full ends before a batch, not inside it.
+func TestSliceKeepsBatchesWhole(t *testing.T) {
+	const batches = 9
+	w := newTaggedWorld(t, 1)
+	scan := func(since Cut) *Slice {
+		return w.do(w.node("c"), &Request{Op: OpScan, Bucket: "s", Backup: true, Scan: &ScanRequest{Since: since}}).Slice
+	}
+	s := scan(Cut{})
+	for range batches {
+		w.atomic(onKeys(strong.MaxSteps, Request{Op: OpPut})...)
+	}
+	var rows []int
+	for behind := true; behind; behind = s.Behind {
+		s = scan(s.Cut)
+		rows = append(rows, len(s.Log))
+	}
+	w.expect("rows", fmt.Sprint(rows), fmt.Sprint([]int{7 * strong.MaxSteps, 2 * strong.MaxSteps}))
+}
+
+// A node whose ring is behind must not serve a key in another partition than the sender meant.
+func TestForwardThatWasPlacedOtherwise(t *testing.T) {
+	w := newTaggedWorld(t, 8)
+	c := w.node("a").core
+	tagged, _ := c.ring.Bucket("s")
+	plain, _ := c.ring.Bucket("t")
+	for _, step := range onKeys(8, Request{Op: OpPut, Bucket: "s"}) {
+		for p := range uint32(8) {
+			if got, want := c.placesAlike(&Message{Request: &step, Partition: p}, tagged), p == w.partition("s", "t"); got != want {
+				t.Errorf("%s in partition %d: %v", step.Key, p, got)
+			}
+		}
+	}
+	r := &Request{Bucket: "t"}
+	r.Atomic(onKeys(2, Request{Op: OpPut}))
+	if c.placesAlike(&Message{Request: r, Partition: w.partition("t", "{t}0")}, plain) {
+		t.Error("a batch is accepted in a bucket without tags")
+	}
+}
+
+func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
+	w := newTaggedWorld(t, 1)
+	h := &w.node("c").core.hot
+	w.atomic(append(onKeys(2, Request{Op: OpPut}), Request{Op: OpGet, Key: []byte("{t}read")})...)
+	w.expect("keys written and read", fmt.Sprint(len(h.writes.Summary().Items), len(h.reads.Summary().Items)), "2 1")
+}
