@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func taggedBucket(t *testing.T, c *Client) *Bucket {
@@ -157,6 +158,22 @@ func TestTagsPlaceKeys(t *testing.T) {
 			if in, err := b.Inspect(ctx, key); err != nil || in.Partition != want {
 				t.Fatalf("%s: %+v %v", key, in, err)
 			}
+		}
+	}
+}
+
+func TestAtomicPutsTakeATTL(t *testing.T) {
+	ctx, b := t.Context(), bucketOf(t, realClient(t), BucketConfig{Mode: "strong", Tags: true, TTL: 10 * time.Hour})
+	if _, err := b.Atomic(ctx, []Operation{{Key: "{t}own", TTL: time.Hour}, {Key: "{t}default"}, {Key: "{t}never", TTL: Forever}}); err != nil {
+		t.Fatal(err)
+	}
+	values, err := b.GetAtomic(ctx, "{t}own", "{t}default", "{t}never")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []time.Duration{time.Hour, 10 * time.Hour, 0} {
+		if got := values[i].TTL.Round(time.Hour); got != want {
+			t.Errorf("key %d has %v left, want %v", i, got, want)
 		}
 	}
 }

@@ -21,12 +21,12 @@ func (o *strongOp) mayBeOverdue(r *strong.Reply) bool {
 	return (o.level == LevelReplica || o.level == LevelQuorum) && r.Value.Overdue(o.c.now.ClusterMS) && !plant.Is(plant.StrongOverdueServed)
 }
 
-// remaining returns StrongReply.TTL.
-func (c *strongDriver) remaining(v *strong.Value) time.Duration {
+// Remaining returns StrongReply.TTL for a value that was read at cluster time nowMS.
+func Remaining(v *strong.Value, nowMS int64) time.Duration {
 	if v.Expiry() == 0 {
 		return 0
 	}
-	return time.Duration(min(max(v.ExpiryMS-c.now.ClusterMS, 1), Forever.Milliseconds())) * time.Millisecond
+	return time.Duration(min(max(v.ExpiryMS-nowMS, 1), Forever.Milliseconds())) * time.Millisecond
 }
 
 // maxSweeps limits a shard's sweep slices in progress, so that keys which expire together in all partitions

@@ -1,6 +1,10 @@
 package backup
 
-import "testing"
+import (
+	"errors"
+	"strings"
+	"testing"
+)
 
 // R4: a bucket whose keys were all deleted is empty, whether or not their tombstones have been purged.
 func TestRestoreIntoEmptiedBuckets(t *testing.T) {
@@ -41,4 +45,20 @@ func TestMergeOfStripedCounters(t *testing.T) {
 	r.must(r.job().Restore(r.ctx, m, targets(m, ""), true))
 	r.want("", "deleted", "80")
 	r.want("", "renewed", "1")
+}
+
+func TestRestoreKeepsTags(t *testing.T) {
+	r := newRig(t)
+	r.do("POST", "/v1/buckets", `{"name":"t","mode":"strong","tags":true}`)
+	r.do("POST", "/v1/kv/t:batch", `{"atomic":true,"operations":[{"op":"put","key":"{x}a","value":"YQ=="},{"op":"put","key":"{x}b","value":"Yg=="}]}`)
+	m, err := r.job().Create(r.ctx, []string{"t"}, false)
+	r.must(err)
+	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
+	if got := r.do("POST", "/v1/kv/t2:get", `{"atomic":true,"keys":["{x}a","{x}b"]}`); !strings.Contains(got, "YQ==") || !strings.Contains(got, "Yg==") {
+		t.Errorf("the restored bucket has %s", got)
+	}
+	r.do("POST", "/v1/buckets", `{"name":"t3","mode":"strong"}`)
+	if err := r.job().Restore(r.ctx, m, targets(m, "3"), false); !errors.Is(err, ErrConflict) {
+		t.Errorf("into a bucket without tags: %v", err)
+	}
 }

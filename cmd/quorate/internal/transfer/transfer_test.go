@@ -190,6 +190,16 @@ func TestExportThenImport(t *testing.T) {
 	})
 }
 
+func TestImportKeepsTags(t *testing.T) {
+	t.Parallel()
+	from, to, want := newName(), newName(), map[string]string{"{t}a": "[x]"}
+	mustImport(t, Rules{Bucket: from}, `{"properties":{"mode":"strong","tags":true}}`+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
+	mustImport(t, Rules{Bucket: to}, holds(t, from, want), all(want, Written))
+	if b, err := getBucket(t.Context(), newClient(nil), to); err != nil || !b.Tags {
+		t.Fatal(b, err)
+	}
+}
+
 func isWrite(r *http.Request) bool {
 	return r.Method == http.MethodPost && !strings.HasSuffix(r.URL.Path, ":get")
 }
