@@ -104,7 +104,8 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 }
 
 func (r *resultJSON) value() *Value {
-	v := &Value{ContentType: r.ContentType, Context: r.Context, ETag: ETag(r.ETag), Receipt: parseReceipt([]byte(r.Receipt)), Count: max(r.Count, 1)}
+	v := &Value{ContentType: r.ContentType, Context: r.Context, ETag: ETag(r.ETag), Receipt: parseReceipt([]byte(r.Receipt)), Count: max(r.Count, 1),
+		TTL: msDuration(r.TTLMS)}
 	if len(r.Siblings) > 1 {
 		v.Siblings, v.Count = siblingList(r.Siblings), len(r.Siblings)
 		return v

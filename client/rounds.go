@@ -124,6 +124,7 @@ type resultJSON struct {
 	Receipt     string        `json:"receipt"`
 	ContentType string        `json:"content_type"`
 	Value       []byte        `json:"value"`
+	TTLMS       int64         `json:"ttl_ms"`
 	Count       int           `json:"siblings_count"`
 	Siblings    []siblingJSON `json:"siblings"`
 	Problem     *problemJSON  `json:"problem"`

@@ -46,7 +46,7 @@ func (b *batchRun) atomic(ops []batchOperation) {
 
 // step validates one operation of an atomic batch and fills in its step.
 func (b *batchRun) step(step *core.Request, o *batchOperation) (f *api.Fault) {
-	*step = core.Request{Op: core.OpPut, Bucket: b.base.Bucket, TTL: b.base.TTL}
+	*step = core.Request{Op: core.OpPut, Bucket: b.base.Bucket}
 	if step.Key, f = jsonKey(o.Key, o.Key64); f != nil {
 		return f
 	}
@@ -65,9 +65,6 @@ func (b *batchRun) step(step *core.Request, o *batchOperation) (f *api.Fault) {
 	}
 	if f != nil {
 		return f
-	}
-	if step.Op != core.OpPut {
-		step.TTL = 0
 	}
 	a, f := o.strongParams()
 	switch {
