@@ -108,6 +108,14 @@ func (st *stage) stopCheck(words []string) string {
 	for _, word := range words {
 		stop = append(stop, sidOf(word))
 	}
-	c := NewRing(st.s).StopCheck(st.alive, stop)
+	r := NewRing(st.s)
+	each := r.StopEach(st.alive)
+	for _, store := range st.s.Stores {
+		one := r.StopCheck(st.alive, []SID{store.SID})
+		if want := len(slices.Compact(slices.Sorted(slices.Values(slices.Concat(one.Eventual, one.Strong))))); each[store.SID] != want {
+			return fmt.Sprintf("StopEach counts %d partitions for %s, and StopCheck %d\n", each[store.SID], store.Node, want)
+		}
+	}
+	c := r.StopCheck(st.alive, stop)
 	return fmt.Sprintf("safe %t; eventual %v, strong %v, already %v\n", c.Safe(), c.Eventual, c.Strong, c.Already)
 }

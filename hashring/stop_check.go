@@ -39,6 +39,43 @@ func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 	return out
 }
 
+// StopEach returns, for every store, how many partitions StopCheck would list if it alone stopped. It walks
+// the partitions once, not once for each store.
+func (r *Ring) StopEach(alive func(SID) bool) map[SID]int {
+	up, out := map[SID]bool{}, map[SID]int{}
+	for i := range r.Stores {
+		sid := r.Stores[i].SID
+		up[sid] = alive(sid) && r.serves(sid)
+	}
+	var stopped SID
+	answers := func(sid SID) bool { return sid != stopped && up[sid] }
+	widths, strong := r.widths(), r.hasStrongBucket()
+	survives := func(p uint32, without SID) bool {
+		stopped = without
+		return r.meets(p, widths, answers) && (!strong || r.Partitions[p].Strong.meets(answers))
+	}
+	already := 0
+	for p := range uint32(len(r.Partitions)) {
+		if !survives(p, SID{}) {
+			already++
+			continue
+		}
+		involved := slices.Clip(r.Owners(p, MaxReplicas))
+		if strong {
+			involved = append(involved, r.Partitions[p].Strong.Members()...)
+		}
+		for i, sid := range involved {
+			if slices.Index(involved, sid) == i && !survives(p, sid) {
+				out[sid]++
+			}
+		}
+	}
+	for i := range r.Stores {
+		out[r.Stores[i].SID] += already
+	}
+	return out
+}
+
 // meets reports whether the reachable full owners of p form a quorum for every bucket's n and for the
 // whole list.
 func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {

@@ -99,6 +99,8 @@ type nodeReport struct {
 	Open       bool               `json:"open,omitempty"` // see Node.isOpen
 	// Foreign lists the other clusters that it has encountered.
 	Foreign []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"`
+
+	Activity *httpapi.Activity `json:"activity,omitempty"`
 }
 
 const (
@@ -160,7 +162,7 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 
 // show copies the report into node.
 func (r *nodeReport) show(node *httpapi.NodeStatus) {
-	node.Trust, node.Open = r.Trust, r.Open
+	node.Trust, node.Open, node.Activity = r.Trust, r.Open, r.Activity
 	node.Version, node.Keys, node.Bytes, node.Hints, node.HintBytes = r.Version, r.Keys, r.Bytes, r.Hints, r.HintBytes
 	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate
 	node.Dead, node.Reclaiming = r.Dead, r.Reclaiming

@@ -14,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/stripes"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -48,6 +49,7 @@ func (n *Node) serveFrames(p *ports) error {
 	}
 	n.framesAddr = p.frames.Addr().String()
 	m := newFramesMetrics(n.registry)
+	m.meter = &n.meter
 	var err error
 	n.frames, err = frames.Serve(p.frames, frames.Config{
 		Backend: backend{n},
@@ -147,6 +149,7 @@ type framesMetrics struct {
 	latency  *prometheus.HistogramVec
 	bytesIn  prometheus.Histogram
 	bytesOut prometheus.Histogram
+	meter    *httpapi.Meter
 
 	counters  [framesOps][api.CodeCount][framesModes]atomic.Pointer[prometheus.Counter]
 	latencies [framesOps]prometheus.Observer
@@ -236,6 +239,9 @@ func (m *framesMetrics) observe(s *frames.Served) {
 	}
 	(*c).Inc()
 	m.latencies[op].Observe(s.Took.Seconds())
+	if op != wire.ClientRing {
+		m.meter.Observe(s.Code, s.Took)
+	}
 	if s.Code != api.OK {
 		return
 	}

@@ -223,7 +223,7 @@ func (n *Node) report() nodeReport {
 	t, disk := n.totals(), n.store.Stats()
 	r := nodeReport{Version: buildinfo.Version, Keys: t.Keys, Bytes: t.Bytes, Hints: t.Hints, HintBytes: t.HintBytes, DebtKeys: t.Repair.DebtKeys, Testing: n.testing.on(), Foreign: n.foreign.list(),
 		Away: n.away.all(), Full: n.space.low.Load(), Disk: max(disk.LiveBytes, int64(t.Bytes)) + disk.DeadBytes, Dead: disk.DeadBytes, Reclaiming: disk.Reclaiming,
-		Rate: t.Repair.Rate, Trust: n.trustReport(), Open: n.isOpen()}
+		Rate: t.Repair.Rate, Trust: n.trustReport(), Open: n.isOpen(), Activity: n.meter.Activity(n.began)}
 	if free := n.space.room.Load(); free != nil {
 		r.Room = new(roomForMoves(*free, r.Disk))
 	}

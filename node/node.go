@@ -40,6 +40,7 @@ type Node struct {
 	testing testSection
 	self    hashring.SID
 	began   time.Time
+	meter   httpapi.Meter
 
 	trust        *trust.Dir             // nil without --trust
 	plainAtStart bool                   // see acceptsPlain; applies until a ring is known
@@ -229,7 +230,7 @@ func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
 	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
-		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard})
+		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
 		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

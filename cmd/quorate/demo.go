@@ -19,6 +19,8 @@ print example requests. Node i serves its API on port --api-port+10(i-1) and use
 two ports for gossip and peer traffic. Unless --dir is set, data goes to a temporary
 directory that is removed on exit. The load has a hot key, which "quorate hotkeys" shows.
 
+The demo's console, on port --api-port+9, shows the cluster and has buttons for faults.
+
 On a terminal, press keys to kill, pause, resume, start, isolate, add and drain nodes. The
 status line shows replica moves. --script performs the same actions at set times:
 
@@ -40,6 +42,7 @@ func newDemo(a *app) *cobra.Command {
 			if o.Script, err = demo.ParseScript(script); err != nil {
 				return usagef("--script: %w", err)
 			}
+			o.Proxied = o.Isolation && c.Flags().Changed("isolation")
 			if err := o.Check(); err != nil {
 				return &usageError{err}
 			}
@@ -50,7 +53,7 @@ func newDemo(a *app) *cobra.Command {
 	f.StringVar(&o.Dir, "dir", "", "directory in which to keep data and logs (default: a temporary directory)")
 	f.IntVar(&o.APIPort, "api-port", 7400, "API port of the first node")
 	f.DurationVar(&o.Duration, "duration", 0, "stop after this time; 0 runs until you quit")
-	f.BoolVar(&o.Isolation, "isolation", true, "on a terminal, proxy the traffic between nodes so that you can isolate them")
+	f.BoolVar(&o.Isolation, "isolation", true, "proxy the traffic between nodes so that you can isolate them; without a terminal, only if given")
 	f.BoolVar(&o.Secure, "secure", false, "use TLS everywhere and require a token, as a cluster on a network does")
 	f.StringVar(&script, "script", "", `steps such as "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"`)
 	return c

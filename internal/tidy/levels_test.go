@@ -67,6 +67,7 @@ var table = []unit{
 	{dir: "internal/logdb", level: 4, class: adapter, only: []string{"node/store"}},
 	{dir: "internal/leveldisk/crashfs", level: 4, class: forTest},
 	{dir: "node/httpapi/h1", level: 4, class: adapter, only: []string{"node/httpapi", "node"}},
+	{dir: "node/console", level: 4, class: adapter},
 	{dir: "node/snapshot", level: 4, class: adapter},
 	{dir: "node/store", level: 5, class: adapter},
 	{dir: "node/peer", level: 5, class: adapter},

@@ -80,6 +80,7 @@ var doors = map[string]door{
 	"GET /v1/cluster/safe-to-stop": {rule: "metrics"},
 	"GET /v1/operations":           {rule: "metrics"},
 	"GET /v1/operations/{id}":      {rule: "metrics"},
+	"GET /v1/overview":             {rule: "metrics"},
 	"GET /v1/hints":                {rule: "metrics"},
 	"GET /v1/repair":               {rule: "metrics"},
 	"GET /metrics":                 {rule: "metrics"},
@@ -108,8 +109,8 @@ var doors = map[string]door{
 	"GET /v1/cluster/ring":   {rule: anyToken},
 	"GET /openapi.json":      {rule: anyToken},
 	"GET /v1/watch/{bucket}": {rule: anyToken},
-	"GET /console":           {rule: anyToken},
-	"GET /console/{page}":    {rule: anyToken},
+	"GET /console":           {rule: anybody},
+	"GET /console/{page}":    {rule: anybody},
 	"GET /livez":             {rule: anybody},
 	"GET /readyz":            {rule: anybody},
 }
@@ -268,7 +269,7 @@ func (g *guarded) expect(status int, hc *http.Client, secret, request, body stri
 }
 
 func (d door) request(route string) string {
-	r := strings.NewReplacer("{bucket}", "fixed", "{key}", "in%2F"+hidden, "{id}", "n1:drain", "{name}", "", "{page}", "p").Replace(route)
+	r := strings.NewReplacer("{bucket}", "fixed", "{key}", "in%2F"+hidden, "{id}", "n1:drain", "{name}", "", "{page}", "app.js").Replace(route)
 	return strings.TrimSuffix(r+"?"+d.query, "?")
 }
 

@@ -47,6 +47,8 @@ type Options struct {
 	AllowedHosts []string
 	// Guard checks every request, and its listener must supply the connections. Nil allows everything.
 	Guard *guard.Guard
+	// Meter counts data requests, together with those of the node's other front ends.
+	Meter *Meter
 }
 
 func (o *Options) fill() {
@@ -65,6 +67,9 @@ func (o *Options) fill() {
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.Meter == nil {
+		o.Meter = new(Meter)
 	}
 	if o.Now == nil {
 		o.Now = time.Now

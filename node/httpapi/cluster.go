@@ -79,7 +79,8 @@ type NodeStatus struct {
 	Note    string   `json:"note,omitempty"`    // for the operator, one sentence
 	Testing []string `json:"testing,omitempty"` // like ClusterStatus.Testing, without the node name
 
-	Foreign []ForeignCluster `json:"-"` // reported in ClusterStatus.Foreign
+	Foreign  []ForeignCluster `json:"-"` // reported in ClusterStatus.Foreign
+	Activity *Activity        `json:"-"` // reported in /v1/overview
 }
 
 // PartitionHealth counts partitions by how many owners serve them. Building replicas do not count.
@@ -113,27 +114,40 @@ func Health(r *hashring.Ring, serves func(hashring.SID) bool) (h PartitionHealth
 	if r == nil {
 		return h
 	}
-	h.Total = len(r.Partitions)
-	for i := range r.Partitions {
-		owners, up := len(r.Partitions[i].Replicas), 0
-		for _, sid := range r.Full(uint32(i), owners) {
-			if serves(sid) {
-				up++
-			}
-		}
-		read, write := r.Quorum(uint32(i), owners)
-		switch {
-		case up == 0:
-			h.Lost++
-		case up == owners:
-			h.OK++
-		case up >= max(read, write):
-			h.Degraded++
-		default:
-			h.BelowQuorum++
+	var count [partitionLost + 1]int
+	for p := range r.Partitions {
+		count[healthOf(r, uint32(p), serves)]++
+	}
+	return PartitionHealth{len(r.Partitions), count[partitionOK], count[partitionDegraded], count[partitionBelowQuorum], count[partitionLost]}
+}
+
+// partitionState is one of the classes of PartitionHealth.
+type partitionState uint8
+
+const (
+	partitionOK partitionState = iota
+	partitionDegraded
+	partitionBelowQuorum
+	partitionLost
+)
+
+func healthOf(r *hashring.Ring, p uint32, serves func(hashring.SID) bool) partitionState {
+	owners, up := len(r.Partitions[p].Replicas), 0
+	for _, sid := range r.Full(p, owners) {
+		if serves(sid) {
+			up++
 		}
 	}
-	return h
+	read, write := r.Quorum(p, owners)
+	switch {
+	case up == 0:
+		return partitionLost
+	case up == owners:
+		return partitionOK
+	case up >= max(read, write):
+		return partitionDegraded
+	}
+	return partitionBelowQuorum
 }
 
 // NodesFromRing returns the status of each registered store, omitting retired stores that own nothing. see
@@ -200,11 +214,13 @@ func (n *NodeStatus) AddNote(text string) {
 
 // Serving returns a function that reports whether a store answers as an owner.
 func Serving(nodes []NodeStatus) func(hashring.SID) bool {
-	serves := make(map[string]bool, len(nodes))
+	serves := make(map[hashring.SID]bool, len(nodes))
 	for i := range nodes {
-		serves[nodes[i].SID] = nodes[i].State.Serves()
+		if sid, err := hashring.ParseSID(nodes[i].SID); err == nil {
+			serves[sid] = nodes[i].State.Serves()
+		}
 	}
-	return func(sid hashring.SID) bool { return serves[sid.String()] }
+	return func(sid hashring.SID) bool { return serves[sid] }
 }
 
 // suspectNote explains what a suspect store is waiting for.
@@ -217,6 +233,12 @@ func suspectNote(r *hashring.Ring, sid hashring.SID) string {
 }
 
 func (c *call) cluster() {
+	s, _ := c.clusterStatus()
+	c.json(http.StatusOK, s)
+}
+
+// clusterStatus returns the status of the cluster and the ring that it describes, which may be nil.
+func (c *call) clusterStatus() (ClusterStatus, *hashring.Ring) {
 	s := c.a.b.Cluster(c.ctx)
 	ring := c.a.b.Ring()
 	if ring != nil && s.RingVersion == 0 {
@@ -229,5 +251,5 @@ func (c *call) cluster() {
 	s.Partitions = Health(ring, serves)
 	s.Strong = StrongHealthOf(ring, serves, func(sid hashring.SID) string { return c.a.self.NodeName(ring, sid) })
 	s.PossibleLoss = PossibleLossOf(ring)
-	c.json(http.StatusOK, s)
+	return s, ring
 }

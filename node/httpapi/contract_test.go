@@ -59,6 +59,9 @@ var loadContract = sync.OnceValues(func() (*contract, error) {
 		}
 	}
 	openapi3filter.RegisterBodyDecoder(typeNDJSON, decodeLines)
+	for _, kind := range []string{"text/html", "text/css", "text/javascript", "image/svg+xml"} {
+		openapi3filter.RegisterBodyDecoder(kind, openapi3filter.PlainBodyDecoder)
+	}
 	router, err := gorillamux.NewRouter(doc)
 	return &contract{doc, router}, err
 })
@@ -80,6 +83,7 @@ func strict(ref *openapi3.SchemaRef, done map[*openapi3.Schema]bool) {
 		strict(p, done)
 	}
 	strict(s.Items, done)
+	strict(s.AdditionalProperties.Schema, done)
 }
 
 func decodeLines(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi3filter.EncodingFn) (any, error) {
@@ -212,7 +216,7 @@ func TestDocumentAndRoutesAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, item := range c.doc.Paths.Map() {
-		target := strings.NewReplacer("operations/{id}", "operations/moves", "{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "p").Replace(path)
+		target := strings.NewReplacer("operations/{id}", "operations/moves", "{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "app.js").Replace(path)
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "PATCH", "DELETE"} {
 			a := r.raw(method, target, "")
 			inDocument := item.GetOperation(method) != nil

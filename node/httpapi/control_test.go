@@ -378,8 +378,7 @@ func TestProbes(t *testing.T) {
 
 func TestReservedRoutes(t *testing.T) {
 	r := newRig(t)
-	for _, c := range []string{"GET /v1/watch/default?prefix=x",
-		"GET /console", "GET /console/", "GET /console/app.js"} {
+	for _, c := range []string{"GET /v1/watch/default?prefix=x"} {
 		method, target, _ := strings.Cut(c, " ")
 		a := r.want(422, "not_supported", method, target, "")
 		if p := a.problem(t); !strings.Contains(p.Detail, "reserved") {

@@ -42,6 +42,9 @@ const (
 var opNames = [opCount]string{"other", "get", "head", "put", "delete", "list", "multi_get", "batch", "buckets",
 	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "expire", "backup", "probe", "metrics", "reserved"}
 
+// isData reports whether the operation reads or writes keys for an application.
+func (o op) isData() bool { return opGet <= o && o <= opBatch || o == opCounter }
+
 // Bucket modes as labels.
 var modeNames = [...]string{"none", string(hashring.Eventual), string(hashring.Strong)}
 
@@ -107,6 +110,9 @@ func (m *metrics) observe(c *call, took time.Duration) {
 	}
 	m.counter(o, c.code, modeIndex(c.mode)).Inc()
 	m.latencies[o].Observe(took.Seconds())
+	if o.isData() {
+		c.a.Meter.Observe(c.code, took)
+	}
 	if c.code != api.OK {
 		return
 	}

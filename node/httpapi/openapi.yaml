@@ -1295,6 +1295,26 @@ paths:
         '503': *e503
         '504': *e504
 
+  /v1/overview:
+    get: &overview
+      tags: [cluster]
+      operationId: overview
+      summary: Show the cluster, its traffic and its ring, as the console does
+      parameters: [{name: layout, in: query, description: The tag of the layout that the caller has., schema: {type: string}}]
+      responses:
+        '200':
+          description: Collected from the nodes that answer within a second.
+          headers: *localHeaders
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Overview'}}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '429': *e429
+        '503': *e503
+    head: {<<: *overview, operationId: headOverview}
+
   /v1/hotkeys:
     get: &hotkeys
       tags: [cluster]
@@ -1481,6 +1501,34 @@ paths:
         '503': *e503
         '504': *e504
 
+  /console/{page}:
+    parameters: [{name: page, in: path, required: true, schema: {type: string}}]
+    get: &console
+      tags: [node]
+      operationId: console
+      security: []
+      summary: The web console, which starts at /console/
+      responses:
+        '200':
+          description: A static file. It holds no data about the cluster.
+          content:
+            text/html: &consoleFile {schema: {type: string}}
+            text/css: *consoleFile
+            text/javascript: *consoleFile
+            image/svg+xml: *consoleFile
+        '400': *e400
+        '403': *e403
+        '404': *e404
+        '405': *e405
+        '503': *e503
+    head: {<<: *console, operationId: headConsole}
+  /console/:
+    get: {<<: *console, operationId: consoleIndex}
+    head: {<<: *console, operationId: headConsoleIndex}
+  /console:
+    get: {<<: *console, operationId: consoleRoot}
+    head: {<<: *console, operationId: headConsoleRoot}
+
   /livez:
     get: &livez
       tags: [node]
@@ -1573,13 +1621,6 @@ paths:
         '429': *e429
         '503': *e503
     head: {<<: *reserved, operationId: headWatch}
-  /console:
-    get: {<<: *reserved, operationId: consoleRoot}
-    head: {<<: *reserved, operationId: headConsoleRoot}
-  /console/{page}:
-    parameters: [{name: page, in: path, required: true, schema: {type: string}}]
-    get: {<<: *reserved, operationId: console}
-    head: {<<: *reserved, operationId: headConsole}
 
 components:
   securitySchemes:
@@ -2116,6 +2157,55 @@ components:
               from: {type: string, description: Absent if the replica is rebuilt from the others.}
               to: {type: string}
               stage: {type: string, enum: [copy, joint, build]}
+    Overview:
+      type: object
+      required: [cluster, activity, latency_bounds_us, refresh_ms]
+      properties:
+        cluster: {$ref: '#/components/schemas/Cluster'}
+        activity:
+          type: object
+          description: By store id, the data requests that each node has answered since it started. Silent and older nodes are absent.
+          additionalProperties:
+            type: object
+            required: [uptime_ms, latency]
+            properties:
+              uptime_ms: {type: integer, format: int64}
+              latency: {type: array, items: {type: integer, format: int64}, description: 'Requests in each bin of latency_bounds_us, without trailing zeros.'}
+              codes: {type: object, additionalProperties: {type: integer, format: int64}, description: Requests by error code.}
+              backup:
+                type: object
+                description: The last read of a backup through this node.
+                required: [bucket, partition, ago_ms]
+                properties: {bucket: {type: string}, partition: {type: integer}, ago_ms: {type: integer, format: int64}}
+        latency_bounds_us: {type: array, items: {type: integer}, description: The upper bound of each bin.}
+        refresh_ms: {type: integer, description: The pause after which to ask again. It grows with the cluster.}
+        layout:
+          type: object
+          description: Absent if there is no ring yet, or if the request names its tag. Empty lists are omitted.
+          required: [tag, stores, operations]
+          properties:
+            tag: {type: string}
+            stores:
+              type: object
+              description: By store id.
+              additionalProperties:
+                type: object
+                required: [safe]
+                properties:
+                  full: &partitionList {type: array, items: {type: integer}}
+                  building: *partitionList
+                  primary: *partitionList
+                  safe: {type: boolean, description: 'With suffer and why, the result of /v1/cluster/safe-to-stop for this node alone.'}
+                  suffer: {type: integer}
+                  why: {type: array, items: {type: string}}
+            degraded: *partitionList
+            below_quorum: *partitionList
+            lost: *partitionList
+            inactive: {<<: *partitionList, description: Partitions whose strong buckets are not served.}
+            operations: {type: array, items: {$ref: '#/components/schemas/Operation'}}
+            restores:
+              type: array
+              items: {type: object, required: [bucket, left], properties: {bucket: {type: string}, left: {type: integer, description: Parts that are not restored yet.}}}
     Cluster:
       type: object
       required: [cluster, ring_version, raft_leader, voters, nodes, partitions, hints, repair]

@@ -63,14 +63,7 @@ func (c *call) currentOperations() (out operationsJSON, f *api.Fault) {
 	if r == nil || !r.HasRing() {
 		return out, api.Refuse(api.Starting, "the cluster has not been created yet")
 	}
-	nodes := c.clusterNodes()
-	ahead := c.a.forecast(r.State, nodes)
-	out = operationsJSON{RingVersion: r.Version, Paused: r.Paused, Operations: []operationJSON{ahead.moves()}, Moves: []moveJSON{}}
-	for i := range r.Stores {
-		if r.Stores[i].State == hashring.StoreDraining {
-			out.Operations = append(out.Operations, ahead.drain(&r.Stores[i], hintsAt(nodes, r.Stores[i].SID)))
-		}
-	}
+	out = operationsJSON{RingVersion: r.Version, Paused: r.Paused, Operations: c.a.operationsOf(r, c.clusterNodes()), Moves: []moveJSON{}}
 	for p := range r.Partitions {
 		part := &r.Partitions[p]
 		if m := part.Moving; m != nil {
@@ -84,8 +77,20 @@ func (c *call) currentOperations() (out operationsJSON, f *api.Fault) {
 			out.Moves = append(out.Moves, moveJSON{Partition: uint32(p), To: c.a.self.NodeName(r, sid), Stage: "build"})
 		}
 	}
-	slices.SortFunc(out.Operations[1:], func(a, b operationJSON) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
+}
+
+// operationsOf returns the operation for all moves, followed by the drains.
+func (a *apiHandler) operationsOf(r *hashring.Ring, nodes []NodeStatus) []operationJSON {
+	ahead := a.forecast(r.State, nodes)
+	out := []operationJSON{ahead.moves()}
+	for i := range r.Stores {
+		if r.Stores[i].State == hashring.StoreDraining {
+			out = append(out, ahead.drain(&r.Stores[i], hintsAt(nodes, r.Stores[i].SID)))
+		}
+	}
+	slices.SortFunc(out[1:], func(a, b operationJSON) int { return cmp.Compare(a.ID, b.ID) })
+	return out
 }
 
 // moves returns the operation that covers all moves.

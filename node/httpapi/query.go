@@ -18,6 +18,7 @@ const (
 	paramEnd
 	paramKey
 	paramKey64
+	paramLayout
 	paramLimit
 	paramNodes
 	paramPartition
@@ -36,7 +37,7 @@ const (
 	paramCount
 )
 
-var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "key", "key64", "limit", "nodes", "partition", "prefix", "pw", "r",
+var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "key", "key64", "layout", "limit", "nodes", "partition", "prefix", "pw", "r",
 	"resolve", "reverse", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
 
 // params is a set of parameters.

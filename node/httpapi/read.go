@@ -62,7 +62,8 @@ func (c *call) readHeaders(rep *core.Reply, v *api.View, kind string, length int
 
 // activeContent reports whether a browser might run the value as a page of this origin.
 func activeContent(kind string) bool {
-	return strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "svg")
+	kind = strings.ToLower(kind)
+	return strings.Contains(kind, "html") || strings.Contains(kind, "xml") || strings.Contains(kind, "svg") || strings.Contains(kind, "xsl") || strings.Contains(kind, "multipart")
 }
 
 // siblingJSON is one of several concurrent values.

@@ -108,6 +108,7 @@ func (a *apiHandler) routes() *mux.Router {
 	}))
 	m.Handle("/v1/tokens/{id:[^/]+}", a.endpoint(endpoint{delete: &operation{name: opCluster, needs: needAdmin, run: (*call).revokeToken}}))
 	m.Handle("/v1/cluster", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).cluster}}))
+	m.Handle("/v1/overview", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramLayout), needs: needMetrics, run: (*call).overview}}))
 	m.Handle("/v1/cluster/ring", a.endpoint(endpoint{get: &operation{name: opRing, needs: needCredentials, run: (*call).ring}}))
 	m.Handle("/v1/cluster/primaries", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).movePrimary, hasBody: true}}))
 	m.Handle("/v1/cluster/recover", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).recoverStrong, hasBody: true}}))
@@ -134,6 +135,9 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/v1/snapshots/{bucket:[^/]*}/read", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).readRecords, hasBody: true}}))
 	m.Handle("/v1/snapshots/{bucket:[^/]*}/restore", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).restoreRecords, hasBody: true}}))
 
+	page := a.endpoint(endpoint{get: &operation{name: opOther, needs: needNothing, anyQuery: true, run: (*call).consoleFile}})
+	m.Handle("/console/{page:.*}", page)
+	m.Handle("/console", page)
 	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), needs: needNothing, run: (*call).livez, exempt: true}}))
 	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), needs: needNothing, run: (*call).readyz, exempt: true}}))
 	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, needs: needMetrics, run: a.metricsPage(), exempt: true}}))
@@ -201,8 +205,6 @@ func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *api.Fau
 // reserved lists the routes kept for future features. They return not_supported.
 var reserved = []struct{ path, methods, what string }{
 	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
-	{"/console", "GET", "the console"},
-	{"/console/{page:.*}", "GET", "the console"},
 }
 
 func (a *apiHandler) reserve(m *mux.Router) {

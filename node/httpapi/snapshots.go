@@ -88,6 +88,9 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	if failed != nil {
 		return nil, api.FromReply(failed)
 	}
+	if kind == snapshot.Scan {
+		c.a.Meter.backup.Store(&backupRead{b.Name, m.Partition, time.Now()})
+	}
 	if _, exists := c.a.b.Ring().BucketByID(b.ID); !exists { // shards look buckets up by name
 		return nil, api.Refuse(api.BucketNotFound, "the bucket was deleted meanwhile")
 	}

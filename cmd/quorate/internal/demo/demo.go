@@ -44,6 +44,7 @@ type demo struct {
 	admin    string            // the trust directory of creds
 	secret   string            // of the token in the examples
 	console  *console
+	web      *webConsole
 	wg       sync.WaitGroup // background goroutines
 	died     []string
 	moving   atomic.Pointer[string] // the part of the status line about moves
@@ -139,14 +140,20 @@ func (d *demo) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if d.o.Secure {
-		if err := d.createToken(ctx); err != nil {
+		secret, err := d.createToken(ctx, demoToken, demoRule)
+		if err != nil {
 			return err
 		}
+		d.secret = secret
 	}
 	load, err := d.newLoad(ctx)
 	if err != nil {
 		return err
 	}
+	if d.web, err = d.serveConsole(ctx); err != nil {
+		return err
+	}
+	d.wg.Go(func() { d.writeSiblings(ctx) })
 	seeded := make(chan error, 1)
 	go func() {
 		_, err := load.Do(ctx)
@@ -185,6 +192,7 @@ func (d *demo) welcome() string {
 		fmt.Fprintf(&b, "%-5s %-24s %-17s %-17s %d\n", p.name, d.url(p.api), p.gossip, p.peer, d.children[i].Pid())
 	}
 	b.WriteString(term.Wrap("\nLogs: "+filepath.Join(filepath.Dir(d.plans[0].log), "n*.log")+"\n", 2))
+	b.WriteString(d.web.welcome())
 	b.WriteString("\nAny node accepts any request:\n" + d.curls())
 	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n%s", crowdKey, d.quorate("hotkeys"))
 	if d.o.Secure {

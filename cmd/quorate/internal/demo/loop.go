@@ -51,6 +51,8 @@ func (d *demo) loop(ctx context.Context, load *bench.Run) {
 				return
 			}
 			d.handle(ctx, c)
+		case f := <-d.web.calls:
+			f()
 		case <-step:
 			d.act(ctx, script[0].Action, script[0].Node)
 			script = script[1:]

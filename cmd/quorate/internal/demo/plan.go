@@ -33,6 +33,8 @@ type Options struct {
 	// Isolation routes the traffic between nodes through this process, so that nodes can be isolated from
 	// the keyboard. A script that isolates a node implies it.
 	Isolation bool
+	// Proxied is like Isolation, but also applies without a terminal, for the sake of the console.
+	Proxied bool
 	// Secure starts the nodes with trust directories.
 	Secure bool
 	// Command is the node's executable and leading arguments. "serve" and its flags are appended.
@@ -82,7 +84,7 @@ func (o *Options) Check() error {
 
 // isolates reports whether traffic between nodes must pass through this process.
 func (o *Options) isolates() bool {
-	return o.Isolation && o.Term.In != nil && o.Nodes > 1 && o.Nodes <= live.LinksMax ||
+	return (o.Proxied || o.Isolation && o.Term.In != nil) && o.Nodes > 1 && o.Nodes <= live.LinksMax ||
 		slices.ContainsFunc(o.Script, func(e Event) bool { return e.Action == Isolate })
 }
 

@@ -45,20 +45,19 @@ func (d *demo) secure(dir string) error {
 	return err
 }
 
-// createToken makes the token of the example requests, replacing that of an earlier demo.
-func (d *demo) createToken(ctx context.Context) error {
+// createToken makes a token, replacing that of an earlier demo, and returns its secret.
+func (d *demo) createToken(ctx context.Context, name, rule string) (string, error) {
 	c := rest.Client{Addrs: d.urls(), HTTP: rest.NewHTTP(1, d.creds), Timeout: 20 * time.Second}
 	defer c.HTTP.CloseIdleConnections()
-	_, _ = c.Do(ctx, rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + demoToken, Write: true}) // usually there is none
+	_, _ = c.Do(ctx, rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + name, Write: true}) // usually there is none
 	reply, err := c.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/tokens", Write: true,
-		Body: fmt.Appendf(nil, `{"name":%q,"allow":[%q]}`, demoToken, demoRule)})
+		Body: fmt.Appendf(nil, `{"name":%q,"allow":[%q]}`, name, rule)})
 	if err != nil {
-		return fmt.Errorf("the demo's token: %w", err)
+		return "", fmt.Errorf("the token %s: %w", name, err)
 	}
 	var made struct{ Secret string }
 	err = json.Unmarshal(reply.Body, &made)
-	d.secret = made.Secret
-	return err
+	return made.Secret, err
 }
 
 // curl returns an example request.

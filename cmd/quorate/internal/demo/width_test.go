@@ -16,9 +16,10 @@ func TestWelcomeFits80Columns(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		o := Options{Nodes: NodesMax, APIPort: 60000, Secure: secure, Term: Terminal{In: strings.NewReader("")}}
 		dir := filepath.FromSlash("/tmp/quorate-demo-1234567890")
-		d := &demo{o: o, plans: o.plan(dir), links: &live.Links{}}
+		d := &demo{o: o, plans: o.plan(dir), links: &live.Links{}, web: &webConsole{addr: "127.0.0.1:60009"}}
 		if secure {
 			d.admin, d.secret = filepath.Join(dir, "pki", "admin"), access.NewSecret([32]byte{})
+			d.web.secret = d.secret
 			var err error
 			if d.creds, err = rest.NewCredentials("", "", d.secret); err != nil {
 				t.Fatal(err)

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/wire"
+)
+
+func TestOverviewCountsBothFrontEndsOfOtherNodes(t *testing.T) {
+	inTwoWays(t, 3, func(w *twoWays) {
+		w.startAll()
+		for _, do := range []way{w.byHTTP, w.byFrames} {
+			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k")})
+			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("absent")})
+			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientRing})
+		}
+		req, _ := http.NewRequest("GET", "http://"+w.nodes[0].addr(7400)+"/v1/overview", nil)
+		_, body, err := w.send(w.nodes[0], req)
+		var got struct {
+			Cluster  httpapi.ClusterStatus
+			Activity map[string]httpapi.Activity
+		}
+		if err != nil || json.Unmarshal(body, &got) != nil || len(got.Activity) != 3 {
+			t.Fatalf("%v: %s", err, body)
+		}
+		a, requests := got.Activity[got.Cluster.Nodes[1].SID], uint64(0)
+		for _, n := range a.Latency {
+			requests += n
+		}
+		if requests != 4 || fmt.Sprint(a.Codes) != "map[key_not_found:2]" {
+			t.Errorf("%d requests: %+v", requests, a)
+		}
+	})
+}

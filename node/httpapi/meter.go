@@ -1,0 +1,91 @@
+package httpapi
+
+import (
+	"math/bits"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/quoratedb/quorate/node/api"
+)
+
+// A Meter's histogram has four bins for each doubling of the latency, from 16 µs to 67 s. Nodes of
+// different builds exchange bins by index, so these numbers cannot change.
+const (
+	firstDoubling = 4 // 2⁴ µs
+	latencyBins   = 4 * 22
+)
+
+// latencyBounds holds the upper bound of each bin in microseconds. The last bin also holds longer times.
+var latencyBounds = func() (us [latencyBins]int64) {
+	for i := range us {
+		us[i] = int64(5+i%4) << (i/4 + firstDoubling - 2)
+	}
+	return us
+}()
+
+func latencyBin(took time.Duration) int {
+	us := uint64(max(took.Microseconds(), 1<<firstDoubling))
+	doubling := bits.Len64(us) - 1
+	return min(4*(doubling-firstDoubling)+int(us>>(doubling-2)&3), latencyBins-1)
+}
+
+// Meter counts the data requests of all of a node's front ends for /v1/overview. The Prometheus metrics
+// would cost too much to collect every few seconds, and their bins are too wide for a p99.9. The zero Meter
+// is ready to use, and safe for concurrent use.
+type Meter struct {
+	latency [latencyBins]atomic.Uint64
+	codes   [api.CodeCount]atomic.Uint64
+	backup  atomic.Pointer[backupRead]
+}
+
+// backupRead is where a backup was reading at some time.
+type backupRead struct {
+	bucket    string
+	partition uint32
+	at        time.Time
+}
+
+// Observe counts one answered request.
+func (m *Meter) Observe(code api.Code, took time.Duration) {
+	m.latency[latencyBin(took)].Add(1)
+	if code != api.OK {
+		m.codes[code].Add(1)
+	}
+}
+
+// Activity is what a node has served since it started. Rates are differences between two of them.
+type Activity struct {
+	UptimeMS int64             `json:"uptime_ms"`
+	Latency  []uint64          `json:"latency"`         // requests in each bin, without trailing zeros
+	Codes    map[string]uint64 `json:"codes,omitempty"` // requests by error code
+	Backup   *BackupActivity   `json:"backup,omitempty"`
+}
+
+// BackupActivity is the last read of a backup. A backup goes through each bucket's partitions in order.
+type BackupActivity struct {
+	Bucket    string `json:"bucket"`
+	Partition uint32 `json:"partition"`
+	AgoMS     int64  `json:"ago_ms"`
+}
+
+// Activity returns the counts of a node that started at the given time.
+func (m *Meter) Activity(started time.Time) *Activity {
+	var counts [latencyBins]uint64
+	used := 0
+	for i := range counts {
+		if counts[i] = m.latency[i].Load(); counts[i] > 0 {
+			used = i + 1
+		}
+	}
+	a := &Activity{UptimeMS: time.Since(started).Milliseconds(), Latency: slices.Clone(counts[:used]), Codes: map[string]uint64{}}
+	for code := range api.CodeCount {
+		if n := m.codes[code].Load(); n > 0 {
+			a.Codes[code.String()] = n
+		}
+	}
+	if b := m.backup.Load(); b != nil {
+		a.Backup = &BackupActivity{b.bucket, b.partition, time.Since(b.at).Milliseconds()}
+	}
+	return a
+}

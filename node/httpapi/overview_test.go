@@ -1,0 +1,150 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/snapshot"
+)
+
+func (r *rig) overview(query string) (o overviewJSON) {
+	r.t.Helper()
+	if err := json.Unmarshal(r.want(200, "", "GET", "/v1/overview"+query, "").body, &o); err != nil {
+		r.t.Fatal(err)
+	}
+	return o
+}
+
+func TestOverviewAgreesWithTheOtherRoutes(t *testing.T) {
+	r := newRig(t)
+	tag := "none"
+	for dead := byte(1); dead <= 4; dead++ { // first none is dead, last all three owners
+		o := r.overview("?layout=" + tag)
+		l := o.Layout
+		if l == nil {
+			t.Fatal("the layout has changed, but was not sent")
+		}
+		if got := (PartitionHealth{8, o.Cluster.Partitions.OK, len(l.Degraded), len(l.BelowQuorum), len(l.Lost)}); got != o.Cluster.Partitions {
+			t.Errorf("the layout has %+v, the cluster %+v", got, o.Cluster.Partitions)
+		}
+		for _, n := range o.Cluster.Nodes {
+			var want safeJSON
+			if err := json.Unmarshal(r.want(200, "", "GET", "/v1/cluster/safe-to-stop?nodes="+n.Name, "").body, &want); err != nil {
+				t.Fatal(err)
+			}
+			if s := l.Stores[n.SID]; s.Safe != want.Safe || s.Suffer != want.Suffer || len(s.Full) != n.Partitions {
+				t.Errorf("%s: %+v, but safe-to-stop says %+v", n.Name, s, want)
+			}
+		}
+		if tag = l.Tag; r.overview("?layout="+tag).Layout != nil {
+			t.Error("a known layout was sent again")
+		}
+		r.b.dead[testSID(dead)] = true
+	}
+}
+
+func TestOverviewCountsVoters(t *testing.T) {
+	r := newRig(t)
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
+	r.b.status.Nodes[3].Voter = true // n4 owns nothing
+	if s := r.overview("").Layout.Stores[testSID(4).String()]; s.Safe || len(s.Why) != 1 {
+		t.Errorf("the only voter: %+v", s)
+	}
+}
+
+func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
+	meter := new(Meter)
+	r := newRig(t, func(o *Options) { o.Meter = meter })
+	r.want(204, "", "PUT", "/keys/k", "v")
+	r.want(404, "key_not_found", "GET", "/keys/k", "")
+	r.want(200, "", "GET", "/v1/cluster", "")
+	r.want(200, "", "GET", "/console/", "")
+	r.b.answer(&core.Reply{Code: core.OK, Slice: &core.Slice{}})
+	b, _ := r.b.ring.Bucket("fixed")
+	if a := r.raw("POST", "/v1/snapshots/fixed/scan", string((&snapshot.Message{Bucket: b.ID, Partition: 5}).Encode())); a.StatusCode != 200 {
+		t.Fatalf("%s", a.body)
+	}
+
+	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
+	r.b.status.Nodes[0].Activity = meter.Activity(time.Now())
+	all := r.overview("").Activity
+	a, requests := all[testSID(1).String()], uint64(0)
+	for _, n := range a.Latency {
+		requests += n
+	}
+	if len(all) != 1 || requests != 2 || fmt.Sprint(a.Codes) != "map[key_not_found:1]" || a.Backup.Bucket != "fixed" || a.Backup.Partition != 5 {
+		t.Errorf("%d nodes, %d requests, %+v, %+v", len(all), requests, a, a.Backup)
+	}
+}
+
+func TestLatencyBinsMatchTheirBounds(t *testing.T) {
+	if !slices.IsSorted(latencyBounds[:]) || latencyBin(-time.Second) != 0 || latencyBin(time.Hour) != latencyBins-1 {
+		t.Fatal("the ends are wrong")
+	}
+	for i, us := range latencyBounds[:latencyBins-1] {
+		bound := time.Duration(us) * time.Microsecond
+		if latencyBin(bound-1) != i || latencyBin(bound) != i+1 || 4*latencyBounds[i+1] > 5*us {
+			t.Errorf("bin %d ends at %v", i, bound)
+		}
+	}
+}
+
+func TestConsoleFiles(t *testing.T) {
+	r := newRig(t)
+	for path, kind := range map[string]string{"/console": "text/html", "/console/": "text/html", "/console/app.js": "text/javascript", "/console/style.css": "text/css"} {
+		a := r.want(200, "", "GET", path, "")
+		policy := a.Header.Get("Content-Security-Policy")
+		if !strings.HasPrefix(a.Header.Get("Content-Type"), kind) || !strings.HasPrefix(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+			t.Errorf("%s: %v", path, a.Header)
+		}
+	}
+	for _, path := range []string{"/console/none.js", "/console/../console.go", "/console/%2e%2e/web/app.js", "/console/."} {
+		if a := r.raw("GET", path, ""); a.StatusCode != 404 {
+			t.Errorf("%s: status %d", path, a.StatusCode)
+		}
+	}
+}
+
+// A value that ran as a page would share its origin with the console, and could read its token.
+func TestValuesDoNotRunAsPages(t *testing.T) {
+	r := newRig(t)
+	for _, kind := range []string{"TEXT/HTML", "image/SVG+XML", "text/xsl", "multipart/x-mixed-replace; boundary=b"} {
+		r.b.answer(okReply(object(sibling(1, 1, 1000, kind, "<script>"))))
+		if a := r.raw("GET", "/keys/k", ""); a.Header.Get("Content-Security-Policy") != sandbox {
+			t.Errorf("%s is not sandboxed", kind)
+		}
+	}
+}
+
+// BenchmarkOverview leaves out the calls to other nodes.
+func BenchmarkOverview(b *testing.B) {
+	for _, size := range []struct{ nodes, partitions, added int }{{5, 256, 0}, {5, 256, 1}, {40, 4096, 0}, {40, 4096, 1}} {
+		s, random := &hashring.State{}, rand.NewChaCha8([32]byte{})
+		apply := func(c hashring.Command) { s = must(s.Apply(s.Version+1, c)) }
+		apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: 1}})
+		sids := make([]hashring.SID, size.nodes)
+		for i := range sids {
+			_, _ = random.Read(sids[i][:])
+			at := fmt.Sprintf("10.0.0.%d:", i+1)
+			apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: sids[i], Node: fmt.Sprint("n", i),
+				API: at + "1", Gossip: at + "2", Peer: at + "3", Boot: 1, FeatureMax: 1}}})
+		}
+		apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: size.partitions, Stores: sids[size.added:]}})
+		r := newRig(b)
+		r.b.ring = hashring.NewRing(s)
+		for name, tag := range map[string]string{"changed": "none", "unchanged": r.overview("").Layout.Tag} {
+			b.Run(fmt.Sprintf("%+v/%s", size, name), func(b *testing.B) {
+				for b.Loop() {
+					r.raw("GET", "/v1/overview?layout="+tag, "")
+				}
+			})
+		}
+	}
+}
