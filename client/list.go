@@ -38,20 +38,23 @@ type Item struct {
 // they are small.
 const listMax = 128 << 20
 
+// rowJSON is a key of a listing or a watch.
+type rowJSON struct {
+	Key         *string       `json:"key"`
+	Key64       string        `json:"key64"`
+	ETag        string        `json:"etag"`
+	Siblings    int           `json:"siblings"`
+	ContentType string        `json:"content_type"`
+	Value       []byte        `json:"value"`
+	Values      []siblingJSON `json:"values"`
+	Context     Context       `json:"context"`
+}
+
 type pageJSON struct {
-	Keys []struct {
-		Key         *string       `json:"key"`
-		Key64       string        `json:"key64"`
-		ETag        string        `json:"etag"`
-		Siblings    int           `json:"siblings"`
-		ContentType string        `json:"content_type"`
-		Value       []byte        `json:"value"`
-		Values      []siblingJSON `json:"values"`
-		Context     Context       `json:"context"`
-	} `json:"keys"`
-	Cursor   string `json:"cursor"`
-	Complete *bool  `json:"complete"` // on the last page; older nodes send it on all
-	Partial  bool   `json:"partial"`
+	Keys     []rowJSON `json:"keys"`
+	Cursor   string    `json:"cursor"`
+	Complete *bool     `json:"complete"` // on the last page; older nodes send it on all
+	Partial  bool      `json:"partial"`
 }
 
 // List iterates over a bucket's keys in byte order. It reads one replica of each partition, so it may miss
@@ -68,7 +71,7 @@ func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 			}
 			complete = complete && !page.Partial && (page.Complete == nil || *page.Complete)
 			for i := range page.Keys {
-				item, err := page.item(i)
+				item, err := page.Keys[i].item()
 				if !yield(item, err) || err != nil {
 					return
 				}
@@ -125,8 +128,7 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	return page, nil
 }
 
-func (p *pageJSON) item(i int) (Item, error) {
-	row := &p.Keys[i]
+func (row *rowJSON) item() (Item, error) {
 	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: row.Context}
 	if row.Values != nil {
 		item.Values = siblingList(row.Values)

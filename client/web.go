@@ -13,9 +13,10 @@ import (
 
 // web sends all but single-key requests, as JSON over net/http. It is not on the hot path.
 type web struct {
-	client *http.Client
-	trip   *http.Transport
-	creds  *credentials
+	client  *http.Client
+	trip    *http.Transport
+	creds   *credentials
+	streams *http.Client // without a limit on connections, which would let watches block other requests
 }
 
 // webConns bounds web's connections per node.
@@ -32,7 +33,13 @@ func newWeb(cfg *Config) *web {
 		ResponseHeaderTimeout: maxNodeTimeout,
 		DisableCompression:    true,
 	}
-	return &web{trip: t, creds: cfg.creds, client: &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	single := t.Clone()
+	single.MaxConnsPerHost, single.DisableKeepAlives = 0, true
+	return &web{trip: t, creds: cfg.creds, client: clientOn(t), streams: clientOn(single)}
+}
+
+func clientOn(t *http.Transport) *http.Client {
+	return &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
 func (w *web) close() { w.trip.CloseIdleConnections() }
@@ -40,8 +47,9 @@ func (w *web) close() { w.trip.CloseIdleConnections() }
 type webRequest struct {
 	method, path string // path is escaped and includes the query
 	header       map[string]string
-	body         []byte // JSON, or nil
-	limit        int    // maximum response size in bytes
+	body         []byte         // JSON, or nil
+	limit        int            // maximum response size in bytes
+	stream       *io.ReadCloser // if not nil, it receives the unread body of a 200
 }
 
 // get sends a GET and returns the status and body.
@@ -77,9 +85,17 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 	if q.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	res, err := w.client.Do(req)
+	client := w.client
+	if q.stream != nil {
+		client = w.streams
+	}
+	res, err := client.Do(req)
 	if err != nil {
 		return nil, nil, &netError{sent: !httpsent.NotSent(err), err: cause(ctx, err)}
+	}
+	if q.stream != nil && res.StatusCode == http.StatusOK {
+		*q.stream = res.Body
+		return res, nil, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, int64(q.limit)+1))
 	if cerr := res.Body.Close(); err == nil {

@@ -31,6 +31,7 @@ type Config struct {
 	Shards          int           `koanf:"shards" doc:"Number of event loops in the data path; 0 means one per processor." default:"0"`
 	MaxValueBytes   int           `koanf:"max-value-bytes" doc:"Maximum size of a value, up to 4194304." default:"1048576"`
 	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests; further ones get 503." default:"4096"`
+	MaxWatches      int           `koanf:"max-watches" doc:"Maximum number of open watches; further ones get 503." default:"1024"`
 	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Maximum bytes of hints kept for unreachable stores. Above it the oldest hints are dropped, as with hint-age; at one eighth above it new hints are refused." default:"1073741824"`
 	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and compare the partition in full instead; 0s disables it." default:"3h"`
 	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 latency of client requests exceeds this, or is a third higher than without them." default:"25ms"`

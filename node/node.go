@@ -229,7 +229,7 @@ func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State
 func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
-	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
+	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
 		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {

@@ -35,7 +35,7 @@ func (p *prefetcher) rowOf(e *core.Event) (rowRef, bool) {
 }
 
 func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
-	if p.ring == nil || r.Op == core.OpList || r.Op == core.OpScan {
+	if p.ring == nil || r.Op == core.OpList || r.Op == core.OpScan || r.Op == core.OpWatch {
 		return rowRef{}, false
 	}
 	b, ok := p.ring.Bucket(r.Bucket)

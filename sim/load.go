@@ -99,9 +99,12 @@ func (l *load) start(w *World) {
 	}
 	for i := range workloads {
 		for range w.draw.Workloads[workloads[i].name] {
-			l.picks = append(l.picks, i)
+			if workloads[i].make != nil {
+				l.picks = append(l.picks, i)
+			}
 		}
 	}
+	w.startWatchers()
 	if len(l.picks) > 0 {
 		w.after(time.Second, event{kind: evClient})
 	}

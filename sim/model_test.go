@@ -181,7 +181,7 @@ func TestEachFaultClass(t *testing.T) {
 func TestEachWorkload(t *testing.T) {
 	for _, name := range Workloads() {
 		r, err := Run(Options{Seed: 5, Duration: time.Minute, Workloads: []string{name}})
-		if err != nil || !r.OK() || r.Operations < 600 || len(r.Options.Workloads) != 1 {
+		if err != nil || !r.OK() || r.Operations < 600 || len(r.Options.Workloads) != 1 && name != watchWorkload.name { // watchers need writers
 			t.Errorf("%s: %d operations, %v %v\n%s", name, r.Operations, err, r.Violations, r.Replay)
 		}
 	}

@@ -171,6 +171,9 @@ const (
 	pHotReplica
 	pCached
 	pHotFailover
+	pWatchGap
+	pWatchReset
+	pWatchEqual
 	pIncrementRetried
 	pCounterLostDisk
 	probeCount
@@ -192,6 +195,7 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"move_begun", "move_joint", "move_gone", "move_aborted", "rebuilt", "returned", "left_dropped", "drained", "shaken", "grown", "shortened", "resized", "removed", "moves_overlap", "left_with_hints",
 	"burst",
 	"shared_write", "throttled", "shared_read", "hot_replica", "cached", "hot_failover",
+	"watch_gap", "watch_reset", "watch_equal",
 	"increment_retried", "counter_lost_disk"}
 
 // probes counts how often a run hit each probe.

@@ -19,6 +19,7 @@ const (
 	forCounters
 	forLeases
 	forTransfers
+	forWatchers
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

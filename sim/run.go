@@ -156,6 +156,7 @@ func (w *World) verify() {
 	}
 	w.verifyStrong()
 	w.counters.verify(w)
+	w.verifyWatchers()
 	if !w.failed() {
 		w.checkHistory(left)
 	}

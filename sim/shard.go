@@ -242,6 +242,10 @@ func (s *shard) onSynced() {
 
 func (s *shard) emit(o *core.Out) {
 	n, w := s.n, s.n.w
+	if pull, ok := o.Waiter.(*watchPull); ok {
+		pull.replied(o.Reply)
+		return
+	}
 	if o.Message == nil {
 		c := o.Waiter.(*call)
 		w.mix(uint64(o.Reply.Code)<<8 | uint64(o.Reply.Outcome))

@@ -34,7 +34,7 @@ type order struct {
 	burst   *burst        // if not nil, it decides the bucket and the key
 }
 
-var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload, transferWorkload})
+var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload, transferWorkload, watchWorkload})
 
 var eventualWorkloads = []workload{
 	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
@@ -79,6 +79,7 @@ func (d *Draw) drawWorkloads(o *Options, r *rand.Rand) {
 	if len(d.Workloads) == 0 {
 		d.Workloads["register"], d.Workloads["sets"] = 1, 1
 	}
+	d.drawWatchers(o)
 }
 
 // era is how long a set of keys stays in use. Contexts grow with every restart that a key sees, and real

@@ -38,6 +38,7 @@ type World struct {
 	strong   strongTruth
 	load     load
 	counters counters
+	watchers []*watcher
 	nemesis  nemesis
 	probe    probes
 

@@ -78,7 +78,7 @@ func (a *app) root() *cobra.Command {
 	}
 	root.PersistentFlags().StringVar(&a.trust, "trust", a.env("QUORATE_TRUST"), "directory with the cluster's ca.crt and, optionally, a client certificate (env QUORATE_TRUST)")
 	root.PersistentFlags().StringVar(&a.tokenFile, "token-file", a.env("QUORATE_TOKEN_FILE"), "file with a token's secret (env QUORATE_TOKEN_FILE, or the secret in QUORATE_TOKEN)")
-	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newExpire(a), newList(a), newInspect(a),
+	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newExpire(a), newList(a), newWatch(a), newInspect(a),
 		newExport(a), newImport(a), newBackup(a), newRestore(a),
 		newCounter(a), newBucket(a), newToken(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newDebug(a), newVersion(a))
 	return root

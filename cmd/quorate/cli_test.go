@@ -439,7 +439,7 @@ func TestCommandsAreThoseThereAre(t *testing.T) {
 		names = append(names, c.Name())
 	}
 	got := strings.Join(names, " ")
-	if want := "backup bench bucket check cluster config counter debug delete demo expire export get hotkeys import inspect list node plan put repair restore ring serve sim token trust version"; got != want {
+	if want := "backup bench bucket check cluster config counter debug delete demo expire export get hotkeys import inspect list node plan put repair restore ring serve sim token trust version watch"; got != want {
 		t.Fatalf("got %s", got)
 	}
 }

@@ -22,6 +22,8 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 		verb = access.Read
 	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
 		verb = access.Write
+	case core.OpWatch: // it shows what a list shows
+		return Permit(rules, &core.Request{Op: core.OpList, Bucket: req.Bucket, List: core.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
 	case core.OpList: // its start, end and cursor can only narrow the prefix
 		verb, key = access.List, req.List.Prefix
 		if req.List.Values && !rules.Allow(access.Read, req.Bucket, key) {

@@ -106,6 +106,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
 	k.hot.written(key)
 	p.staged++
+	k.noteChange(p, b, key, old, now)
 	k.noteRow(p, b)
 	p.countRecord(old, -1)
 	p.countRecord(now, +1)

@@ -13,6 +13,7 @@ type Core struct {
 	requests requests
 	strong   strongDriver
 	sharer   readSharer
+	watches  watchers
 
 	// Convergence.
 	repair  repairer
@@ -32,6 +33,7 @@ func New(cfg Config, eng Engine) *Core {
 	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger(), claims: newClaims()}
 	c.strong = newStrongDriver(k)
 	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
+	c.watches = watchers{kernel: k, byID: map[uint64]*watchOp{}}
 	c.repair = repairer{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
 	c.handoff = handoff{kernel: k, repair: &c.repair, catchUps: map[pullKey]*catchUp{}}
 	c.purge = purger{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
@@ -60,13 +62,14 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	c.strong.wakeDue()
 	for more := true; more; more = len(c.strong.stepping) > 0 { // background work may give a replica input
 		c.strong.finishSteps()
-		for c.sharer.beginDue() { // the replicas have ended rounds that others waited for
+		for c.sharer.beginDue() || c.servePolls() { // the replicas have ended rounds or applied entries that others waited for
 			c.strong.finishSteps()
 		}
 		c.strong.sendBeats()
 		c.strong.flushDue()
 		c.runBackground()
 	}
+	c.watches.advanceDue()
 	c.closeBatch()
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strong.nextFlush())
 	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
@@ -76,7 +79,9 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 }
 
 // inFlight counts the operations that MaxOps limits.
-func (c *Core) inFlight() int { return len(c.ops) + c.strong.running + c.sharer.readers }
+func (c *Core) inFlight() int {
+	return len(c.ops) - len(c.watches.byID) + c.strong.running + c.sharer.readers
+}
 
 func (c *Core) event(e *Event) {
 	switch {
@@ -98,6 +103,7 @@ func (c *Core) event(e *Event) {
 		c.view = e.View
 		c.repair.onView()
 		c.purge.onView()
+		c.watches.onView()
 	case e.Confirmed:
 		c.confirmed = true
 		c.repair.onView()
@@ -108,6 +114,7 @@ func (c *Core) event(e *Event) {
 	case e.Drain:
 		c.draining = true
 		c.strong.drain()
+		c.watches.drain()
 	case e.Decided != nil:
 		if !c.fill.onDecided(e.Decided) && !c.leave.onDecided(e.Decided) {
 			c.purge.onDecided(e.Decided)
@@ -168,6 +175,8 @@ func (c *Core) onRing(r *hashring.Ring) {
 	c.leave.onRing()
 	c.strong.onRing(old)
 	c.reclaim.onRing(old)
+	c.requests.checkFeeds(old)
+	c.watches.onRing(old)
 	c.requests.resumeStalled()
 	parked := c.parked
 	c.parked = nil
@@ -218,6 +227,7 @@ func (c *Core) tick() {
 	c.handoff.offerAll()
 	c.purge.tick()
 	c.reclaim.tick()
+	c.feeds.tick(c.now.Mono)
 	c.handoff.sweep()
 	c.handoff.checkCatchUps()
 }

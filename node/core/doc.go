@@ -27,13 +27,15 @@
 //	Core          core.go (Step, wiring), route.go (requests and messages), status.go,
 //	              reclaim*.go (deleted buckets of both modes)
 //	requests      coordinator: client, plan, replan, put, mint, skew, get, hedge, forward, late, list,
-//	              inspect; other side: replica, hints
+//	              inspect; other side: replica, hints, changes
 //	convergence   repair*, exchange*, and the four components that use them: handoff*, purge*, fill, leave
 //	strongDriver  strong*
+//	watchers      watch*
 //	kernel        kernel (ops), batch, overlay, part, timers, load, reply, ring, suspect, merge, guard,
-//	              quarantine, pace, turns, hot, fifo; exported types: config, ready, request, message, engine, stats
+//	              quarantine, pace, turns, hot, fifo, feed, journal;
+//	              exported types: config, ready, request, message, engine, stats
 //
-// Each component is a struct that owns its state and embeds the kernel. Requests, convergence and the
+// Each component is a struct that owns its state and embeds the kernel. Requests, convergence, watchers and the
 // strong driver do not refer to each other or to Core, and the kernel refers to none of them. Where one
 // must trigger another, New passes it a function. internal/tidy checks this file by file.
 //

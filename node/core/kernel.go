@@ -42,6 +42,7 @@ type kernel struct {
 	turns     turns
 	pace      pacing
 	hot       hotKeys
+	feeds     feeds
 	keyQueues map[uint64]keyQueue // by the key's hash; none is empty
 
 	batch                   *Batch
@@ -69,6 +70,7 @@ func newKernel(cfg Config, eng Engine) kernel {
 		turns:     newTurns(cfg.Shards),
 		pace:      newPacing(&cfg),
 		hot:       newHotKeys(),
+		feeds:     feeds{of: map[uint32]*feed{}},
 		keyQueues: map[uint64]keyQueue{},
 	}
 }

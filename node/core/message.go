@@ -37,12 +37,14 @@ const (
 	MsgBeats       Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
 	MsgSlice       Kind = 21 // one slice of a partition, for a backup: Scan, Values
 	MsgSliceReply  Kind = 22 // Slice, nil if the strong log is gone; or Reason
-	KindCount      Kind = 23
+	MsgPoll        Kind = 23 // the changes of a partition, for a watch: Poll, Position, Prefix, Gen
+	MsgPollReply   Kind = 24 // Gen, Rows, More and Position, which is nil for a reset; or Reason
+	KindCount      Kind = 25
 )
 
 var kindNames = [KindCount]string{"", "write", "hint", "write_ack", "read", "read_reply", "forward", "forwarded",
 	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong", "beats",
-	"slice", "slice_reply"}
+	"slice", "slice_reply", "poll", "poll_reply"}
 
 func (k Kind) String() string {
 	if k < KindCount {
@@ -54,7 +56,7 @@ func (k Kind) String() string {
 // IsReply reports whether messages of this kind are routed by ID, to the shard that asked. All others are
 // routed by partition.
 func (k Kind) IsReply() bool {
-	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage || k == MsgSliceReply
+	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage || k == MsgSliceReply || k == MsgPollReply
 }
 
 // Message is a message between shards of different nodes. One flat struct serves all kinds, so the body
@@ -93,7 +95,7 @@ type Message struct {
 	// forwarder received in MsgForward.
 	Echo Echo
 
-	Prefix []byte // scan
+	Prefix []byte // scan, poll
 	Cursor []byte // scan, hint pull: exclusive start, empty: from the beginning; scan reply: last key looked at
 	Limit  uint32 // scan, hint pull: maximum rows
 	Values bool   // scan
@@ -106,10 +108,13 @@ type Message struct {
 	Scan  *ScanRequest // slice
 	Slice *Slice       // slice reply
 
+	Poll     PollKind  // poll
+	Position *Position // poll and its reply
+
 	Exchange *antientropy.Message // exchange
 	N        uint8                // exchange: selects the tree by its buckets' n
 	Round    *RoundMessage        // round ask and its answer
-	Gen      uint64               // mark, mark met
+	Gen      uint64               // mark, mark met; poll and its reply: the poll's number
 	// Strong holds messages for one partition's log, in order (PROTOCOLS.md, 3). In MsgBeats each names
 	// its own partition. The header's Epoch does not apply to them.
 	Strong []*strong.Message

@@ -44,6 +44,7 @@ const (
 	OpExpire
 	OpAtomic // all of Request.Steps or none; see Request.Atomic
 	OpCheck  // a step that has only a condition
+	OpWatch // the next changes of a watch; it never leaves the node
 )
 
 // Writes reports whether the operation changes a key. For an OpAtomic, see Request.IsWrite.
@@ -116,10 +117,11 @@ type Request struct {
 	// Hops counts forwards; a request is forwarded once and never bounces.
 	Hops uint8
 
-	List    ListRequest  // OpList
-	Scan    *ScanRequest // OpScan
-	Restore *Restore     // OpPut: instead of Value
-	// Backup marks a read for a backup. It sees a counter's stripes as keys, and never leaves the node.
+	List    ListRequest   // OpList
+	Scan    *ScanRequest  // OpScan
+	Watch   *WatchRequest // OpWatch
+	Restore *Restore      // OpPut: instead of Value
+	// Backup marks a read for a backup or a watch. It sees a counter's stripes as keys, and never leaves the node.
 	Backup bool
 
 	// Waiter is the front end's opaque handle. It is returned with the Reply and never leaves the node.
@@ -237,7 +239,8 @@ type Reply struct {
 
 	Inspect []InspectRow
 	List    *ListPage
-	Slice   *Slice // it does not leave the node
+	Slice   *Slice   // it does not leave the node
+	Changes *Changes // nor does this
 
 	Strong *StrongReply // strong buckets only; may be nil
 }

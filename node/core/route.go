@@ -18,6 +18,8 @@ func (c *Core) onClient(r *Request) {
 		c.refuse(to, r, 0, Draining, "this node is stopping")
 	case c.ring == nil || !c.ring.HasRing():
 		c.refuse(to, r, 0, Starting, "this node has just started and is not serving yet")
+	case r.Op == OpWatch: // the front end limits watches
+		c.watches.onPull(to, r)
 	case c.inFlight() >= MaxOps:
 		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", c.inFlight()))
 	case c.sharer.take(to, r):
@@ -109,6 +111,25 @@ func (c *Core) onMessage(m *Message) {
 	c.dispatch(m)
 }
 
+// servePolls passes the polls that are due to the component for their bucket's mode, and reports whether there
+// were any.
+func (c *Core) servePolls() bool {
+	due := c.feeds.due
+	if len(due) == 0 {
+		return false
+	}
+	c.feeds.due = nil
+	reads := changeReads{}
+	for _, q := range due {
+		if c.ring.IsStrong(q.bucket) {
+			c.strong.servePoll(q)
+		} else if q.kind != PollRetain {
+			c.requests.servePoll(q, reads)
+		}
+	}
+	return true
+}
+
 func (c *Core) dispatch(m *Message) {
 	switch m.Kind {
 	case MsgWrite:
@@ -131,6 +152,8 @@ func (c *Core) dispatch(m *Message) {
 		} else {
 			c.requests.onSlice(m)
 		}
+	case MsgPoll:
+		c.onPoll(m)
 	case MsgHintNotice:
 		c.handoff.onHintNotice(m)
 	case MsgHintPull:

@@ -259,6 +259,7 @@ func (c *strongDriver) handleOutput(sp *strongPart, out *strong.Out) {
 	}
 	c.wakes.set(sp, out.Wake)
 	c.deliver(out.Replies)
+	c.wakePolls(sp)
 	if leads := sp.r.Leads(); leads != sp.leads {
 		if sp.leads = leads; leads {
 			c.retryWaiting(sp)

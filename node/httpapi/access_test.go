@@ -54,6 +54,7 @@ var doors = map[string]door{
 	"PUT /keys":                       {rule: "write:default/in/", query: "key64=" + inKey64},
 	"DELETE /keys":                    {rule: "write:default/in/", query: "key64=" + inKey64},
 	"GET /v1/kv/{bucket}":             {rule: "list:fixed/in/", query: "prefix=in/" + hidden},
+	"GET /v1/watch/{bucket}":          {rule: "list:fixed/in/", query: "values=false&prefix=in/" + hidden},
 	"POST /v1/kv/{bucket}:get":        {rule: "read:fixed/in/", body: `{"keys":["in/hidden-key"]}`},
 	"POST /v1/kv/{bucket}:batch":      {rule: "write:fixed/in/", body: `{"operations":[{"op":"delete","key64":"` + inKey64 + `"}]}`},
 	"GET /v1/inspect/{bucket}/{key}":  {rule: "read:fixed/in/"},
@@ -106,13 +107,12 @@ var doors = map[string]door{
 	"POST /debug/pprof/symbol":            {rule: "admin"},
 	"GET /debug/pprof/{name}":             {rule: "admin"},
 
-	"GET /v1/cluster/ring":   {rule: anyToken},
-	"GET /openapi.json":      {rule: anyToken},
-	"GET /v1/watch/{bucket}": {rule: anyToken},
-	"GET /console":           {rule: anybody},
-	"GET /console/{page}":    {rule: anybody},
-	"GET /livez":             {rule: anybody},
-	"GET /readyz":            {rule: anybody},
+	"GET /v1/cluster/ring": {rule: anyToken},
+	"GET /openapi.json":    {rule: anyToken},
+	"GET /console":         {rule: anybody},
+	"GET /console/{page}":  {rule: anybody},
+	"GET /livez":           {rule: anybody},
+	"GET /readyz":          {rule: anybody},
 }
 
 func TestEveryRouteHasADoor(t *testing.T) {

@@ -35,6 +35,7 @@ const (
 type Options struct {
 	MaxValue    int            // bytes per value, at most core.MaxValue; DefaultMaxValue
 	MaxInFlight int            // concurrent requests; DefaultMaxInFlight
+	MaxWatches  int            // open watches; DefaultMaxWatches
 	MaxConns    int            // open connections; h1.DefaultMaxConns
 	Requests    *intake.Budget // memory for request bodies; DefaultMemory
 	Answers     *intake.Budget // memory for unsent responses; DefaultMemory
@@ -58,6 +59,9 @@ func (o *Options) fill() {
 	o.MaxValue = min(o.MaxValue, core.MaxValue)
 	if o.MaxInFlight <= 0 {
 		o.MaxInFlight = DefaultMaxInFlight
+	}
+	if o.MaxWatches <= 0 {
+		o.MaxWatches = DefaultMaxWatches
 	}
 	if o.Requests == nil {
 		o.Requests = intake.New(DefaultMemory, nil)
@@ -88,7 +92,7 @@ type apiHandler struct {
 	origin  *http.CrossOriginProtection
 	hosts   hosts
 
-	inFlight atomic.Int64
+	inFlight, watches atomic.Int64
 }
 
 // New returns the handler for a node's API. It starts no goroutines.
@@ -97,7 +101,7 @@ func New(b Backend, o Options) http.Handler {
 	self := b.Self()
 	a := &apiHandler{Options: o, b: b, self: api.Self{SID: self.SID, Node: self.Node, Cluster: self.Cluster},
 		origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
-	a.metrics = newMetrics(a.inFlight.Load, o.Registerer)
+	a.metrics = newMetrics(a.inFlight.Load, a.watches.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)
 	a.mux = a.routes()
 	return a

@@ -376,15 +376,8 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-func TestReservedRoutes(t *testing.T) {
+func TestHintsCannotBeDeleted(t *testing.T) {
 	r := newRig(t)
-	for _, c := range []string{"GET /v1/watch/default?prefix=x"} {
-		method, target, _ := strings.Cut(c, " ")
-		a := r.want(422, "not_supported", method, target, "")
-		if p := a.problem(t); !strings.Contains(p.Detail, "reserved") {
-			t.Errorf("%s: %s", c, p.Detail)
-		}
-	}
 	r.want(405, "method_not_allowed", "DELETE", "/v1/hints", "")
 }
 

@@ -16,6 +16,7 @@ const (
 	hdrAllow          = "Allow"
 	hdrAuthenticate   = "Www-Authenticate"
 	hdrAuthorization  = "Authorization"
+	hdrLastEventID    = "Last-Event-Id"
 	hdrCacheControl   = "Cache-Control"
 	hdrContentDigest  = "Content-Digest"
 	hdrContentCoding  = "Content-Encoding"
@@ -53,6 +54,7 @@ const (
 const (
 	typeJSON    = "application/json"
 	typeProblem = "application/problem+json"
+	typeEvents  = "text/event-stream"
 	typeNDJSON  = "application/x-ndjson"
 )
 

@@ -33,14 +33,14 @@ const (
 	opCounter
 	opExpire
 	opBackup
+	opWatch
 	opProbe
 	opMetrics
-	opReserved
 	opCount
 )
 
 var opNames = [opCount]string{"other", "get", "head", "put", "delete", "list", "multi_get", "batch", "buckets",
-	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "expire", "backup", "probe", "metrics", "reserved"}
+	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "expire", "backup", "watch", "probe", "metrics"}
 
 // isData reports whether the operation reads or writes keys for an application.
 func (o op) isData() bool { return opGet <= o && o <= opBatch || o == opCounter }
@@ -67,6 +67,8 @@ type metrics struct {
 	bytesIn  prometheus.Histogram
 	bytesOut prometheus.Histogram
 
+	watchEvents, watchResets prometheus.Counter
+
 	counters  [opCount][api.CodeCount][len(modeNames)]atomic.Pointer[prometheus.Counter]
 	latencies [opCount]prometheus.Observer
 }
@@ -78,7 +80,7 @@ var latencyBuckets = []float64{50e-6, 100e-6, 200e-6, 400e-6, 800e-6, 1.6e-3, 3e
 // Buckets of the size histograms, in bytes, up to the hard cap of a value.
 var sizeBuckets = []float64{0, 64, 256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20}
 
-func newMetrics(inFlight func() int64, reg prometheus.Registerer) *metrics {
+func newMetrics(inFlight, watches func() int64, reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quorate_http_requests_total",
 			Help: "Requests answered, by operation, result code and bucket mode."}, []string{"op", "code", "mode"}),
@@ -90,12 +92,18 @@ func newMetrics(inFlight func() int64, reg prometheus.Registerer) *metrics {
 			Help: "Sizes of values written.", Buckets: sizeBuckets}),
 		bytesOut: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_http_value_out_bytes",
 			Help: "Sizes of values read.", Buckets: sizeBuckets}),
+		watchEvents: prometheus.NewCounter(prometheus.CounterOpts{Name: "quorate_watch_events_total",
+			Help: "Puts and deletes sent to watchers."}),
+		watchResets: prometheus.NewCounter(prometheus.CounterOpts{Name: "quorate_watch_resets_total",
+			Help: "Times that a watcher was told that it had missed changes."}),
 	}
 	for o, name := range opNames {
 		m.latencies[o] = m.latency.WithLabelValues(name)
 	}
 	if reg != nil {
-		reg.MustRegister(m.requests, m.latency, m.shed, m.bytesIn, m.bytesOut,
+		reg.MustRegister(m.requests, m.latency, m.shed, m.bytesIn, m.bytesOut, m.watchEvents, m.watchResets,
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "quorate_watches",
+				Help: "Open watches."}, func() float64 { return float64(watches()) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "quorate_http_in_flight",
 				Help: "Requests being served."}, func() float64 { return float64(inFlight()) }))
 	}
@@ -109,7 +117,9 @@ func (m *metrics) observe(c *call, took time.Duration) {
 		o = opHead
 	}
 	m.counter(o, c.code, modeIndex(c.mode)).Inc()
-	m.latencies[o].Observe(took.Seconds())
+	if o != opWatch { // its duration is no latency
+		m.latencies[o].Observe(took.Seconds())
+	}
 	if o.isData() {
 		c.a.Meter.Observe(c.code, took)
 	}

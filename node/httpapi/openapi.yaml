@@ -87,7 +87,6 @@ tags:
   - {name: tokens, description: What clients may do.}
   - {name: cluster, description: Data placement and cluster health.}
   - {name: node, description: Probes and metrics of one node.}
-  - {name: reserved, description: Routes reserved for future features. They return 422 not_supported.}
 
 paths:
   /v1/kv/{bucket}/{key}:
@@ -1608,19 +1607,45 @@ paths:
 
   /v1/watch/{bucket}:
     parameters: [{$ref: '#/components/parameters/bucketPath'}]
-    get: &reserved
-      tags: [reserved]
+    get: &watch
+      tags: [data]
       operationId: watch
-      summary: Reserved
-      responses: &reservedResponses
+      summary: Follow changes as server-sent events
+      description: |
+        Reports changes at least once, and in order for each key: every write of a strong bucket, and the newest state of each
+        changed key of an eventual one. The status is sent once the watch has begun in every partition. Each event's data is
+        one JSON object.
+
+        - `put` has the members of a ListRow, `partition` and, from a strong bucket's log, `index`. `delete` has no value.
+        - `synced` says that the watch has caught up, and `progress` comes at least every 5 s. Both have `unavailable`, the
+          number of partitions whose changes are held up.
+        - `reset` says that changes were missed. Forget all keys: the watch begins anew.
+        - `end` is the last event. Its data is a Problem.
+
+        The last event id is a cursor, from which any node continues the watch.
+      parameters:
+        - {$ref: '#/components/parameters/prefix'}
+        - {name: initial, in: query, description: 'First report the keys that exist, without a cursor and after a reset.', allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+        - {name: values, in: query, description: false omits the values., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+        - {name: cursor, in: query, description: An event id from a watch of the same bucket and prefix., schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: 'The same as `cursor`, which it overrides.', schema: {type: string}}
+      responses:
+        '200':
+          description: A stream of events.
+          headers: *localHeaders
+          content:
+            text/event-stream: {schema: {type: string}}
+        '400': *e400
         '401': *e401
         '403': *e403
-        '400': *e400
+        '404': *e404
         '405': *e405
+        '414': *e414
         '422': *e422
         '429': *e429
+        '500': *e500
         '503': *e503
-    head: {<<: *reserved, operationId: headWatch}
+    head: {<<: *watch, operationId: headWatch}
 
 components:
   securitySchemes:

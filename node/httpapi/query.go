@@ -16,6 +16,7 @@ const (
 	paramConsistency
 	paramCursor
 	paramEnd
+	paramInitial
 	paramKey
 	paramKey64
 	paramLayout
@@ -37,7 +38,7 @@ const (
 	paramCount
 )
 
-var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "key", "key64", "layout", "limit", "nodes", "partition", "prefix", "pw", "r",
+var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "initial", "key", "key64", "layout", "limit", "nodes", "partition", "prefix", "pw", "r",
 	"resolve", "reverse", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
 
 // params is a set of parameters.

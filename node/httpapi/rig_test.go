@@ -233,7 +233,7 @@ type rig struct {
 	b *fakeBackend
 	h http.Handler
 
-	wire wire
+	wire wireClient
 }
 
 func newRig(t testing.TB, change ...func(*Options)) *rig {

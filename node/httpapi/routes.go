@@ -93,6 +93,7 @@ func (a *apiHandler) routes() *mux.Router {
 	expire := a.endpoint(endpoint{post: &operation{name: opExpire, params: paramSet(paramTTL, paramKey64), needs: needWrite, run: (*call).expire}})
 	m.Handle("/v1/expire/{bucket:[^/]*}/{key:.*}", expire)
 	m.Handle("/v1/expire/{bucket:[^/]*}", expire)
+	m.Handle("/v1/watch/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opWatch, params: paramSet(paramPrefix, paramInitial, paramCursor, paramValues), needs: needList, run: (*call).watch}}))
 	m.Handle("/v1/buckets", a.endpoint(endpoint{
 		get:  &operation{name: opBuckets, needs: needAnyVerb, run: (*call).listBuckets},
 		post: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).createBucket, hasBody: true},
@@ -142,7 +143,6 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), needs: needNothing, run: (*call).readyz, exempt: true}}))
 	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, needs: needMetrics, run: a.metricsPage(), exempt: true}}))
 	m.Handle("/openapi.json", a.endpoint(endpoint{get: &operation{name: opOther, needs: needCredentials, run: (*call).openAPI}}))
-	a.reserve(m)
 	if a.Profile {
 		a.profiles(m)
 	}
@@ -200,27 +200,6 @@ func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *api.Fau
 	c := a.newCall(w, r, &operation{name: opOther, needs: needCredentials})
 	c.fail(cmp.Or(c.authorize(), f))
 	c.finish()
-}
-
-// reserved lists the routes kept for future features. They return not_supported.
-var reserved = []struct{ path, methods, what string }{
-	{"/v1/watch/{bucket:[^/]*}", "GET", "the change stream"},
-}
-
-func (a *apiHandler) reserve(m *mux.Router) {
-	for _, route := range reserved {
-		answer := &operation{name: opReserved, needs: needCredentials, anyQuery: true, run: func(c *call) {
-			c.fail(api.Refuse(api.NotSupported, route.what+": the route is reserved and not supported yet"))
-		}}
-		e := endpoint{}
-		if strings.Contains(route.methods, "GET") {
-			e.get = answer
-		}
-		if strings.Contains(route.methods, "POST") {
-			e.post = answer
-		}
-		m.Handle(route.path, a.endpoint(e))
-	}
 }
 
 // profiles serves runtime profiles under the usual paths.

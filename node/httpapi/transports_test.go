@@ -82,8 +82,8 @@ func (r *rig) serve(t testing.TB) string {
 	return ln.Addr().String()
 }
 
-// wire sends a rig's requests over connections that are used again.
-type wire struct {
+// wireClient sends a rig's requests over connections that are used again.
+type wireClient struct {
 	mu   sync.Mutex
 	addr string
 	idle []*wireConn
@@ -94,7 +94,7 @@ type wireConn struct {
 	in *bufio.Reader
 }
 
-func (w *wire) take(r *rig) *wireConn {
+func (w *wireClient) take(r *rig) *wireConn {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.addr == "" {
@@ -114,7 +114,7 @@ func (w *wire) take(r *rig) *wireConn {
 }
 
 // send is rig.raw over a connection.
-func (w *wire) send(r *rig, method, target, body string, headers []string) *answer {
+func (w *wireClient) send(r *rig, method, target, body string, headers []string) *answer {
 	c := w.take(r)
 	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
 	if _, err := io.WriteString(c, requestText(method, target, body, headers)); err != nil {

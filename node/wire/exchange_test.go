@@ -135,6 +135,9 @@ func TestProtocolOfKinds(t *testing.T) {
 		if k >= core.MsgSlice {
 			want = 11
 		}
+		if k >= core.MsgPoll {
+			want = 12
+		}
 		var b []byte
 		for _, m := range goldenMessages() {
 			if m.Kind == k && b == nil {

@@ -214,6 +214,15 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
 		m.Scan = &core.ScanRequest{Partition: m.Partition, After: bytesOf(t, "after", 0, 20), Limit: rapid.IntRange(0, core.MaxListLimit).Draw(t, "limit"),
 			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[core.Cut]().Draw(t, "since")}
+	case core.MsgPoll:
+		m.Bucket, m.Gen, m.Prefix = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Uint64().Draw(t, "gen"), bytesOf(t, "prefix", 0, 20)
+		m.Poll, m.Position = core.PollKind(rapid.ByteMax(byte(core.PollRetain)).Draw(t, "poll")), genWatchPosition(t)
+		m.Timeout = time.Duration(rapid.Int64().Draw(t, "wait"))
+	case core.MsgPollReply:
+		m.Gen, m.More = rapid.Uint64().Draw(t, "gen"), rapid.Bool().Draw(t, "more")
+		if rapid.Bool().Draw(t, "position there") {
+			m.Position, m.Rows = genWatchPosition(t), append(genRows(t, true), core.Row{Key: []byte("k"), Strong: genStrongValue(t)})
+		}
 	case core.MsgSliceReply:
 		if rapid.Bool().Draw(t, "slice there") {
 			m.Slice = &core.Slice{Rows: genRows(t, true), End: bytesOf(t, "end", 0, 20), More: rapid.Bool().Draw(t, "more"), Behind: rapid.Bool().Draw(t, "behind"),

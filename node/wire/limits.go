@@ -95,6 +95,9 @@ func SizeHint(m *core.Message) int {
 	if s := m.Slice; s != nil {
 		n += 32 + len(s.End) + 2*len(s.Missing) + rowsSize(s.Rows) + rowsSize(s.Log)
 	}
+	if p := m.Position; p != nil {
+		n += 96 + len(p.After)
+	}
 	if x := m.Exchange; x != nil {
 		n += int(x.Size())
 	}

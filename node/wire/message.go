@@ -32,6 +32,7 @@ var messageFlags = [core.KindCount]byte{
 	core.MsgScanReply: msgMore,
 	core.MsgHintPage:  msgMore,
 	core.MsgSlice:     msgValues,
+	core.MsgPollReply: msgMore,
 }
 
 // protocolOf returns the version that introduced a kind; its encoding has not changed since. Messages are
@@ -39,6 +40,8 @@ var messageFlags = [core.KindCount]byte{
 // protocolConvergence onwards only once all stores in the ring support them.
 func protocolOf(k core.Kind) uint16 {
 	switch {
+	case k >= core.MsgPoll:
+		return protocolExpiry
 	case k >= core.MsgSlice:
 		return protocolBackup
 	case k >= core.MsgBeats:
@@ -163,6 +166,10 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 		return appendScan(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Scan)
 	case core.MsgSliceReply:
 		return sp.appendSlice(dst, m.Slice)
+	case core.MsgPoll:
+		return appendPoll(dst, m)
+	case core.MsgPollReply:
+		return sp.appendPollReply(dst, m)
 	}
 	return dst // a hint notice has no body
 }
@@ -305,6 +312,10 @@ func (d *decoder) body(m *core.Message, strong bool) {
 		m.Scan = d.scan(m.Partition)
 	case core.MsgSliceReply:
 		m.Slice = d.slice()
+	case core.MsgPoll:
+		d.poll(m)
+	case core.MsgPollReply:
+		d.pollReply(m)
 	}
 }
 

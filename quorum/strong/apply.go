@@ -88,14 +88,15 @@ const cutBytes = 256 << 10
 // entries: the log orders all writes, so no replica can miss a delete (3.5).
 func (r *Replica) compact() {
 	o, base, last := &r.opts, r.log.base.Index, r.log.lastIndex()
-	if r.log.kept > o.CacheBytes {
-		synced := min(r.durable, r.hard.Applied)
+	if synced := min(r.durable, r.hard.Applied); r.log.kept > o.CacheBytes {
 		r.log.shed(func(i uint64) bool { return i <= synced })
+	} else if r.log.kept > cutBytes && r.watched() { // what only watchers need stays on disk
+		r.log.shed(func(i uint64) bool { return i <= min(synced, r.safe) })
 	}
 	if r.lead != nil && r.lead.phase == leading {
 		r.safe = max(r.safe, r.lead.leastApplied(r))
 	}
-	to, n := min(r.safe, r.hard.Applied), int(last-base)
+	to, n := min(r.safe, r.unwatched()), int(last-base)
 	over := n > pinFactor*o.LogEntries || r.log.bytes > pinFactor*o.LogBytes
 	if r.now.Mono < r.keepUntil { // a backup is reading the partition
 		if !over {

@@ -1,5 +1,7 @@
 package strong
 
+import "time"
+
 // A backup reads the values in slices while entries are applied, and replays those entries afterwards, as
 // the receiver of a snapshot does (R2).
 
@@ -17,4 +19,45 @@ func (r *Replica) AppliedAfter(index uint64) (entries []*Entry, ok bool) {
 	}
 	entries = r.slice(index+1, r.hard.Applied)
 	return entries, len(entries) > 0 || index == r.hard.Applied
+}
+
+// Watchers read the log too, and may be away for a while (N2).
+
+const (
+	// RetainEntries is how many applied entries a watched log keeps, unless they are older than RetainFor or the log
+	// exceeds its limits.
+	RetainEntries = 1024
+	// RetainFor is the age up to which it keeps them. They are gone at twice that age.
+	RetainFor = time.Minute
+)
+
+// retention holds back the cutting of a watched log.
+type retention struct {
+	until  time.Duration // the log is watched until then
+	aged   uint64        // applied at least RetainFor ago
+	next   uint64        // the next value of aged
+	nextAt time.Duration
+}
+
+// RetainLog treats the log as watched for the next two minutes.
+func (r *Replica) RetainLog() {
+	if !r.watched() {
+		r.retain = retention{next: r.hard.Applied, nextAt: r.now.Mono + RetainFor}
+	}
+	r.retain.until = r.now.Mono + 2*RetainFor
+}
+
+func (r *Replica) watched() bool { return r.now.Mono < r.retain.until }
+
+// unwatched returns the index up to which watchers do not need the log. It advances by many entries at a time.
+func (r *Replica) unwatched() uint64 {
+	k, applied := &r.retain, r.hard.Applied
+	if !r.watched() {
+		return applied
+	}
+	if r.now.Mono >= k.nextAt {
+		k.aged, k.next, k.nextAt = k.next, applied, r.now.Mono+RetainFor
+	}
+	old := applied - min(applied, RetainEntries)
+	return min(applied, max(k.aged, old-old%uint64(r.opts.CutEntries)))
 }

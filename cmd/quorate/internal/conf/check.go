@@ -24,6 +24,7 @@ const (
 	expectMax      = 64
 	shardsMax      = 256
 	inFlightMax    = 1 << 20
+	watchesMax     = 4096 // they count toward the 16,384 operations of a shard
 	joinMax        = 128
 	shutdownMax    = 10 * time.Minute
 	labelMax       = 64
@@ -79,6 +80,7 @@ func check(l *Loaded) error {
 		{"shards", int64(c.Shards), 0, shardsMax},
 		{"max-value-bytes", int64(c.MaxValueBytes), 1, valueBytesMax},
 		{"max-in-flight", int64(c.MaxInFlight), 1, inFlightMax},
+		{"max-watches", int64(c.MaxWatches), 1, watchesMax},
 		{"hint-bytes-max", c.HintBytesMax, 0, bytesUnlimited},
 		{"repair-floor", c.RepairFloor, repairFloorMin, repairRateMax},
 		{"repair-ceiling", c.RepairCeiling, c.RepairFloor, repairRateMax},

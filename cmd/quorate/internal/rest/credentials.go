@@ -83,6 +83,15 @@ func (c *Credentials) reread() {
 	}
 }
 
+// Secret returns the current token, or "" if there is none.
+func (c *Credentials) Secret() string {
+	c.reread()
+	if header := c.header.Load(); header != nil {
+		return strings.TrimPrefix((*header)[0], "Bearer ")
+	}
+	return ""
+}
+
 // Scheme returns the scheme of addresses that have none: https if there are credentials, otherwise http.
 func (c *Credentials) Scheme() string {
 	if c != nil && (c.dir != nil || c.header.Load() != nil) {

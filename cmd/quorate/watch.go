@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/client"
+)
+
+// watching prints the events of a watch.
+type watching struct {
+	a           *app
+	bucket      string
+	options     client.WatchOptions
+	unavailable int
+}
+
+// watchLine is an event as JSON.
+type watchLine struct {
+	Event       client.EventKind `json:"event"`
+	Key         string           `json:"key,omitempty"`
+	Key64       string           `json:"key64,omitempty"`
+	ETag        client.ETag      `json:"etag,omitempty"`
+	ContentType string           `json:"content_type,omitempty"`
+	ExpiresMS   int64            `json:"expires_ms,omitempty"`
+	Value       []byte           `json:"value,omitzero"`
+	Values      [][]byte         `json:"values,omitempty"` // siblings
+	Cursor      string           `json:"cursor,omitempty"`
+	Unavailable int              `json:"unavailable,omitempty"`
+}
+
+func newWatch(a *app) *cobra.Command {
+	w := watching{a: a}
+	c := &cobra.Command{Use: "watch", Short: "Print changes as they happen", Args: cobra.NoArgs,
+		Long: `Print the changes of a bucket's keys until interrupted, one per line. The command continues at
+another node if one fails. "reset" means that changes were missed. JSON output has one object per
+line, and includes the cursors from which --cursor continues.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			ctx, cancel := interruptible(c.Context())
+			defer cancel()
+			return w.run(ctx)
+		}}
+	f := c.Flags()
+	f.StringVarP(&w.bucket, "bucket", "b", "default", "bucket")
+	f.StringVar(&w.options.Prefix, "prefix", "", "watch only keys with this prefix")
+	f.BoolVar(&w.options.Initial, "initial", false, "first print the keys that exist")
+	f.BoolVar(&w.options.KeysOnly, "keys-only", false, "omit the values")
+	f.StringVar(&w.options.Cursor, "cursor", "", "continue an earlier watch")
+	a.clientFlags(c, asTable)
+	return c
+}
+
+func (w *watching) run(ctx context.Context) error {
+	a := w.a
+	nodes, err := a.client()
+	if err != nil {
+		return err
+	}
+	c, err := client.New(client.Config{Endpoints: nodes.Addrs, NoOwnerRouting: true, Timeout: a.timeout, Trust: a.trust, Token: a.creds.Secret()})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for e, err := range c.Bucket(w.bucket).Watch(ctx, w.options) {
+		if err == nil {
+			err = errors.Join(w.print(&e), c.SetToken(a.creds.Secret())) // the token file may have changed
+		}
+		if err != nil && ctx.Err() == nil {
+			return watchError(err)
+		}
+	}
+	return nil
+}
+
+// watchError gives a client's error its exit code.
+func watchError(err error) error {
+	for _, c := range []coded{{exitNotFound, client.ErrBucketNotFound}, {exitUsage, client.ErrInvalid}, {exitAuth, client.ErrUnauthenticated},
+		{exitAuth, client.ErrPermissionDenied}, {exitUnavailable, client.ErrUnavailable}, {exitUnavailable, client.ErrTimeout}} {
+		if errors.Is(err, c.err) {
+			return &coded{c.code, err}
+		}
+	}
+	return err
+}
+
+func (w *watching) print(e *client.Event) error {
+	a, line := w.a, w.line(e)
+	if e.Kind == client.EventProgress && e.Unavailable != w.unavailable {
+		w.unavailable = e.Unavailable
+		fmt.Fprintf(a.stderr, "%d partitions are unavailable\n", e.Unavailable)
+	} else if e.Kind == client.EventProgress && line.Cursor == "" {
+		return nil
+	}
+	if a.output == asJSON || a.output == asNDJSON {
+		return json.NewEncoder(a.stdout).Encode(line)
+	}
+	text, row := string(e.Kind), listRow{Key: line.Key, Key64: line.Key64}
+	switch {
+	case e.Kind == client.EventProgress:
+		return nil
+	case e.Key == "":
+	case e.Siblings > 1:
+		text = fmt.Sprintf("%-6s  %s  (%d siblings)", text, printable(row.name()), e.Siblings)
+	case e.Data != nil:
+		text = fmt.Sprintf("%-6s  %s  %s", text, printable(row.name()), valueText(e.Data))
+	default:
+		text = fmt.Sprintf("%-6s  %s", text, printable(row.name()))
+	}
+	_, err := fmt.Fprintln(a.stdout, text)
+	return err
+}
+
+// line converts an event. It has a cursor only if that is new.
+func (w *watching) line(e *client.Event) watchLine {
+	line := watchLine{Event: e.Kind, Key: e.Key, ETag: e.ETag, ContentType: e.ContentType, Value: e.Data, Unavailable: e.Unavailable}
+	if !utf8.ValidString(e.Key) {
+		line.Key, line.Key64 = "", base64.RawURLEncoding.EncodeToString([]byte(e.Key))
+	}
+	if !e.Expires.IsZero() {
+		line.ExpiresMS = e.Expires.UnixMilli()
+	}
+	for _, s := range e.Values {
+		line.Values = append(line.Values, s.Data)
+	}
+	if e.Cursor != w.options.Cursor {
+		w.options.Cursor, line.Cursor = e.Cursor, e.Cursor
+	}
+	return line
+}

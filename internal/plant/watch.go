@@ -1,0 +1,14 @@
+package plant
+
+// Bugs in watches.
+const (
+	WatchScansAhead     Bug = "watch-scans-ahead"     // N2: a scan reports a version that the log has yet to reach
+	WatchReadsOneCopy   Bug = "watch-reads-one-copy"  // N3: a source reports its own copy of a key
+	WatchSkipsGap       Bug = "watch-skips-gap"       // N4: a new source continues without a scan
+	WatchMissesPurge    Bug = "watch-misses-purge"    // N5: a scan closes a gap although tombstones were purged
+	WatchMissesRecovery Bug = "watch-misses-recovery" // N5: a watch continues across a forced recovery
+)
+
+func watches() []Bug {
+	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery}
+}

@@ -1,0 +1,182 @@
+package core
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/quorum"
+)
+
+// A watch follows each partition by polling one store, its source (PROTOCOLS.md, 8). This file has what
+// both modes share at the source. changes.go and strong_changes.go answer a poll, and watch.go sends them.
+
+const (
+	// pollBytes is the size at which the answer to a poll ends. It has at least one change.
+	pollBytes = LoadSliceBytes
+	// waitBytes replaces it for a PollWait, with no minimum: all partitions may answer one at once.
+	waitBytes = 8 << 10
+	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
+	// watcher's position stays within what sources keep.
+	pollSkips = 256
+	// maxPollWait limits how long a poll waits for a change.
+	maxPollWait = 20 * time.Second
+	// maxWaitingPolls limits a node's waiting polls, of about 200 bytes each. Further ones are repeated instead.
+	maxWaitingPolls = 512 << 10
+	// feedFor is how long a partition counts as watched after a poll.
+	feedFor = 2 * time.Minute
+)
+
+// Position is how far a watch has followed one partition. Only sources change it.
+type Position struct {
+	Open bool // false: the watch has not begun here, and only Scan is set
+	// Era changes when the partition may have lost writes. It is a strong partition's incarnation, or
+	// hashring.Partition.Loss.
+	Era   uint64
+	Index uint64 // in the strong log, or in the journal of Store and Boot
+
+	// Eventual buckets only.
+	Store  hashring.SID
+	Boot   uint64
+	Purged uint64 // a purge generation all of whose tombstones the watch has seen
+
+	Scan  ScanSet // the keys that a scan has yet to send
+	After []byte  // the last key that it has examined
+}
+
+// ScanSet selects the keys that a scan sends.
+type ScanSet uint8
+
+const (
+	ScanLive    ScanSet = 1 << iota // those with a value
+	ScanChanged                     // those that the purge clock does not cover, with or without a value (N4)
+)
+
+// PollKind says what a MsgPoll asks for.
+type PollKind uint8
+
+const (
+	PollNow    PollKind = iota // the changes after Position, even if there are none
+	PollWait                   // the same, once there are any or Timeout has passed
+	PollScan                   // the next slice of Position.Scan
+	PollRetain                 // from a primary to its members: the log is watched. It is not answered
+)
+
+// poll is a MsgPoll at its source.
+type poll struct {
+	from      hashring.SID
+	id, seq   uint64
+	partition uint32
+	kind      PollKind
+	bucket    hashring.BucketID
+	prefix    []byte
+	at        Position      // it advances while the poll waits
+	asked     uint64        // the index in the message
+	until     time.Duration // PollWait
+}
+
+// wants reports whether a change of this key belongs to the watch.
+func (q *poll) wants(b hashring.BucketID, key []byte) bool {
+	return b == q.bucket && bytes.HasPrefix(key, q.prefix) && !IsStripe(key)
+}
+
+// fits reports whether an answer that has n changes, of size bytes with the next one, has room for that one.
+func (q *poll) fits(n, size int) bool {
+	if q.kind == PollWait {
+		return size <= waitBytes
+	}
+	return n == 0 || size <= pollBytes
+}
+
+// feed is the state of a partition that is being watched at this store.
+type feed struct {
+	until   time.Duration
+	waiting []*poll
+	journal journal       // eventual buckets
+	applied uint64        // strong buckets: the index at the end of the replica's last step
+	retold  time.Duration // strong buckets: when the members are next told to retain their logs
+}
+
+// feeds is empty unless something is watched.
+type feeds struct {
+	of      map[uint32]*feed
+	due     []*poll // to be served at the end of the step
+	waiting int
+}
+
+// onPoll queues a poll for the end of the step.
+func (k *kernel) onPoll(m *Message) {
+	q := &poll{from: m.From, id: m.ID, seq: m.Gen, partition: m.Partition, kind: m.Poll, bucket: m.Bucket, prefix: bytes.Clone(m.Prefix), at: *m.Position,
+		asked: m.Position.Index, until: k.now.Mono + min(m.Timeout, maxPollWait)}
+	k.feeds.due = append(k.feeds.due, q)
+}
+
+// feed returns a partition's feed, and keeps it for feedFor.
+func (k *kernel) feed(p uint32) *feed {
+	f := k.feeds.of[p]
+	if f == nil {
+		f = &feed{}
+		k.feeds.of[p] = f
+	}
+	f.until = k.now.Mono + feedFor
+	return f
+}
+
+// watched returns a partition's feed, or nil.
+func (fs *feeds) watched(p uint32) *feed {
+	if len(fs.of) == 0 {
+		return nil
+	}
+	return fs.of[p]
+}
+
+// wake makes the polls that wait in f due.
+func (fs *feeds) wake(f *feed) {
+	fs.due, fs.waiting = append(fs.due, f.waiting...), fs.waiting-len(f.waiting)
+	clear(f.waiting)
+	f.waiting = f.waiting[:0]
+}
+
+// tick makes the polls due that have waited long enough, and forgets what is no longer watched.
+func (fs *feeds) tick(now time.Duration) {
+	for _, p := range sortedKeys(fs.of) {
+		f := fs.of[p]
+		f.waiting = slices.DeleteFunc(f.waiting, func(q *poll) bool {
+			if now >= q.until {
+				fs.due, fs.waiting = append(fs.due, q), fs.waiting-1
+			}
+			return now >= q.until
+		})
+		if f.journal.expire(now); now >= f.until && len(f.waiting) == 0 {
+			delete(fs.of, p)
+		}
+	}
+}
+
+// nothingNew handles a poll for which nothing has changed up to position to.
+func (k *kernel) nothingNew(q *poll, to Position) {
+	switch {
+	case q.kind != PollWait, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
+		k.answerPoll(q, nil, to, false)
+	case k.feeds.waiting >= maxWaitingPolls/k.cfg.Shards:
+		k.refusePoll(q, quorum.ReasonOverloaded)
+	default:
+		q.at = to
+		f := k.feed(q.partition)
+		f.waiting, k.feeds.waiting = append(f.waiting, q), k.feeds.waiting+1
+	}
+}
+
+// answerPoll sends the changes up to position to. more means that the source has further ones.
+func (k *kernel) answerPoll(q *poll, rows []Row, to Position, more bool) {
+	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Rows: rows, Position: &to, More: more})
+}
+
+// refusePoll says that this store cannot serve the poll now.
+func (k *kernel) refusePoll(q *poll, why quorum.Reason) {
+	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Reason: why})
+}
+
+// resetPoll says that the changes after the poll's position are no longer known (N5).
+func (k *kernel) resetPoll(q *poll) { k.refusePoll(q, quorum.ReasonNone) }

@@ -1,0 +1,201 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+const (
+	// DefaultMaxWatches limits a node's open watches. An idle one has a poll waiting in every partition.
+	DefaultMaxWatches = 1024
+	// progressEvery is the longest silence of a stream, so that clients and proxies can tell it from a dead one.
+	progressEvery = 5 * time.Second
+	// A cursor follows events after cursorEvery, or after cursorBytes of them. It is too large to send with each.
+	cursorEvery = time.Second
+	cursorBytes = 256 << 10
+)
+
+// watcher pulls a watch's changes from its shard and writes them as server-sent events (watch_events.go).
+type watcher struct {
+	c      *call
+	bucket *hashring.Bucket
+	req    core.WatchRequest // From is where the events written so far end
+	open   bool              // the client has been sent positions for all partitions
+	synced bool              // and that it has caught up
+	nowMS  int64             // the cluster time of the last pull
+
+	cursor string    // the last one sent
+	unsent int       // bytes of events since then
+	sentAt time.Time // of the last event that could have had a cursor
+}
+
+func (c *call) watch() {
+	defer c.a.watches.Add(-1)
+	if c.a.watches.Add(1) > int64(c.a.MaxWatches) {
+		c.a.metrics.shed.Inc()
+		c.fail(api.Refuse(api.Overloaded, "the limit of open watches has been reached"))
+		return
+	}
+	w, timeout, foreign, f := c.newWatcher()
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	defer w.close()
+	c.leave()
+	first, f := w.pull(timeout)
+	if f == nil && !first.Open && !first.Reset {
+		f = api.Refuse(api.QuorumUnavailable, "not every partition had answered by the deadline")
+	}
+	if f != nil {
+		c.fail(f)
+		return
+	}
+	c.clearReadDeadline()
+	c.w.Header()[hdrCacheControl] = []string{"no-store"}
+	c.w.Header()["X-Accel-Buffering"] = []string{"no"} // or nginx holds events back
+	if c.openJSON(typeEvents); c.method != "HEAD" {
+		first.Reset = first.Reset || foreign
+		w.stream(first)
+	}
+}
+
+// newWatcher parses the request. foreign means that its cursor is from an earlier bucket of that name.
+func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f *api.Fault) {
+	var common core.Request
+	name, f := c.bucketName()
+	if f == nil {
+		f = parseCommon(c.h, &common, &c.p)
+	}
+	w = &watcher{c: c}
+	var from watchCursor
+	if f == nil {
+		from, f = w.parse(name)
+	}
+	if f == nil {
+		f = c.permit(&core.Request{Op: core.OpWatch, Bucket: name, Watch: &w.req})
+	}
+	if f != nil {
+		return nil, 0, false, f
+	}
+	c.catchUp(max(c.p.ring, uint64(from.bucket)))
+	var ring *hashring.Ring
+	if w.bucket, ring, f = c.find(name); f == nil {
+		f = c.awaitFeature(hashring.FeatureExpiry, "a watch")
+	}
+	if f != nil {
+		return nil, 0, false, f
+	}
+	id := randomID()
+	w.req.ID, w.req.Bucket = binary.BigEndian.Uint64(id[:]), w.bucket.ID
+	if from.cluster == clusterTag(ring.Cluster) && from.bucket == w.bucket.ID {
+		w.req.From = from.at
+	}
+	return w, cmp.Or(common.Timeout, core.DefaultDeadline), from.at != nil && w.req.From == nil, nil
+}
+
+// parse reads the parameters and returns the cursor, which is zero if there is none.
+func (w *watcher) parse(bucket string) (from watchCursor, f *api.Fault) {
+	q := &w.c.q
+	prefix, _ := q.get(paramPrefix)
+	if w.req.Prefix = []byte(prefix); len(prefix) > core.MaxKey {
+		return from, api.Refuse(api.KeyTooLong, "the prefix is longer than any key")
+	}
+	if w.req.Initial, f = q.boolean(paramInitial); f != nil {
+		return from, f
+	}
+	if w.req.Values, f = q.boolean(paramValues); f != nil {
+		return from, f
+	}
+	w.req.Values = w.req.Values || !q.given.has(paramValues)
+	text, _, f := one(w.c.h, hdrLastEventID) // it comes first: a browser reconnects with its original URL
+	if text = cmp.Or(text, q.val[paramCursor]); f != nil || text == "" && !q.given.has(paramCursor) {
+		return from, f
+	}
+	return parseWatchCursor(text, bucket, w.req.Prefix)
+}
+
+// request returns a request for the watch's shard, which its key selects.
+func (w *watcher) request(r core.WatchRequest) *core.Request {
+	return &core.Request{Op: core.OpWatch, Bucket: w.bucket.Name, Key: binary.BigEndian.AppendUint64(nil, r.ID), Watch: &r}
+}
+
+// pull waits for the next changes, at most for timeout.
+func (w *watcher) pull(timeout time.Duration) (*core.Changes, *api.Fault) {
+	req := w.request(w.req)
+	req.Timeout = timeout
+	rep := w.c.a.b.Do(w.c.ctx, req)
+	if f := api.FromReply(rep); f != nil {
+		return nil, f
+	}
+	if rep.Changes == nil {
+		return nil, api.Refuse(api.Internal, "the watch returned no changes")
+	}
+	w.nowMS = rep.AtMS
+	return rep.Changes, nil
+}
+
+// close frees the watch in its shard, which would otherwise do so after a while.
+func (w *watcher) close() {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.c.ctx), core.DefaultDeadline)
+	defer cancel()
+	w.c.a.b.Do(ctx, w.request(core.WatchRequest{ID: w.req.ID, Close: true}))
+}
+
+// stream writes changes until the client goes away or a fault ends the stream.
+func (w *watcher) stream(ch *core.Changes) {
+	c := w.c
+	for {
+		c.openAnswer()
+		f := c.pace() // nothing is shown to a token that was revoked during the pull
+		if f == nil {
+			var gone bool
+			if gone, f = w.write(ch); gone {
+				return
+			}
+		}
+		if f == nil {
+			c.openAnswer() // release what was written
+			ch, f = w.next()
+		}
+		if f != nil {
+			if c.ctx.Err() == nil {
+				w.end(f)
+			}
+			return
+		}
+	}
+}
+
+// next pulls until the next cursor is due. It waits for a busy shard: a new watch would cost it more.
+func (w *watcher) next() (*core.Changes, *api.Fault) {
+	for end := w.c.a.Now().Add(progressEvery); ; {
+		ch, f := w.pull(max(w.cursorDue(), time.Millisecond))
+		if f == nil || f.Code != api.Overloaded || w.c.a.Now().After(end) {
+			return ch, f
+		}
+		select {
+		case <-time.After(api.ShedRetryAfter):
+		case <-w.c.ctx.Done():
+			return nil, f
+		}
+	}
+}
+
+// cursorDue returns the time until the next progress event.
+func (w *watcher) cursorDue() time.Duration {
+	every := progressEvery
+	switch {
+	case w.unsent >= cursorBytes:
+		return 0
+	case w.unsent > 0:
+		every = cursorEvery
+	}
+	return every - w.c.a.Now().Sub(w.sentAt)
+}

@@ -1,0 +1,115 @@
+package httpapi
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// pulls makes the node answer a watch's pulls with these changes, and then stop. It calls before first.
+func (b *fakeBackend) pulls(before func(pull int), changes ...core.Changes) {
+	state := *b.ring.State
+	state.Feature = hashring.FeatureExpiry
+	b.ring = hashring.NewRing(&state)
+	n := 0
+	b.reply = func(req *core.Request) *core.Reply {
+		if req.Watch.Close || n == len(changes) {
+			return &core.Reply{Code: core.Draining}
+		}
+		before(n)
+		n++
+		return &core.Reply{Changes: &changes[n-1]}
+	}
+}
+
+// opening returns the updates with which a watch begins.
+func (b *fakeBackend) opening() (all []core.Update) {
+	for p := range b.ring.Partitions {
+		all = append(all, core.Update{Partition: uint32(p), To: core.Position{Open: true}})
+	}
+	return all
+}
+
+// wrote is an update that gives the key "in/k" a value.
+func wrote(index uint64, value string) core.Update {
+	dot := version.Dot{Actor: 1, Counter: index}
+	o := version.Write(nil, nil, version.Sibling{Dot: dot, Value: []byte(value), Sum: api.Checksum([]byte(value))})
+	return core.Update{Rows: []core.Row{{Key: []byte("in/k"), Object: o}}, To: core.Position{Open: true, Index: index}}
+}
+
+// eventsOf lists the names of a stream's events, each with the first partition's index if it has a cursor.
+func eventsOf(t *testing.T, body []byte, prefix string) string {
+	var out []string
+	for _, m := range regexp.MustCompile(`event: (\w+)\n(?:id: (.*)\n)?data: \{.*\}\n\n`).FindAllStringSubmatch(string(body), -1) {
+		if m[2] != "" {
+			c, f := parseWatchCursor(m[2], "fixed", []byte(prefix))
+			if f != nil {
+				t.Fatal(f)
+			}
+			m[1] += "@" + string(rune('0'+c.at[0].Index))
+		}
+		out = append(out, m[1])
+	}
+	return strings.Join(out, " ")
+}
+
+func TestCursorsOfAWatch(t *testing.T) {
+	open := newFake(t).opening()
+	with := func(u ...core.Update) core.Changes { return core.Changes{Open: true, Updates: u} }
+	damaged := wrote(3, "v")
+	damaged.Rows[0].Object.Siblings[0].Sum++
+	for _, c := range []struct {
+		name    string
+		changes []core.Changes
+		want    string
+	}{
+		{"a cursor precedes the first event", []core.Changes{with(append(slices.Clip(open), wrote(1, "v"))...)}, "progress@0 put end@1"},
+		{"one follows many bytes", []core.Changes{with(open...), with(wrote(1, strings.Repeat("v", cursorBytes)))}, "progress@0 put progress@1 end@1"},
+		{"synced comes once", []core.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}}, "progress@0 synced@0 end@0"},
+		{"a reset voids it", []core.Changes{with(open...), with(wrote(1, "v")), {Reset: true}}, "progress@0 put reset end"},
+		{"it stays before a damaged value", []core.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))}, "progress@0 put end@2"},
+	} {
+		g := newGuarded(t) // its clock stands still
+		g.b.pulls(func(int) {}, c.changes...)
+		a := must(g.try(g.tls, g.allowing("read,list:*"), "GET /v1/watch/fixed", ""))
+		if got := eventsOf(t, a.body, ""); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAWatchFollowsItsToken(t *testing.T) {
+	g := newGuarded(t)
+	g.b.pulls(func(pull int) {
+		if pull == 2 {
+			g.revoke("watcher")
+		}
+	}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Updates: []core.Update{wrote(1, "v")}}, core.Changes{Updates: []core.Update{wrote(2, "v")}})
+	secret := g.token(access.Token{Name: "watcher"}, "list:fixed/in/")
+	g.expect(403, g.tls, secret, "GET /v1/watch/fixed?prefix=in/", "") // values need read
+	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed?prefix=in/&values=false", ""))
+	if body := string(a.body); eventsOf(t, a.body, "in/") != "progress@0 put end@1" || !strings.Contains(body, `"code":"unauthenticated"`) || strings.Contains(body, `"value"`) {
+		t.Error(body)
+	}
+}
+
+func TestAWatchThatCannotBegin(t *testing.T) {
+	r := newRig(t)
+	r.b.pulls(func(int) {}, core.Changes{})
+	r.want(503, "quorum_unavailable", "GET", "/v1/watch/fixed", "")
+	if got := r.b.requests(); len(got) != 2 || !got[1].Watch.Close || got[1].Watch.ID != got[0].Watch.ID {
+		t.Errorf("the watch was not closed: %+v", got)
+	}
+	r.want(404, "bucket_not_found", "GET", "/v1/watch/none", "")
+	r.want(414, "key_too_long", "GET", "/v1/watch/fixed?prefix="+strings.Repeat("p", core.MaxKey+1), "")
+	for _, query := range []string{"cursor=", "cursor=x", "cursor=" + watchCursor{}.text("other", nil), "initial=1", "values=no"} {
+		r.want(400, "invalid_argument", "GET", "/v1/watch/fixed?"+query, "")
+	}
+}

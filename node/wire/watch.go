@@ -1,0 +1,127 @@
+package wire
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// The polls of watches, since protocolExpiry, and the positions in their cursors.
+
+// Flags of a position. The lowest two bits are its core.ScanSet.
+const (
+	positionScan = byte(core.ScanLive | core.ScanChanged)
+	positionOpen = 1 << 2
+)
+
+func appendPoll(dst []byte, m *core.Message) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(m.Poll)), m.Gen), uint64(m.Bucket))
+	return appendPosition(appendBytes(appendDuration(dst, m.Timeout), m.Prefix), m.Position)
+}
+
+func (d *decoder) poll(m *core.Message) {
+	m.Poll, m.Gen, m.Bucket = core.PollKind(d.upTo(byte(core.PollRetain))), d.uvarint(), hashring.BucketID(d.uvarint())
+	m.Timeout, m.Prefix, m.Position = d.duration(), d.bytes(core.MaxKey), d.position()
+}
+
+func (sp *splitter) appendPollReply(dst []byte, m *core.Message) []byte {
+	dst = append(binary.AppendUvarint(dst, m.Gen), bitIf(m.Position != nil, 1))
+	if m.Position != nil {
+		dst = appendPosition(dst, m.Position)
+	}
+	return sp.appendRows(dst, m.Rows, true)
+}
+
+func (d *decoder) pollReply(m *core.Message) {
+	if m.Gen = d.uvarint(); d.flags(1) != 0 {
+		m.Position = d.position()
+	}
+	m.Rows = d.rows(true, true)
+}
+
+func appendPosition(dst []byte, p *core.Position) []byte {
+	dst = appendSource(append(dst, byte(p.Scan)|bitIf(p.Open, positionOpen)), source{p.Store, p.Boot, p.Era})
+	return appendBytes(binary.AppendUvarint(binary.AppendUvarint(dst, p.Index), p.Purged), p.After)
+}
+
+func (d *decoder) position() *core.Position {
+	f, s := d.flags(positionScan|positionOpen), d.source()
+	return &core.Position{Open: f&positionOpen != 0, Scan: core.ScanSet(f & positionScan), Store: s.store, Boot: s.boot, Era: s.era,
+		Index: d.uvarint(), Purged: d.uvarint(), After: d.bytes(core.MaxKey)}
+}
+
+// source is the part of a position that many partitions share.
+type source struct {
+	store     hashring.SID
+	boot, era uint64
+}
+
+func appendSource(dst []byte, s source) []byte {
+	dst = append(dst, bitIf(!s.store.IsZero(), 1))
+	if !s.store.IsZero() {
+		dst = binary.BigEndian.AppendUint64(append(dst, s.store[:]...), s.boot)
+	}
+	return binary.AppendUvarint(dst, s.era)
+}
+
+func (d *decoder) source() (s source) {
+	if d.flags(1) != 0 {
+		if s.store, s.boot = d.sid(), d.u64(); s.store.IsZero() {
+			d.fail()
+		}
+	}
+	s.era = d.uvarint()
+	return s
+}
+
+// AppendPositions appends a watch's open positions, in 2 to about 8 bytes each. It omits After, so a scan that
+// continues from them begins its partition again.
+//
+// A position is a uvarint with its scan flags and the number of its source, that source if it is a new one, the
+// index, and the purge generation if the source has a store.
+func AppendPositions(dst []byte, all []core.Position) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(all)))
+	var sources []source
+	for i := range all {
+		p := &all[i]
+		s := source{p.Store, p.Boot, p.Era}
+		if n := slices.Index(sources, s); n >= 0 {
+			dst = binary.AppendUvarint(dst, uint64(n)<<2|uint64(p.Scan))
+		} else {
+			dst = appendSource(binary.AppendUvarint(dst, uint64(len(sources))<<2|uint64(p.Scan)), s)
+			sources = append(sources, s)
+		}
+		if dst = binary.AppendUvarint(dst, p.Index); !p.Store.IsZero() {
+			dst = binary.AppendUvarint(dst, p.Purged)
+		}
+	}
+	return dst
+}
+
+// DecodePositions is the inverse of AppendPositions. It returns ErrMalformed on failure.
+func DecodePositions(b []byte) ([]core.Position, error) {
+	d := decoder{b: b}
+	all := make([]core.Position, d.count(hashring.MaxPartitions, 2))
+	var sources []source
+	for i := range all {
+		head := d.uvarintTo(uint64(len(sources))<<2 | uint64(positionScan))
+		if int(head>>2) == len(sources) {
+			s := d.source()
+			if slices.Contains(sources, s) {
+				return nil, ErrMalformed
+			}
+			sources = append(sources, s)
+		}
+		s := sources[head>>2]
+		all[i] = core.Position{Open: true, Scan: core.ScanSet(byte(head) & positionScan), Store: s.store, Boot: s.boot, Era: s.era, Index: d.uvarint()}
+		if !s.store.IsZero() {
+			all[i].Purged = d.uvarint()
+		}
+	}
+	if !d.done() {
+		return nil, ErrMalformed
+	}
+	return all, nil
+}

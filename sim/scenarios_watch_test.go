@@ -1,0 +1,225 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+)
+
+// watching starts a watcher with initial keys at n, and waits until it has caught up.
+func (s *script) watching(n *node, bucket string) *watcher {
+	x := s.w.newWatcher(stream(1, forWatchers), bucket, "")
+	x.req.Initial = true
+	s.resumes(x, n)
+	return x
+}
+
+func (s *script) resumes(x *watcher, n *node) {
+	x.synced = false
+	x.connect(n)
+	if !s.until(30*time.Second, func() bool { return x.synced }) {
+		s.fail("the watcher does not catch up")
+	}
+}
+
+// leave disconnects the watcher, which keeps its cursor.
+func (x *watcher) leave() { x.stopped, x.pull = true, nil }
+
+// sees waits until the watcher has value for the key "k", or none if it is "", and checks its number of resets.
+func (s *script) sees(x *watcher, value string, resets int) {
+	got := ""
+	if !s.until(15*time.Second, func() bool {
+		row := x.view["k"]
+		got = show(&core.Reply{Object: row.Object, Strong: &core.StrongReply{Value: row.Strong}})
+		return got == value
+	}) || x.resets != resets {
+		s.fail("the watcher has %q after %d resets, not %q after %d", got, x.resets, value, resets)
+	}
+}
+
+// floods writes n other keys at once.
+func (s *script) floods(at *node, bucket string, n int) {
+	for i := range n {
+		if s.ask(at, core.OpPut, bucket, s.value(), onKey(fmt.Sprint("flood", i))); i%100 == 99 {
+			s.run(100 * time.Millisecond)
+		}
+	}
+	s.run(time.Second)
+}
+
+// primaryLog returns what the primary has on disk for the partition's log.
+func (s *script) primaryLog() strong.Hard { return s.lead().eng.parts[0].strong.hard }
+
+var watchScenarios = []scenario{
+	{name: "W19 a watch and an uncommitted write", about: "it never shows the write, and continues at the next primary", draw: strongly, steps: func(s *script) {
+		old, x := s.lead(), s.watching(s.lead(), strongBucket)
+		s.made(old, "v1")
+		s.cutOff(old)
+		s.ask(old, core.OpPut, strongBucket, "v2")
+		s.failsOver(old, 20*time.Second)
+		s.made(s.lead(), "v3")
+		s.sees(x, "v1", 0)
+		s.rejoin(old)
+		s.sees(x, "v3", 0)
+	}},
+	{name: "W19 a watcher is away during a failover", about: "all members have retained the log", draw: strongly, steps: func(s *script) {
+		old, x := s.lead(), s.watching(s.away(), strongBucket)
+		s.made(old, "v1")
+		s.sees(x, "v1", 0)
+		x.leave()
+		s.del(old, strongBucket)
+		s.floods(old, strongBucket, strong.RetainEntries-10)
+		s.down(old)
+		s.failsOver(old, 20*time.Second)
+		s.run(40 * time.Second)
+		s.resumes(x, s.away())
+		s.sees(x, "", 0)
+	}},
+	{name: "W19 a watcher falls behind the log", about: "it is reset; a watched log is cut too, and soon if it is idle", draw: strongly, steps: func(s *script) {
+		x := s.watching(s.away(), strongBucket)
+		s.made(s.lead(), "v1")
+		s.sees(x, "v1", 0)
+		x.leave()
+		s.del(s.lead(), strongBucket)
+		s.floods(s.lead(), strongBucket, strong.RetainEntries+600)
+		s.resumes(x, s.away())
+		s.sees(x, "", 1)
+		s.run(2*strong.RetainFor + 30*time.Second)
+		if h := s.primaryLog(); h.Applied-h.Base.Index >= 256 {
+			s.fail("the log still has the entries from %d to %d", h.Base.Index, h.Applied)
+		}
+	}},
+	{name: "W19 writes during the initial scan", about: "the log reports them, in order", draw: strongly, bugs: []plant.Bug{plant.WatchScansAhead}, steps: func(s *script) {
+		s.made(s.lead(), "v1")
+		x := s.w.newWatcher(stream(1, forWatchers), strongBucket, "")
+		x.req.Initial = true
+		s.w.onSend = func(a, _ *node, m *core.Message) verdict {
+			if m.Kind != core.MsgPoll || m.Poll != core.PollScan {
+				return deliver
+			}
+			c := *m
+			s.kept = append(s.kept, kept{a, &c})
+			return hold
+		}
+		x.connect(s.away())
+		s.until(time.Second, func() bool { return len(s.kept) > 0 })
+		s.made(s.lead(), "v2")
+		s.made(s.lead(), "v3")
+		s.letGo()
+		s.sees(x, "v3", 0)
+	}},
+	{name: "W19 a watch and a forced recovery", about: "it is reset, although its index is still in the log", draw: strongly, bugs: []plant.Bug{plant.WatchMissesRecovery}, steps: func(s *script) {
+		old, gone, x := s.lead(), s.follow(), s.watching(s.away(), strongBucket)
+		s.made(old, "v1")
+		s.sees(x, "v1", 0)
+		s.down(gone...)
+		s.run(5 * time.Second)
+		s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongRecover, Primary: old.sid, Stores: []hashring.SID{old.sid}}})
+		s.served()
+		s.made(old, "v2")
+		s.sees(x, "v2", 1)
+		for _, n := range gone {
+			n.loseStore("wiped")
+			n.start()
+		}
+	}},
+	{name: "W19 a watch changes to an owner that is behind", about: "the key does not go back, and a delete in the gap is reported",
+		bugs: []plant.Bug{plant.WatchReadsOneCopy, plant.WatchSkipsGap}, steps: func(s *script) {
+			s.acked(s.a, "strict", "v1", wOf(3))
+			s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
+			x := s.watching(s.x, "strict")
+			s.w.onSend = func(_, to *node, m *core.Message) verdict { // b stays behind until a read repairs it
+				if to == s.b && (m.Kind == core.MsgExchange || m.Kind == core.MsgHintNotice || m.Kind == core.MsgWrite && s.a.up) {
+					return drop
+				}
+				return deliver
+			}
+			s.cut(s.b, s.a)
+			s.acked(s.a, "strict", "v2")
+			s.sees(x, "v2", 0)
+			x.leave()
+			s.down(s.a)
+			s.expect(s.del(s.c, "strict", onKey("gone")), "applied")
+			x.req.From[0].Store = s.b.sid // whichever owner it would choose
+			x.save()
+			s.resumes(x, s.y)
+			s.sees(x, "v2", 0)
+			if x.view["gone"].Object.IsLive(epochMS) {
+				s.fail("the watcher has missed a delete")
+			}
+		}},
+	{name: "W19 a watcher misses a purge", about: "it continues from the journal if there is one, and is reset otherwise", bugs: []plant.Bug{plant.WatchMissesPurge}, steps: func(s *script) {
+		x := s.watching(s.x, "strict")
+		for resets, value := range []string{"v1", "v2"} {
+			s.acked(s.a, "strict", value, wOf(3))
+			s.sees(x, value, 0)
+			x.leave()
+			s.expect(s.del(s.a, "strict"), "applied")
+			if !s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 0 }) {
+				s.fail("the tombstone is not purged")
+			}
+			if resets > 0 {
+				s.down(s.a)
+				s.a.start()
+			}
+			s.resumes(x, s.y)
+			s.sees(x, "", resets)
+		}
+	}},
+	{name: "W19 the source restarts after a purge", about: "a connected watcher is not reset, and is not sent what the purge clock covers", steps: func(s *script) {
+		x := s.watching(s.x, "strict")
+		s.acked(s.a, "strict", "v1", wOf(3))
+		s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
+		s.expect(s.del(s.a, "strict", onKey("gone")), "applied")
+		s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 1 })
+		s.run(3 * time.Second)
+		before := x.events
+		s.down(s.a)
+		if s.run(10 * time.Second); x.events != before {
+			s.fail("%d events were repeated", x.events-before)
+		}
+		s.acked(s.b, "strict", "v2")
+		s.sees(x, "v2", 0)
+	}},
+	{name: "W19 a watcher falls behind the journal", about: "a scan closes the gap, and the source's place moves meanwhile", steps: func(s *script) {
+		x := s.watching(s.y, "strict")
+		x.leave()
+		s.acked(s.a, "strict", "v1")
+		s.floods(s.a, "strict", 1100)
+		s.resumes(x, s.y)
+		s.sees(x, "v1", 0)
+		s.gives(0, s.a, s.x)
+		s.acked(s.b, "strict", "v2")
+		s.sees(x, "v2", 0)
+	}},
+	{name: "W19 a watcher that does not read", about: "its node stops polling, and forgets it; an idle one causes few messages", draw: strongly, steps: func(s *script) {
+		x, polls := s.watching(s.away(), strongBucket), 0
+		s.w.onSend = func(from, _ *node, m *core.Message) verdict {
+			if m.Kind == core.MsgPoll && from == x.node {
+				polls++
+			}
+			return deliver
+		}
+		if s.run(time.Minute); polls > 7 {
+			s.fail("an idle watcher has polled %d times in a minute", polls)
+		}
+		x.leave()
+		s.run(3 * time.Second)
+		polls = 0
+		for range 20 {
+			s.made(s.lead(), s.value()+strings.Repeat(" ", 100<<10))
+		}
+		if s.run(time.Minute); polls > 8 {
+			s.fail("%d polls for a watcher that does not read", polls)
+		}
+		s.made(s.lead(), "last")
+		x.stopped = false
+		x.next() // on the same connection
+		s.sees(x, "last", 0)
+	}},
+}

@@ -1,0 +1,204 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/wire"
+)
+
+// Watchers (W19) follow buckets while the other clients write. Each is a front end together with its client: it
+// reads slowly at times, loses its connection, and continues at any node from a cursor that may be old.
+// watchers_truth.go has the checks.
+
+var watchWorkload = workload{"watch", "W19", "watch the other workloads' buckets, reconnecting with old cursors", nil}
+
+// watcher is one watch, across its connections.
+type watcher struct {
+	w      *World
+	rand   *rand.Rand
+	bucket hashring.Bucket
+	req    core.WatchRequest
+	// restless is the chance, after each pull, of a pause and of a new connection.
+	restless float64
+	node     *node
+	pull     *watchPull // outstanding; nil: none
+	stopped  bool
+
+	cursor []byte // the client's; nil: none yet
+	synced bool
+	resets int
+	events int
+	view   map[string]core.Row
+	seen   map[uint32]uint64 // strong: the newest index by partition, as in the Go client
+	began  map[uint32]uint64 // strong: the first position
+}
+
+// watchPull is the Waiter of an OpWatch.
+type watchPull struct{ of *watcher }
+
+// drawWatchers decides whether a run has watchers, from a stream of its own.
+func (d *Draw) drawWatchers(o *Options) {
+	if o.Workloads == nil && stream(o.Seed, forWatchers).IntN(3) == 0 || slices.Contains(o.Workloads, watchWorkload.name) {
+		d.Workloads[watchWorkload.name] = 1
+	}
+}
+
+// startWatchers starts two watchers for each kind of bucket, at random times.
+func (w *World) startWatchers() {
+	if w.draw.Workloads[watchWorkload.name] == 0 {
+		return
+	}
+	r := stream(w.opt.Seed, forWatchers)
+	for _, name := range []string{"sloppy", "strict", "lww", strongBucket} {
+		for _, prefix := range []string{"", string(rune('a' + r.IntN(26)))} {
+			w.do(between(r, time.Second, w.opt.Duration/2), func() {
+				if _, ok := w.auth.state.Buckets[name]; ok {
+					x := w.newWatcher(r, name, prefix)
+					x.req.Initial, x.restless = true, []float64{0, 0.01, 0.1}[r.IntN(3)]
+					x.reconnect()
+				}
+			})
+		}
+	}
+}
+
+func (w *World) newWatcher(r *rand.Rand, bucket, prefix string) *watcher {
+	x := &watcher{w: w, rand: r, bucket: w.auth.state.Buckets[bucket]}
+	x.req = core.WatchRequest{Bucket: x.bucket.ID, Prefix: []byte(prefix)}
+	x.forget()
+	w.watchers = append(w.watchers, x)
+	return x
+}
+
+// forget is what a client does at a reset.
+func (x *watcher) forget() {
+	x.req.From, x.cursor, x.synced = nil, nil, false
+	x.view, x.seen, x.began = map[string]core.Row{}, map[uint32]uint64{}, map[uint32]uint64{}
+}
+
+// reconnect continues from the client's cursor at a random node.
+func (x *watcher) reconnect() { x.connect(x.w.nodes[x.rand.IntN(len(x.w.nodes))]) }
+
+func (x *watcher) connect(n *node) {
+	x.node, x.req.ID, x.req.From, x.stopped = n, x.rand.Uint64(), nil, false
+	if x.cursor != nil {
+		var err error
+		if x.req.From, err = wire.DecodePositions(x.cursor); err != nil {
+			x.wrong("", "CURSOR", "its cursor cannot be decoded: %v", err)
+		}
+	}
+	x.next()
+}
+
+// next pulls. Without a reply in time, the watcher reconnects.
+func (x *watcher) next() {
+	if x.stopped {
+		return
+	}
+	pull, req := &watchPull{x}, x.req
+	x.pull, req.From = pull, slices.Clone(req.From)
+	x.w.do(core.DefaultDeadline+replyGrace, func() {
+		if x.pull == pull {
+			x.reconnect()
+		}
+	})
+	if n := x.node; n.up {
+		n.shards[req.ID%uint64(len(n.shards))].take(core.Event{Request: &core.Request{Op: core.OpWatch, Bucket: x.bucket.Name, Watch: &req, Waiter: pull}})
+	}
+}
+
+func (p *watchPull) replied(r *core.Reply) {
+	x := p.of
+	if x.pull != p {
+		return
+	}
+	x.pull = nil
+	if x.w.logging() {
+		x.w.note("%s answers a watcher of %s/%s: %v %s", x.node.name, x.bucket.Name, x.req.Prefix, r.Code, formatChanges(r.Changes))
+	}
+	if r.Code == core.BucketNotFound {
+		x.stopped = true
+		return
+	}
+	if r.Code == core.OK {
+		x.take(r.Changes)
+	}
+	pause, next := time.Millisecond, x.next
+	if r.Code != core.OK {
+		pause, next = retryPause, x.reconnect
+	} else if !x.w.load.stopped && chance(x.rand, x.restless) {
+		pause, next = between(x.rand, 0, []time.Duration{time.Second, time.Second, 10 * time.Second, time.Minute}[x.rand.IntN(4)]), []func(){x.next, x.reconnect}[x.rand.IntN(2)]
+	}
+	x.w.do(pause, func() {
+		if x.pull == nil && !x.stopped {
+			next()
+		}
+	})
+}
+
+// retryPause is how long a watcher waits after an error.
+const retryPause = 300 * time.Millisecond
+
+// take does what the front end and the client do with a reply.
+func (x *watcher) take(ch *core.Changes) {
+	if ch.Reset {
+		x.forget()
+		x.resets++
+		x.w.probe.hit(pWatchReset)
+	}
+	for _, u := range ch.Updates {
+		if x.req.From == nil {
+			x.req.From = make([]core.Position, x.w.draw.Partitions)
+		}
+		if len(u.Rows) > 0 && x.cursor == nil {
+			x.save()
+		}
+		at := &x.req.From[u.Partition]
+		if !at.Open {
+			x.began[u.Partition] = u.To.Index
+		}
+		x.w.probe.hitIf(u.To.Scan&^at.Scan&core.ScanChanged != 0, pWatchGap)
+		for i := range u.Rows {
+			x.event(u.Partition, &u.Rows[i])
+		}
+		*at = u.To
+	}
+	x.synced = x.synced || ch.Synced
+	if ch.Open && (x.cursor == nil || x.restless == 0 || x.rand.IntN(4) == 0) {
+		x.save()
+	}
+}
+
+// save gives the client a cursor.
+func (x *watcher) save() {
+	if slices.ContainsFunc(x.req.From, func(p core.Position) bool { return !p.Open }) {
+		x.wrong("", "N1", "it has an event before all partitions have positions")
+	}
+	x.cursor = wire.AppendPositions(nil, x.req.From)
+}
+
+func formatChanges(ch *core.Changes) (s string) {
+	if ch == nil {
+		return ""
+	}
+	s = fmt.Sprintf("reset %v, synced %v", ch.Reset, ch.Synced)
+	for _, u := range ch.Updates {
+		s += fmt.Sprintf("; p%d to %d of %s, generation %d, scan %d:", u.Partition, u.To.Index, u.To.Store.Short(), u.To.Purged, u.To.Scan)
+		for i := range u.Rows {
+			s += " " + string(u.Rows[i].Key) + "=" + formatRow(&u.Rows[i])
+		}
+	}
+	return s
+}
+
+func formatRow(r *core.Row) string {
+	if r.Strong != nil {
+		return formatValue(r.Strong)
+	}
+	return r.Object.String()
+}
