@@ -127,7 +127,8 @@ func TestPruneDuringABackup(t *testing.T) {
 		want   error
 	}{
 		"before the base is recorded": {slow, baseName, errPruned},
-		"afterwards":                  {slow, manifestName, nil},
+		"just afterwards":             {slow, progressName, nil},
+		"at the end":                  {slow, manifestName, nil},
 		"overtaken":                   {later, manifestName, errPruned},
 		"overtaken, and saved again":  {later, progressName, errPruned},
 	} {
