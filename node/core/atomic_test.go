@@ -122,6 +122,15 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	}
 }
 
+// A front end whose ring is behind may hand a key to a shard that does not serve its partition.
+func TestRequestAtAnotherShard(t *testing.T) {
+	w := newTaggedWorld(t, 8)
+	n := w.node("a")
+	n.core.cfg.Shards, n.core.cfg.Shard = 2, int(w.partition("sloppy", "{t}0")+1)%2
+	r := w.do(n, &Request{Op: OpPut, Bucket: "sloppy", Key: []byte("{t}0")})
+	w.expect("the write", fmt.Sprint(r.Code, r.Outcome), "quorum_unavailable not_applied")
+}
+
 func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 	h := &w.node("c").core.hot

@@ -40,7 +40,7 @@ func (c *Core) route(to origin, r *Request) {
 		c.requests.startScan(to, r, bucket)
 	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard:
 		// The front end chose this shard by a ring in which the bucket places keys otherwise.
-		c.refuse(to, r, 0, QuorumUnavailable, "the bucket has just been created")
+		c.refuse(to, r, 0, QuorumUnavailable, "this node is learning that the bucket was created or replaced")
 	case r.Op == OpAtomic:
 		if code, why := checkAtomic(r, bucket); code != OK {
 			c.refuse(to, r, 0, code, why)
