@@ -1,8 +1,10 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -175,5 +177,29 @@ func TestAtomicPutsTakeATTL(t *testing.T) {
 		if got := values[i].TTL.Round(time.Hour); got != want {
 			t.Errorf("key %d has %v left, want %v", i, got, want)
 		}
+	}
+}
+
+func TestWatchSeesEveryWriteOfABatch(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	b := taggedBucket(t, realClient(t))
+	var got []string
+	for e, err := range b.Watch(ctx, WatchOptions{Prefix: "in"}) {
+		if err == nil && e.Kind == EventSynced {
+			_, err = b.Atomic(ctx, []Operation{{Key: "out{t}"}, {Key: "in{t}a"}, {Key: "in{t}b", Delete: true}, {Key: "in{t}c"}})
+		}
+		if err != nil {
+			t.Fatal(got, err)
+		}
+		if event := string(e.Kind) + " " + e.Key; e.Key != "" && !slices.Contains(got, event) { // events may repeat
+			got = append(got, event)
+		}
+		if len(got) == 3 {
+			break
+		}
+	}
+	if want := []string{"put in{t}a", "delete in{t}b", "put in{t}c"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
