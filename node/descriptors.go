@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/resp"
 )
 
 // A node that cannot open its next journal exits. Clients are therefore limited to the file descriptors
@@ -20,15 +21,18 @@ const (
 const otherFiles = ownFiles + handshakeFiles + fewestClients
 
 // clientConns is how many connections clients may have.
-type clientConns struct{ http, frames int }
+type clientConns struct{ http, frames, redis int }
 
 // shareFiles divides the descriptors that the store's tables leave over. If there are plenty, it reserves
 // an eighth for peers.
-func shareFiles(files int, withFrames bool) (c clientConns) {
+func shareFiles(files int, withFrames, withRedis bool) (c clientConns) {
 	left := files - handshakeFiles - max(ownFiles, files/8)
 	if withFrames {
 		c.frames = min(frames.DefaultMaxConns, left/4)
 	}
-	c.http = min(h1.DefaultMaxConns, left-c.frames)
+	if withRedis {
+		c.redis = min(resp.DefaultMaxConns, left/4)
+	}
+	c.http = min(h1.DefaultMaxConns, left-c.frames-c.redis)
 	return c
 }

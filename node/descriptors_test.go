@@ -9,17 +9,17 @@ import (
 
 // Whatever the limit, clients cannot take what the node needs for itself.
 func TestClientsLeaveFilesToTheNode(t *testing.T) {
-	for _, withFrames := range []bool{false, true} {
+	for _, with := range []struct{ frames, redis bool }{{false, false}, {true, false}, {true, true}} {
 		for files := otherFiles; files < 1<<20; files += 1 + files/7 {
-			c := shareFiles(files, withFrames)
-			if left := files - c.http - c.frames; left < ownFiles+handshakeFiles || left < files/8 {
+			c := shareFiles(files, with.frames, with.redis)
+			if left := files - c.http - c.frames - c.redis; left < ownFiles+handshakeFiles || left < files/8 {
 				t.Fatalf("of %d files %d are left beside %+v", files, left, c)
 			}
-			if c.http < fewestClients*3/4 || (c.frames > 0) != withFrames {
+			if c.http+c.redis < fewestClients*3/4 || (c.frames > 0) != with.frames || (c.redis > 0) != with.redis {
 				t.Fatalf("%d files: %+v", files, c)
 			}
 		}
-		if c := shareFiles(1<<20, withFrames); c.http != h1.DefaultMaxConns || withFrames && c.frames != frames.DefaultMaxConns {
+		if c := shareFiles(1<<20, with.frames, with.redis); c.http != h1.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
 			t.Errorf("%+v", c)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // exposed returns the listen addresses that other machines can reach, each after its flag.
 func (c *Config) exposed() (flags []string) {
-	for _, l := range []struct{ flag, addr string }{{"--api", c.API}, {"--gossip", c.Gossip}, {"--peer", c.Peer}, {"--frames", c.Frames}} {
+	for _, l := range []struct{ flag, addr string }{{"--api", c.API}, {"--gossip", c.Gossip}, {"--peer", c.Peer}, {"--frames", c.Frames}, {"--redis", c.Redis}} {
 		if beyondLoopback(l.addr) {
 			flags = append(flags, l.flag+" "+l.addr)
 		}
@@ -33,8 +33,12 @@ func beyondLoopback(addr string) bool {
 func (c *Config) CheckExposure() error {
 	exposed := c.exposed()
 	if len(exposed) == 0 || c.Trust != "" || c.Insecure || store.InCluster(c.Data) {
-		return nil
+		return c.checkRedis()
 	}
+	return exposureError(exposed)
+}
+
+func exposureError(exposed []string) error {
 	return fmt.Errorf("other machines could reach %s, and anybody who does could read and change all data. "+
 		"Start with --trust DIR (see \"quorate trust create\"), or with --insecure if the network is protected otherwise", strings.Join(exposed, ", "))
 }

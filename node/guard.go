@@ -17,7 +17,7 @@ func (n *Node) guardPorts(p *ports, reg prometheus.Registerer) {
 	p.guard = guard.New(guard.Config{Trust: n.trust, Ring: n.membership.Ring, Refresh: n.membership.Refresh, Log: n.log,
 		Required: func() bool { return !n.acceptsPlain() }})
 	reg.MustRegister(httpapi.AccessMetrics{Guard: p.guard})
-	for _, l := range []*net.Listener{&p.api, &p.frames} {
+	for _, l := range []*net.Listener{&p.api, &p.frames, &p.redis} {
 		if *l != nil {
 			*l = p.guard.Listen(*l)
 		}

@@ -191,6 +191,8 @@ func readRules(t *testing.T) (rules []prometheusRule) {
 func TestBubbleRulesAndDashboardUseMetricsThatExist(t *testing.T) {
 	var c catalog
 	inTwoWays(t, 1, func(w *twoWays) {
+		n, withFrames := w.nodes[0], w.nodes[0].conf
+		n.conf = func(c *Config) { withFrames(c); c.Redis, c.Insecure = n.addr(redisPortNumber), true }
 		w.startAll()
 		c = catalogOf(w.nodes[0])
 	})

@@ -26,6 +26,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/resp"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -58,6 +59,7 @@ type Node struct {
 
 	frames     *frames.Server // nil if disabled
 	framesAddr string
+	redis      *resp.Server // nil if disabled
 	clients    clientConns
 
 	ring      atomic.Pointer[hashring.Ring]
@@ -134,7 +136,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, ports.close())
 	}
-	n.clients = shareFiles(files, ports.frames != nil)
+	n.clients = shareFiles(files, ports.frames != nil, ports.redis != nil)
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
@@ -165,6 +167,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
+	n.serveRedis(&ports)
 	n.serve(&ports)
 	return nil
 }
@@ -312,12 +315,13 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.router.tell(core.Event{Drain: true})
 	n.handOver(ctx)
 	var errs []error
-	byFrames := make(chan error, 1)
-	go func() { byFrames <- n.stopFrames(ctx) }() // drain both front ends concurrently
+	drained := make(chan error, 2) // the front ends drain concurrently
+	go func() { drained <- n.stopFrames(ctx) }()
+	go func() { drained <- n.stopRedis(ctx) }()
 	if err := n.api.Shutdown(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
 	}
-	errs = append(errs, <-byFrames)
+	errs = append(errs, <-drained, <-drained)
 	return errors.Join(append(errs, n.undo())...)
 }
 

@@ -22,7 +22,7 @@ import (
 // ports holds a node's TCP listeners and advertised addresses.
 type ports struct {
 	api, peer                   net.Listener
-	frames                      net.Listener // nil if disabled
+	frames, redis               net.Listener // nil if disabled
 	token                       frames.Token
 	guard                       *guard.Guard // nil without --trust
 	apiAddr, gossipAt, peerAddr string
@@ -38,6 +38,9 @@ func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
 		return p, errors.Join(err, p.api.Close())
 	}
 	if p.frames, p.token, err = framesPort(cfg, s); err != nil {
+		return p, errors.Join(err, p.close())
+	}
+	if p.redis, err = redisPort(cfg, s); err != nil {
 		return p, errors.Join(err, p.close())
 	}
 	host, err := ownHost(cfg, log)
@@ -79,12 +82,17 @@ func (p *ports) allowedHosts(cfg Config) []string {
 
 func (p *ports) close() error { return errors.Join(p.peer.Close(), p.closeClients()) }
 
-// closeClients closes the HTTP and frames listeners.
-func (p *ports) closeClients() error {
-	if p.frames != nil {
-		return errors.Join(p.api.Close(), p.frames.Close())
+// closeClients closes the listeners of all front ends.
+func (p *ports) closeClients() error { return errors.Join(p.api.Close(), p.closeOptional()) }
+
+// closeOptional closes the frames and Redis listeners, if they are open.
+func (p *ports) closeOptional() (err error) {
+	for _, l := range []net.Listener{p.frames, p.redis} {
+		if l != nil {
+			err = errors.Join(err, l.Close())
+		}
 	}
-	return p.api.Close()
+	return err
 }
 
 // listen opens a port. Its error names the flag.

@@ -132,10 +132,8 @@ func (s *suspect) start() (err error) {
 	pc.Control, pc.Deliver = s.control, func(*core.Message) {}
 	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
 	s.peers = peer.New(ports.peer, pc)
-	if ports.frames != nil {
-		if err = ports.frames.Close(); err != nil {
-			return errors.Join(err, ports.api.Close())
-		}
+	if err = ports.closeOptional(); err != nil {
+		return errors.Join(err, ports.api.Close())
 	}
 	if err = s.join(ports); err != nil {
 		return errors.Join(err, ports.api.Close())

@@ -36,6 +36,9 @@ func listens(cfg *node.Config) []listen {
 	if cfg.Frames != "" {
 		all = append(all, listen{"--frames", cfg.Frames, []string{"tcp"}})
 	}
+	if cfg.Redis != "" {
+		all = append(all, listen{"--redis", cfg.Redis, []string{"tcp"}})
+	}
 	return all
 }
 

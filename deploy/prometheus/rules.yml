@@ -9,6 +9,9 @@ groups:
       - record: instance_code:quorate_requests:rate5m
         labels: {via: frames}
         expr: sum by (job, instance, code) (rate(quorate_frames_requests_total[5m]))
+      - record: instance_code:quorate_requests:rate5m
+        labels: {via: redis}
+        expr: sum by (job, instance, code) (rate(quorate_redis_requests_total{op!="other"}[5m]))
 
       - alert: QuorateNodeUnreachable
         expr: up{job=~"quorate.*"} == 0

@@ -43,6 +43,9 @@ func (p *Pace) Resume(now time.Duration) {
 // End stops the timer when no message is in progress.
 func (p *Pace) End() { p.due.Store(0) }
 
+// Due returns the deadline, or 0 if the timer is not running. It is for readers that set their own deadline.
+func (p *Pace) Due() time.Duration { return time.Duration(p.due.Load()) }
+
 // Late reports whether the deadline has passed, in which case the caller should close the connection.
 func (p *Pace) Late(now time.Duration) bool {
 	due := p.due.Load()

@@ -72,6 +72,8 @@ var table = []unit{
 	{dir: "node/store", level: 5, class: adapter},
 	{dir: "node/peer", level: 5, class: adapter},
 	{dir: "node/httpapi", level: 5, class: adapter},
+	{dir: "node/resp", level: 5, class: adapter},
+	{dir: "node/resp/resptest", level: 0, class: forTest},
 	{dir: "node/frames", level: 5, class: adapter},
 	{dir: "gossip", level: 5, class: adapter},
 	{dir: "hashring/ringraft", level: 5, class: adapter},

@@ -18,6 +18,9 @@ import (
 // ordinary request may take.
 const connNotice = 10 * time.Minute
 
+// SpentAfter is the age at which a front end should end a TLS connection, between two requests.
+const SpentAfter = trust.Lifetime - connNotice
+
 // Listen returns a listener whose connections are all of type *Conn.
 func (g *Guard) Listen(l net.Listener) net.Listener { return listener{l, g} }
 
@@ -146,5 +149,5 @@ func (c *Conn) Secure() bool { return c.secure }
 // Spent reports whether the front end should end the connection once its requests are answered: it is too old,
 // or beyond its token's limit.
 func (c *Conn) Spent(now time.Time) bool {
-	return c.surplus.Load() || c.secure && now.Sub(c.born) > trust.Lifetime-connNotice
+	return c.surplus.Load() || c.secure && now.Sub(c.born) > SpentAfter
 }

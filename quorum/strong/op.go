@@ -21,6 +21,10 @@ const (
 	OpCheck  // a step that has only a condition
 )
 
+// TypeInteger is the content type of a decimal number that an increment may turn into a counter. Redis clients
+// set a counter with the same command as any other value.
+const TypeInteger = "text/vnd.quorate.integer"
+
 // MaxMatches bounds the versions in one Condition. Clients usually give one.
 const MaxMatches = 16
 

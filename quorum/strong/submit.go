@@ -186,7 +186,7 @@ func (o *Op) increment(old *Value, expiryMS int64) (*Value, int64, Code) {
 	if old.Live() {
 		stripes = max(stripes, old.Stripes)
 		var err error
-		if n, err = strconv.ParseInt(string(old.Data), 10, 64); err != nil || !old.Counter {
+		if n, err = strconv.ParseInt(string(old.Data), 10, 64); err != nil || !old.Counter && old.ContentType != TypeInteger {
 			return nil, 0, NotCounter
 		}
 	}

@@ -67,6 +67,14 @@ func check(l *Loaded) error {
 	if c.Frames != "" {
 		fault("frames", checkListen(c.Frames))
 	}
+	if c.Redis != "" {
+		fault("redis", checkListen(c.Redis))
+	}
+	for _, name := range c.RedisDatabases {
+		if !hashring.ValidBucketName(name) {
+			fault("redis-databases", fmt.Errorf("%q is not a bucket name", name))
+		}
+	}
 	fault("advertise", checkAdvertise(c.Advertise))
 	fault("join", checkJoin(c.Join))
 	fault("allowed-hosts", checkHosts(c.AllowedHosts))
@@ -212,8 +220,8 @@ func samePort(l *Loaded) []error {
 	c := &l.Config
 	seen := map[string]string{}
 	var faults []error
-	for _, a := range []struct{ key, addr string }{{"api", c.API}, {"gossip", c.Gossip}, {"peer", c.Peer}, {"frames", c.Frames}} {
-		if first, ok := seen[a.addr]; ok && !strings.HasSuffix(a.addr, ":0") {
+	for _, a := range []struct{ key, addr string }{{"api", c.API}, {"gossip", c.Gossip}, {"peer", c.Peer}, {"frames", c.Frames}, {"redis", c.Redis}} {
+		if first, ok := seen[a.addr]; ok && a.addr != "" && !strings.HasSuffix(a.addr, ":0") {
 			faults = append(faults, &Error{Place: l.Origin[a.key], Key: a.key, Err: fmt.Errorf("%s is already the address of %s", a.addr, first)})
 		}
 		seen[a.addr] = a.key

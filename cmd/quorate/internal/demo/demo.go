@@ -67,6 +67,7 @@ func (d *demo) urls() (all []string) {
 // Run runs a demo until the user quits, the duration elapses or ctx is done. It returns after all nodes
 // have exited.
 func Run(ctx context.Context, o Options, stderr io.Writer) error {
+	o.redis = true
 	return run(ctx, o, stderr, func(d *demo) error { return d.live(ctx) })
 }
 
@@ -140,12 +141,13 @@ func (d *demo) live(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if d.o.Secure {
-		secret, err := d.createToken(ctx, demoToken, demoRule)
+		secret, err := d.createToken(ctx, demoToken, demoRule, demoRedisRule)
 		if err != nil {
 			return err
 		}
 		d.secret = secret
 	}
+	d.createRedisBucket(ctx)
 	load, err := d.newLoad(ctx)
 	if err != nil {
 		return err
@@ -194,9 +196,10 @@ func (d *demo) welcome() string {
 	b.WriteString(term.Wrap("\nLogs: "+filepath.Join(filepath.Dir(d.plans[0].log), "n*.log")+"\n", 2))
 	b.WriteString(d.web.welcome())
 	b.WriteString("\nAny node accepts any request:\n" + d.curls())
+	b.WriteString("\nRedis clients work too:\n" + d.redisCLI())
 	fmt.Fprintf(&b, "\nThe load has a hot key, %s. To watch it being relieved:\n%s", crowdKey, d.quorate("hotkeys"))
 	if d.o.Secure {
-		fmt.Fprintf(&b, "\nThe token allows %s and nothing else:\n%s", demoRule, d.quorate("token list"))
+		fmt.Fprintf(&b, "\nThe token allows only %s and %s:\n%s", demoRule, demoRedisRule, d.quorate("token list"))
 	}
 	if d.o.Term.In != nil {
 		b.WriteString("\n" + keyHelp + "\n")

@@ -255,6 +255,9 @@ func TestScriptedRunEndsCleanly(t *testing.T) {
 	if strings.Count(out.String(), "curl ") != 3 || !strings.Contains(out.String(), fmt.Sprintf("http://127.0.0.1:%d/keys/greeting", o.APIPort)) {
 		t.Errorf("welcome:\n%s", out.String())
 	}
+	if !strings.Contains(out.String(), fmt.Sprintf("redis-cli -p %d ", o.APIPort+redisOffset)) {
+		t.Errorf("no Redis example:\n%s", out.String())
+	}
 	if left, _ := os.ReadDir(tmp); len(left) != 0 {
 		t.Errorf("left behind: %v", left)
 	}

@@ -19,7 +19,7 @@ import (
 // Limits on nodes and ports. More than NodesMax nodes are of no use on one machine.
 const (
 	NodesMax = 25
-	portStep = 10 // node i uses port+10(i-1) for the API and the next two for gossip and peers
+	portStep = 10 // node i uses port+10(i-1) for the API, the next two for gossip and peers, and redisOffset
 	portMax  = 65535
 )
 
@@ -41,12 +41,15 @@ type Options struct {
 	Command []string
 	Env     []string
 	Term    Terminal
+
+	redis bool // the nodes open their Redis ports
 }
 
 // nodePlan holds the addresses and paths of one node.
 type nodePlan struct {
 	name              string
 	api, gossip, peer string
+	redis             string // "" if the port stays closed
 	data, log         string
 	trust             string   // "" unless the demo is secure
 	extra             []string // additional arguments for serve
@@ -57,7 +60,7 @@ func (o *Options) Check() error {
 	if o.Nodes < 1 || o.Nodes > NodesMax {
 		return fmt.Errorf("--nodes: %d is outside 1 to %d", o.Nodes, NodesMax)
 	}
-	if last := o.APIPort + portStep*(o.Nodes+o.addable()-1) + 2; o.APIPort < 1 || last > portMax {
+	if last := o.APIPort + portStep*(o.Nodes+o.addable()-1) + redisOffset; o.APIPort < 1 || last > portMax {
 		return fmt.Errorf("--api-port: ports %d to %d are outside 1 to %d", o.APIPort, last, portMax)
 	}
 	if o.Duration < 0 {
@@ -97,6 +100,9 @@ func (o *Options) plan(dir string) []nodePlan {
 		name := "n" + strconv.Itoa(i+1)
 		plans[i] = nodePlan{name: name, api: at(port), gossip: at(port + 1), peer: at(port + 2),
 			data: filepath.Join(dir, name), log: filepath.Join(dir, name+".log")}
+		if o.redis {
+			plans[i].redis = at(port + redisOffset)
+		}
 	}
 	return plans
 }
@@ -106,6 +112,9 @@ func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
 		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // small, so that the demo runs on a small disk
 	args = append(args, "--hot-key-rate", hotKeyRate)
+	if p.redis != "" {
+		args = append(args, "--redis", p.redis)
+	}
 	if p.trust != "" {
 		args = append(args, "--trust", p.trust)
 	}
@@ -130,7 +139,10 @@ func portsFree(ctx context.Context, plans []nodePlan) error {
 	var lc net.ListenConfig
 	var busy []string
 	for _, p := range plans {
-		for _, addr := range []string{p.api, p.gossip, p.peer} {
+		for _, addr := range []string{p.api, p.gossip, p.peer, p.redis} {
+			if addr == "" {
+				continue
+			}
 			l, err := lc.Listen(ctx, "tcp", addr)
 			if err == nil {
 				err = l.Close()

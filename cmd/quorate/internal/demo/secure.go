@@ -20,6 +20,7 @@ const (
 	certificateLife = 30 * 24 * time.Hour
 	demoToken       = "demo"
 	demoRule        = "read,write,list:default"
+	demoRedisRule   = "read,write,list:redis"
 )
 
 // secure gives every node a trust directory under dir, and makes the demo itself an administrator.
@@ -46,12 +47,12 @@ func (d *demo) secure(dir string) error {
 }
 
 // createToken makes a token, replacing that of an earlier demo, and returns its secret.
-func (d *demo) createToken(ctx context.Context, name, rule string) (string, error) {
+func (d *demo) createToken(ctx context.Context, name string, rules ...string) (string, error) {
 	c := rest.Client{Addrs: d.urls(), HTTP: rest.NewHTTP(1, d.creds), Timeout: 20 * time.Second}
 	defer c.HTTP.CloseIdleConnections()
 	_, _ = c.Do(ctx, rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + name, Write: true}) // usually there is none
 	reply, err := c.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/tokens", Write: true,
-		Body: fmt.Appendf(nil, `{"name":%q,"allow":[%q]}`, name, rule)})
+		Body: fmt.Appendf(nil, `{"name":%q,"allow":["%s"]}`, name, strings.Join(rules, `","`))})
 	if err != nil {
 		return "", fmt.Errorf("the token %s: %w", name, err)
 	}

@@ -76,9 +76,9 @@ func get(ctx context.Context, c rest.Client, path string, into any) error {
 	return nil
 }
 
-// requests returns the requests with a label during the sample, over HTTP and frames.
+// requests returns the requests with a label during the sample, over all front ends.
 func (o *Observation) requests(label string) float64 {
-	return o.rise["http_requests_total,"+label] + o.rise["frames_requests_total,"+label]
+	return o.rise["http_requests_total,"+label] + o.rise["frames_requests_total,"+label] + o.rise["redis_requests_total,"+label]
 }
 
 // Workload returns w with what the cluster shows, and remarks on what it does not show.

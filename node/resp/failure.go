@@ -1,0 +1,57 @@
+package resp
+
+import (
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// An error's first word tells the fate of the command. None of them makes a client repeat it. The words that
+// do, such as TRYAGAIN, are not safe even for a command that was not applied: if it is the first of a pipeline,
+// go-redis sends the whole pipeline again (findings/go-redis-repeats-a-pipeline.sh).
+const (
+	wordRefused     = "ERR"         // not applied, and a retry would fail too
+	wordUnavailable = "UNAVAILABLE" // not applied; a retry is safe
+	wordUnknown     = "UNKNOWN"     // may have been applied, wholly or in part
+)
+
+// failure is an error reply.
+type failure struct {
+	word, text string
+	code       api.Code // for metrics
+}
+
+func invalid(text string) *failure     { return &failure{wordRefused, text, api.InvalidArgument} }
+func unsupported(text string) *failure { return &failure{wordRefused, text, api.NotSupported} }
+func tooLarge(text string) *failure    { return fromFault(api.Refuse(api.ValueTooLarge, text), false) }
+func overloaded(text string) *failure  { return fromFault(api.Refuse(api.Overloaded, text), false) }
+
+// Clients recognize some of these by Redis' wording.
+var (
+	badSyntax   = invalid("syntax error")
+	notInteger  = invalid("value is not an integer or out of range")
+	overflows   = invalid("increment or decrement would overflow")
+	tooManyKeys = invalid("too many arguments: a command takes at most 1000 keys")
+)
+
+func badArity(name string) *failure {
+	return invalid("wrong number of arguments for '" + name + "' command")
+}
+
+// fromFault returns the error for a fault of a read or a write, or nil if f is nil.
+func fromFault(f *api.Fault, write bool) *failure {
+	if f == nil {
+		return nil
+	}
+	word := wordRefused
+	switch outcome := f.Outcome(write); {
+	case write && outcome != core.NotApplied:
+		word = wordUnknown
+	case f.Code == api.Unauthenticated:
+		word = "NOAUTH"
+	case f.Code == api.PermissionDenied:
+		word = "NOPERM"
+	case api.Table[f.Code].Retryable, f.Code == api.Internal:
+		word = wordUnavailable
+	}
+	return &failure{word, f.Error(), f.Code}
+}

@@ -1,0 +1,173 @@
+package resp
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+const (
+	// maxWidth is how many keys of one command are served at a time.
+	maxWidth = 32
+	// An update that has lost a race pauses for a random time, up to a bound that doubles from firstPause to lastPause.
+	firstPause = time.Millisecond
+	lastPause  = 64 * time.Millisecond
+)
+
+// value is what a read has found.
+type value struct {
+	found   bool
+	data    []byte
+	kind    string        // the content type
+	ttl     time.Duration // what remains of it; 0: the value does not expire
+	stripes uint8
+
+	version strong.Version  // in a strong bucket
+	context version.Context // in a last-write-wins bucket
+}
+
+// do sends a request to the selected bucket. A strong write gets a request id, so the node can repeat it after
+// a failover, and it still takes effect once.
+func (c *call) do(req *core.Request) *core.Reply {
+	left := c.left()
+	if left <= 0 {
+		return &core.Reply{Code: core.Overloaded, Outcome: core.NotApplied, Detail: "no time was left after the connection's earlier requests"}
+	}
+	if req.Timeout == 0 {
+		req.Timeout = left
+	}
+	req.Bucket, req.Client = c.bucket.Name, c.client
+	binary.NativeEndian.PutUint64(req.ID[:8], rand.Uint64())
+	binary.NativeEndian.PutUint64(req.ID[8:], rand.Uint64())
+	if c.strong() && req.IsWrite() {
+		req.StrongID = strong.RequestID{StampMS: c.s.Backend.ClusterMS(), Nonce: req.ID}
+	}
+	return c.s.Backend.Do(c.ctx, req)
+}
+
+// read returns what a key holds. A counter is its decimal text.
+func (c *call) read(key []byte) (v value, _ *failure) {
+	rep := c.do(&core.Request{Op: core.OpGet, Key: key})
+	var f *api.Fault
+	if c.strong() {
+		var r api.StrongResult
+		if r, f = api.PresentStrong(rep, "", ""); f == nil {
+			v = value{found: true, data: r.Value.Data, kind: r.Value.ContentType, ttl: rep.Strong.TTL, version: r.Version, stripes: r.Value.Stripes}
+		}
+	} else {
+		var r api.View
+		if r, f = api.Present(rep, rep.AtMS, "", true, new(api.Scratch)); f == nil {
+			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: core.ListRow{Object: rep.Object}.Stripes()}
+			if at := r.Value.ExpiryMS; at != 0 {
+				v.ttl = time.Duration(at-rep.AtMS) * time.Millisecond
+			}
+		}
+	}
+	if f != nil && f.Code != api.KeyNotFound {
+		return v, fromFault(f, false)
+	}
+	return v, nil
+}
+
+// fetch is read for a value that goes into the reply.
+func (c *call) fetch(key []byte) (value, *failure) {
+	v, f := c.read(key)
+	if f == nil {
+		f = c.mem.take(len(v.data))
+	}
+	return v, f
+}
+
+// write sends a write, and reports whether its condition held.
+func (c *call) write(req *core.Request) (done bool, _ *failure) {
+	rep := c.do(req)
+	if rep.Code == core.PreconditionFailed {
+		return false, nil
+	}
+	return rep.Code == core.OK, fromFault(api.FromReply(rep), true)
+}
+
+// put returns the request that stores a value. It marks numbers, so that INCR needs no read.
+func (c *call) put(key, data []byte, ttl time.Duration) (*core.Request, *failure) {
+	req, kind := &core.Request{Op: core.OpPut, Key: key, TTL: ttl}, ""
+	if _, ok := integer(data); ok && c.strong() {
+		kind = strong.TypeInteger
+	}
+	return req, fromFault(api.PutValue(req, data, kind, "", c.s.MaxValue), false)
+}
+
+func deletion(key []byte) *core.Request { return &core.Request{Op: core.OpDelete, Key: key} }
+
+// update changes a key of a strong bucket atomically, and returns what it held before. change returns the write
+// that follows from the key's value, or nil for none. If the key changes in between, the write is refused for
+// certain, and update starts over. It never does so after a write whose outcome is unknown.
+func (c *call) update(key []byte, change func(old *value) (*core.Request, *failure)) (value, *failure) {
+	charged := 0
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		old, f := c.read(key)
+		if f == nil && len(old.data) > charged {
+			f, charged = c.mem.take(len(old.data)-charged), len(old.data)
+		}
+		if f != nil {
+			return old, f
+		}
+		req, f := change(&old)
+		if req == nil || f != nil {
+			return old, f
+		}
+		req.If = strong.Condition{IfMatch: old.version, IfNoneMatch: !old.found}
+		if done, f := c.write(req); done || f != nil {
+			return old, f
+		}
+		if c.left() < answerMargin { // a write that begins now might end as unknown
+			return old, fromFault(api.Refuse(api.HotKeyThrottled, "other clients kept changing the key"), true)
+		}
+		time.Sleep(rand.N(pause))
+	}
+}
+
+// width returns how many keys of one command are served at a time.
+func (c *call) width() int { return min(maxWidth, c.s.MaxInFlight) }
+
+// each calls do for 0 to n-1, several at a time, and starts no more after an error. It returns how many calls
+// succeeded and an error, if possible one that leaves a write's outcome unknown.
+func (c *call) each(n int, do func(i int) *failure) (succeeded int, _ *failure) {
+	var next, good atomic.Int64
+	var failed atomic.Pointer[failure]
+	work := func() {
+		for i := int(next.Add(1)) - 1; i < n && failed.Load() == nil; i = int(next.Add(1)) - 1 {
+			switch f := do(i); {
+			case f == nil:
+				good.Add(1)
+			case f.word == wordUnknown:
+				failed.Store(f)
+			default:
+				failed.CompareAndSwap(nil, f)
+			}
+		}
+	}
+	var wg sync.WaitGroup
+	for range min(n, c.width()) - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	return int(good.Load()), failed.Load()
+}
+
+// writeEach is each for writes. They are not atomic, so once one has succeeded, no error may say "not applied".
+func (c *call) writeEach(n int, do func(i int) *failure) *failure {
+	done, f := c.each(n, do)
+	if f != nil && done > 0 {
+		return &failure{wordUnknown, fmt.Sprintf("%s (%d of the %d keys are known to be done)", f.text, done, n), f.code}
+	}
+	return f
+}

@@ -1,0 +1,195 @@
+package resp
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/resp/resptest"
+)
+
+func TestWhatCannotBeKeptIsRefused(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		r.play(r.dial(), `
+			MULTI => -ERR transactions are not supported...
+			SET a 1 => -ERR the command belongs to a refused transaction...
+			EXEC => -EXECABORT ...
+			PING => +PONG
+			EVAL return 0 => -ERR scripts are not supported...
+			SUBSCRIBE news => -ERR publish and subscribe...
+			CLUSTER SLOTS => -ERR This instance has cluster support disabled...
+			CLIENT TRACKING ON => -ERR unknown subcommand...
+			CONFIG SET save "" => -ERR unknown subcommand...
+			AUTH secret => -ERR AUTH called without any password configured...
+			HELLO 4 => -NOPROTO ...
+			GET "" => -ERR invalid_argument: the key is empty...
+			MSET a 1 `+strings.Repeat("k", 1025)+` 2 => -ERR key_too_long...
+			MSET a 1 b `+strings.Repeat("v", 1<<20+1)+` => -ERR value_too_large...
+			DEL`+strings.Repeat(" k", 1001)+` => -ERR too many arguments...
+			SCAN 12345 => -ERR invalid cursor...
+			QUIT => +OK
+			PING => closed`)
+		if got := r.dial().Do("x\r\n+OK", "PING"); !slices.Equal(got, []string{"-ERR unknown command 'x  +ok'", "+PONG"}) || r.requests() != 0 {
+			t.Errorf("%q, and %d requests", got, r.requests())
+		}
+	})
+}
+
+// Whatever a shard answers, the first word tells the fate of a write, and no client repeats it.
+func TestErrorWords(t *testing.T) {
+	for code := core.KeyNotFound; code < core.CodeCount; code++ {
+		for outcome, words := range map[core.Outcome][]string{core.NotApplied: {"ERR", "UNAVAILABLE"}, core.Unknown: {"UNKNOWN"}, core.OutcomeNone: {"ERR", "UNAVAILABLE"}} {
+			f := fromFault(api.FromReply(&core.Reply{Code: code, Outcome: outcome}), outcome != core.OutcomeNone)
+			if !slices.Contains(words, f.word) || f.word == "ERR" && api.Table[f.code].Retryable {
+				t.Errorf("%v with outcome %q: %s", code, outcome, f.word)
+			}
+		}
+	}
+}
+
+// A write of several keys is "not applied" only if that holds for every key.
+func TestPartialWritesAreUnknown(t *testing.T) {
+	replies := map[string]*core.Reply{"ok": holds(""), "no": {Code: core.PrimaryUnavailable, Outcome: core.NotApplied},
+		"maybe": {Code: core.WriteTimeout, Outcome: core.Unknown}}
+	inRig(t, nil, func(r *rig) {
+		r.tell(func(req *core.Request) *core.Reply {
+			fate, after, _ := strings.Cut(string(req.Key), "@")
+			d, _ := time.ParseDuration(after)
+			time.Sleep(d)
+			return replies[fate]
+		})
+		r.play(r.dial(), `
+			MSET no@1ms v no@2ms v => -UNAVAILABLE ...
+			MSET no@1ms v ok@2ms v => -UNKNOWN ...
+			MSET no@1ms v maybe@2ms v => -UNKNOWN ...
+			MSET no@2ms v maybe@1ms v => -UNKNOWN ...
+			DEL ok@1ms no@2ms => -UNKNOWN primary_unavailable:  (1 of the 2 keys are known to be done)
+			MGET ok@1ms no@2ms => -UNAVAILABLE ...`)
+	})
+}
+
+func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		writesGet := func(rep *core.Reply) {
+			r.tell(func(req *core.Request) *core.Reply {
+				if req.Op == core.OpGet {
+					return holds("v")
+				}
+				return rep
+			})
+		}
+		writesGet(&core.Reply{Code: core.PrimaryChanged, Outcome: core.Unknown})
+		if r.play(r.dial(), "APPEND k x => -UNKNOWN ..."); r.requests() != 2 {
+			t.Errorf("%d requests", r.requests())
+		}
+		writesGet(&core.Reply{Code: core.PreconditionFailed, Outcome: core.NotApplied})
+		began := time.Now()
+		if r.play(r.dial(), "GETDEL k => -UNAVAILABLE hot_key_throttled..."); r.requests() < 10 || time.Since(began) >= 4*time.Second {
+			t.Errorf("%d requests in %v", r.requests(), time.Since(began))
+		}
+	})
+}
+
+// Each command ends before the next begins, and a long pipeline does not run out of time.
+func TestPipelinesRunInOrder(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		var commands, done []string
+		for i := range 100 {
+			commands = append(commands, fmt.Sprintf("SET k%d v", i))
+		}
+		r.tell(func(req *core.Request) *core.Reply {
+			time.Sleep(time.Duration(200-len(done)) * time.Millisecond)
+			done = append(done, fmt.Sprintf("SET %s v", req.Key))
+			return holds("")
+		})
+		if got := slices.Compact(r.dial().Do(commands...)); len(got) != 1 || !slices.Equal(done, commands) {
+			t.Errorf("%q after %q", got, done)
+		}
+	})
+}
+
+func TestListingsAreBoundedAndComplete(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		page := &core.ListPage{Rows: slices.Repeat([]core.ListRow{{Strong: holds("").Strong.Value}}, 1000), Next: []byte("k"), Complete: true}
+		r.tell(func(*core.Request) *core.Reply { return &core.Reply{List: page} })
+		r.play(r.dial(), "DBSIZE => -ERR DBSIZE has stopped counting after 100000 keys...")
+		r.tell(func(*core.Request) *core.Reply { return &core.Reply{List: &core.ListPage{}} })
+		r.play(r.dial(), "DBSIZE => -UNAVAILABLE ...\nSCAN 0 => -UNAVAILABLE ...")
+	})
+}
+
+func TestSlowClientsHarmOnlyThemselves(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		large := strings.Repeat("v", 1<<20)
+		r.tell(func(*core.Request) *core.Reply { return holds(large) })
+		idle := r.dial()
+		r.play(idle, "MGET a b c d e => -UNAVAILABLE overloaded: the memory limit...")
+		synctest.Wait()
+		_, _ = r.pipe().Write([]byte("*2\r\n$4\r\nECHO\r\n$1000000\r\nv")) // stops sending
+		_, _ = r.pipe().Write(resptest.Encode("GET a"))                    // never reads
+		if synctest.Wait(); r.Memory.Stats().Used != 1<<20 {
+			t.Errorf("%+v, want only the reply charged", r.Memory.Stats())
+		}
+		time.Sleep(9 * time.Second)
+		r.open(3, "within their time")
+		time.Sleep(2 * time.Second)
+		r.open(1, "after their time")
+
+		_, _ = r.pipe().Write(resptest.Encode("MGET a b c"))
+		time.Sleep(2 * time.Second)
+		r.play(idle, `MGET a b c => ["vvv...`)
+		r.open(1, "when another needs the memory")
+		time.Sleep(time.Hour)
+		r.play(idle, "PING => +PONG")
+	})
+}
+
+func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
+	inRig(t, func(r *rig, c *Config) net.Listener {
+		c.MaxInFlight, c.MaxConns, c.Memory = 1, 2, intake.New(100<<10, nil)
+		return r
+	}, func(r *rig) {
+		r.tell(func(*core.Request) *core.Reply { time.Sleep(time.Second); return holds("v") })
+		first, second := r.dial(), r.dial()
+		_, _ = first.Write(resptest.Encode("GET a"))
+		synctest.Wait()
+		r.play(second, "GET a => -UNAVAILABLE overloaded: the limit of concurrent...\nSET a "+strings.Repeat("v", 200<<10)+" => -UNAVAILABLE overloaded: the memory...")
+		if got := r.dial().Reply() + first.Reply(); got != `-ERR max number of clients reached"v"` {
+			t.Error(got)
+		}
+		time.Sleep(evictAfter + time.Second)
+		r.play(r.dial(), "PING => +PONG")
+		r.play(second, "PING => closed") // it has been idle longest
+		r.play(first, "PING => +PONG")
+	})
+}
+
+func TestShutdownAnswersWhatItHasRead(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		r.tell(func(*core.Request) *core.Reply { time.Sleep(time.Second); return holds("v") })
+		c := r.dial()
+		_, _ = c.Write(resptest.Encode("SET a 1", "SET b 2"))
+		go func() { _ = r.Shutdown(r.t.Context()) }()
+		if got := c.Reply() + c.Reply() + c.Reply(); got != "+OK+OKclosed" {
+			t.Error(got)
+		}
+	})
+}
+
+// A web page can make a browser post commands to a port on loopback.
+func TestHTTPIsNotServed(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		c := r.dial()
+		_, _ = c.Write([]byte("POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET a 1\r\n"))
+		if got := c.Reply() + c.Reply(); got != "-ERR Protocol error: this port speaks the Redis protocolclosed" || r.requests() != 0 {
+			t.Error(got, r.requests())
+		}
+	})
+}

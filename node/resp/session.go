@@ -1,0 +1,140 @@
+package resp
+
+import (
+	"bytes"
+
+	"github.com/quoratedb/quorate/node/api"
+)
+
+// maxName limits a connection's name, in bytes.
+const maxName = 256
+
+// HELLO [2 | 3 [AUTH user secret] [SETNAME name]]
+func hello(c *call, args [][]byte) (f *failure) {
+	version, name, secret := int64(c.out.version), c.name, []byte(nil)
+	if len(args) > 0 {
+		if version, _ = integer(args[0]); version != 2 && version != 3 {
+			return &failure{"NOPROTO", "unsupported protocol version", api.NotSupported}
+		}
+		args = args[1:]
+	}
+	for len(args) > 0 && f == nil {
+		switch word := keyword(args[0]); {
+		case word == "auth" && len(args) > 2:
+			secret, args = args[2], args[3:]
+		case word == "setname" && len(args) > 1:
+			name, f, args = string(args[1]), checkName(args[1]), args[2:]
+		default:
+			f = badSyntax
+		}
+	}
+	if f == nil && secret != nil {
+		f = c.login(string(secret))
+	} else if f == nil {
+		f = c.admit()
+	}
+	if f != nil {
+		return f
+	}
+	c.out.version, c.name = int(version), name
+	c.greet()
+	return nil
+}
+
+// greet prints the seven fields of Redis' reply to HELLO, in its order. Some clients need them all.
+func (c *conn) greet() {
+	out := &c.out
+	out.pairs(7)
+	for _, s := range []string{"server", "quorate", "version", redisVersion, "proto"} {
+		out.text(s)
+	}
+	out.integer(int64(out.version))
+	out.text("id")
+	out.integer(c.id)
+	for _, s := range []string{"mode", "standalone", "role", "master", "modules"} {
+		out.text(s)
+	}
+	out.array(0)
+}
+
+// AUTH [user] secret. The secret alone identifies a token.
+func auth(c *call, args [][]byte) *failure {
+	if len(args) > 2 {
+		return badSyntax
+	}
+	f := c.login(string(args[len(args)-1]))
+	if f == nil {
+		c.out.ok()
+	}
+	return f
+}
+
+// QUIT
+func quit(c *call, _ [][]byte) *failure {
+	c.quit = true
+	c.out.ok()
+	return nil
+}
+
+// SELECT number
+func selectDB(c *call, args [][]byte) *failure {
+	db, ok := integer(args[0])
+	switch {
+	case !ok:
+		return notInteger
+	case db < 0 || db >= int64(len(c.s.Databases)):
+		return invalid("DB index is out of range: --redis-databases lists the bucket of each database")
+	}
+	// Some clients carry on after an error, in the wrong database. So a node that is starting accepts the
+	// number; every command checks the bucket again.
+	if _, f := c.database(int(db)); f != nil && f.word != wordUnavailable {
+		return f
+	}
+	c.db = int(db)
+	c.out.ok()
+	return nil
+}
+
+// PING [message], and ECHO message
+func ping(c *call, args [][]byte) *failure {
+	switch len(args) {
+	case 0:
+		c.out.status("PONG")
+	case 1:
+		c.out.bulk(args[0])
+	default:
+		return badArity("ping")
+	}
+	return nil
+}
+
+// CLIENT ID | GETNAME | SETNAME name. Everything else must be an error: after an OK to CLIENT TRACKING, a client
+// would serve old values from its cache.
+func client(c *call, args [][]byte) *failure {
+	switch word := keyword(args[0]); {
+	case word == "id" && len(args) == 1:
+		c.out.integer(c.id)
+	case word == "getname" && len(args) == 1:
+		c.out.value(&value{found: c.name != "", data: []byte(c.name)})
+	case word == "setname" && len(args) == 2:
+		if f := checkName(args[1]); f != nil {
+			return f
+		}
+		c.name = string(args[1])
+		c.out.ok()
+	default:
+		return badSubcommand(word, "CLIENT ID, GETNAME and SETNAME")
+	}
+	return nil
+}
+
+func checkName(name []byte) *failure {
+	if len(name) > maxName || bytes.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return invalid("a client's name is at most 256 printable ASCII characters, without spaces")
+	}
+	return nil
+}
+
+func badSubcommand(word, served string) *failure {
+	return unsupported("unknown subcommand or wrong number of arguments for '" + word + "'; only " + served + " can be used")
+}

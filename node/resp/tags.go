@@ -1,0 +1,54 @@
+package resp
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/core"
+)
+
+// oneTag reports whether several keys lie together, so that a command for them can be atomic. It then must be:
+// one that exceeds the limits of an atomic batch is refused.
+func (c *call) oneTag(keys [][]byte) bool {
+	tag := hashring.Tag(keys[0])
+	return c.bucket.Tags && len(keys) > 1 && tag != nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(hashring.Tag(key), tag) })
+}
+
+func batch(steps []core.Request) *core.Request {
+	req := new(core.Request)
+	req.Atomic(steps)
+	return req
+}
+
+// fetchTogether reads keys with one tag at one instant.
+func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
+	var steps []core.Request
+	stepOf := map[string]int{} // a batch may name a key only once
+	for _, key := range keys {
+		if _, seen := stepOf[string(key)]; !seen {
+			stepOf[string(key)], steps = len(steps), append(steps, core.Request{Op: core.OpGet, Key: key})
+		}
+	}
+	rep := c.do(batch(steps))
+	if rep.Code != core.OK {
+		return nil, fromFault(api.FromReply(rep), false)
+	}
+	values := make([]value, len(keys))
+	for i, key := range keys {
+		switch v := rep.Strong.Values[stepOf[string(key)]]; {
+		case !v.Live():
+		case v.Stripes != 0:
+			return nil, unsupported("a striped counter cannot be read together with other keys of its tag")
+		case !api.Intact(v):
+			return nil, fromFault(api.Refuse(api.Internal, "a value failed its checksum and was not returned"), false)
+		default:
+			if f := c.mem.take(len(v.Data)); f != nil {
+				return nil, f
+			}
+			values[i] = value{found: true, data: v.Data}
+		}
+	}
+	return values, nil
+}
