@@ -150,14 +150,13 @@ var registerWindows = check.RegisterOptions{MaxOps: 200, MaxWindows: 2, MaxKeys:
 
 func (w *World) checkStrong(p part) {
 	w.found(check.Leases(p.ops), p.at)
-	var writes []int
-	p.ops, writes = check.WithExpiries(p.ops)
+	all, writes := check.WithExpiries(p.ops)
 	for _, i := range writes {
 		p.at = append(p.at, p.at[i])
 	}
-	w.found(check.VersionOrder(p.ops), p.at)
+	w.found(check.VersionOrder(all), p.at)
 	w.found(check.Counters(p.ops), p.at)
-	w.found(check.Locks(p.ops), p.at)
+	w.found(check.Locks(all), p.at)
 	if !w.failed() {
 		w.found(check.Registers(p.ops, registerWindows), p.at)
 	}

@@ -6,8 +6,8 @@ import (
 )
 
 // WithExpiries returns ops followed by the expiry of every value that has a TTL: a conditional delete that may
-// take effect at any time once the TTL has passed, or never. The other checkers then allow exactly that. of
-// has, for each expiry, the index of its write.
+// take effect at any time once the TTL has passed, or never. VersionOrder and Locks then allow exactly that.
+// Registers and Leases know of TTLs themselves. of has, for each expiry, the index of its write.
 func WithExpiries(ops []Op) (all []Op, of []int) {
 	all = slices.Clone(ops)
 	for i := range ops {
@@ -21,9 +21,9 @@ func WithExpiries(ops []Op) (all []Op, of []int) {
 }
 
 // Leases checks locks that expire. From the ack of a write with a TTL until that TTL has passed, nobody else
-// may acquire the key or find it absent, unless a client has asked to replace or delete the value. It takes the
-// history without WithExpiries, and reports TwoHolders. It misses operations that overlap either end of that
-// time, and its cost is the number of operations within each TTL.
+// may acquire the key or find it absent, unless a client has asked to replace or delete the value. It reports
+// TwoHolders. It misses operations that overlap either end of that time, and its cost is
+// the number of operations within each TTL.
 func Leases(ops []Op) []Violation {
 	h := newHistory("leases", ops)
 	if h.broken() {

@@ -13,6 +13,8 @@ func TestLocksThatExpire(t *testing.T) {
 		}
 		return o
 	}
+	refused := func(o Op) Op { o.Outcome = Mismatch; return o }
+	unanswered := func(o Op) Op { o.Outcome = Unknown; return o }
 	read := func(at Time, values ...string) Op {
 		return Op{Kind: Read, Bucket: "b", Key: "k", Call: at, Return: at + 2, Read: values, Level: Strict}
 	}
@@ -27,11 +29,13 @@ func TestLocksThatExpire(t *testing.T) {
 		"released":                    {[]Op{cas(20, "a", "", 0), cas(50, "", "b", 100)}, true, true},
 		"taken before a renewal ends": {[]Op{cas(50, "a", "a2", 100), cas(120, "", "b", 100)}, false, false},
 		"renewed after it expired":    {[]Op{read(110), cas(120, "a", "a2", 100)}, true, false},
+		"renewal refused early":       {[]Op{refused(cas(50, "a", "a2", 100))}, true, false},
+		"renewal refused":             {[]Op{refused(cas(110, "a", "a2", 100)), read(120)}, true, true},
+		"taken without an answer":     {[]Op{unanswered(cas(110, "", "b", 100)), read(120, "b")}, true, true},
 		"back after it expired":       {[]Op{read(110), read(120, "a")}, true, false},
 	} {
 		ops := slices.Concat([]Op{cas(0, "", "a", 100)}, c.then)
-		all, _ := WithExpiries(ops)
-		if leases, registers := Leases(ops), Registers(all, RegisterOptions{}); (len(leases) == 0) != c.exclusive || (len(registers) == 0) != c.ordered {
+		if leases, registers := Leases(ops), Registers(ops, RegisterOptions{}); (len(leases) == 0) != c.exclusive || (len(registers) == 0) != c.ordered {
 			t.Errorf("%s: %v, %v", name, leases, registers)
 		}
 	}

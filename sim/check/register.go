@@ -11,6 +11,7 @@ import (
 type register struct {
 	number map[string]int
 	names  []string
+	due    map[int]Time // of the values that have a TTL: when they may expire
 	start  int
 	plain  bool
 	steps  int
@@ -28,11 +29,12 @@ type action struct {
 	outcome  Outcome
 	value    int // written or read
 	expected int // the value that a CAS compares with; anything if unconditional
+	end      Time
 	op       *Op
 }
 
 func newRegister(h *history, w window, o RegisterOptions) *register {
-	m := &register{number: map[string]int{"": absent}, names: []string{"absent"}, plain: o.Plain}
+	m := &register{number: map[string]int{"": absent}, names: []string{"absent"}, due: map[int]Time{}, plain: o.Plain}
 	if w.any {
 		m.start = anything
 	}
@@ -86,7 +88,13 @@ func (m *register) operations(h *history, w window) []porcupine.Operation {
 		if end > w.stop {
 			a.outcome, end = Unknown, Forever
 		}
+		a.end = end
 		out = append(out, porcupine.Operation{ClientId: o.Client, Input: a, Call: int64(o.Call), Return: int64(end)})
+	}
+	for n, value := range m.names[1:] { // a value's write may lie before the window
+		if i, known := h.writer[value]; known && h.ops[i].TTL > 0 {
+			m.due[n+1] = h.ops[i].Call + h.ops[i].TTL
+		}
 	}
 	return out
 }
@@ -100,13 +108,22 @@ func (m *register) model(most int) porcupine.Model {
 				return false, state
 			}
 			a := input.(action)
-			ok, next := a.apply(state.(int))
-			return ok, next
+			return m.step(a, state.(int))
 		},
 		Hash:              func(state any) uint64 { return uint64(state.(int)+2) * 0x9e3779b97f4a7c15 },
 		DescribeOperation: func(input, _ any) string { return describe(input.(action).op) },
 		DescribeState:     func(state any) string { return m.describe(state.(int)) },
 	}
+}
+
+// step is apply for a register whose value may have expired by the end of the operation. It expires only if that
+// lets the operation succeed, so the search has no more branches than without expiry.
+func (m *register) step(a action, state int) (ok bool, next int) {
+	ok, next = a.apply(state)
+	if due, expires := m.due[state]; expires && due <= a.end && (!ok || a.kind == CAS && a.outcome == Unknown && a.expected == absent) {
+		return a.apply(absent)
+	}
+	return ok, next
 }
 
 // apply runs the operation on a register in the given state.

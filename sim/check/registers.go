@@ -47,7 +47,8 @@ type RegisterReport struct {
 	Unknown    int // searches that ran out of steps
 }
 
-// Registers uses porcupine to check that every key is a linearizable register (read, write, delete, CAS).
+// Registers uses porcupine to check that every key is a linearizable register (read, write, delete, CAS),
+// in which a value may vanish once its TTL has passed.
 // It reports NotLinearizable, citing first the earliest operation that cannot be linearized. It misses
 // violations outside its windows or beyond its step limit.
 func Registers(h []Op, o RegisterOptions) []Violation { return SearchRegisters(h, o).Violations }

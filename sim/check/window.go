@@ -101,7 +101,7 @@ func (h *history) within(ops, open []int, begin, stop Time) (out []int) {
 		o := &h.ops[i]
 		switch {
 		case o.applicable() && (o.Outcome == Unknown || o.Return > stop):
-			if refused || shown[o.Value] || o.deletes() && absent {
+			if refused || shown[o.Value] || (o.deletes() || o.TTL > 0) && absent {
 				out = append(out, i)
 			}
 		case o.Call >= begin && o.Return <= stop:
