@@ -52,6 +52,11 @@ func (c *strongDriver) sendBeats() {
 		return
 	}
 	for _, m := range b.out {
+		for _, s := range m.Strong {
+			if s.WallMS != 0 { // or the log's time would lag by the wait, and keys would expire late
+				s.WallMS = c.now.WallMS
+			}
+		}
 		c.sendAfter(0, m)
 	}
 	clear(b.out)

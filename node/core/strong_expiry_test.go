@@ -118,3 +118,13 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 	w.run(maxDeferTime + time.Second)
 	w.expect("after", fmt.Sprint(w.liveOnDisk()), "3")
 }
+
+// The acks of an idle partition wait for the next heartbeat, but the clocks in them must not.
+func TestAKeyInAnIdlePartitionExpiresOnTime(t *testing.T) {
+	w := newExpiryWorld(t, 1)
+	w.askKey(Request{Op: OpPut, TTL: 5 * time.Second})
+	w.run(4900 * time.Millisecond)
+	w.expect("just before", w.left(), "0s")
+	w.run(150 * time.Millisecond)
+	w.expect("just after", w.left(), "key_not_found")
+}
