@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // overdue writes a key and lets it become overdue before the next sweep, which an earlier expiry has delayed.
@@ -42,8 +43,15 @@ var strongExpiries = []scenario{
 			s.activateOnly()
 			s.run(time.Minute)
 			next := s.follow()[0]
+			s.strongKeptTo(next, strong.MsgAppendAck) // they carry the clocks
 			s.name(next)
-			s.made(next, "a", ifNone, ttlOf(20*time.Second))
+			s.run(200 * time.Millisecond)
+			c := s.ask(next, core.OpPut, strongBucket, "a", ifNone, ttlOf(20*time.Second))
+			s.run(50 * time.Millisecond)
+			s.letGo()
+			if r := s.wait(c); r == nil || r.Code != core.OK {
+				s.fail("taking the lock: %s", show(r))
+			}
 			s.run(19 * time.Second)
 			s.locked(next, true)
 			s.run(2 * time.Second)
