@@ -17,16 +17,23 @@ func (p *page) healthy(nodes int) {
 	p.await(fmt.Sprintf(`$$("#ring .track.good .full").length === %d && !$("#ring .danger")`, nodes))
 }
 
-// openKey chooses a key from the list. Like a user, it tries again if a busy machine lets a read time out.
+// retry returns an expression that is never true. If a part of the key browser shows an error, because a busy
+// machine has let a read time out, it loads that part again, as a user would.
+func retry(part string) string {
+	again := `dispatchEvent(new Event("hashchange"))`
+	if part == "#list" {
+		again = `$("#bucket").value ? $("#search").requestSubmit() : ` + again
+	}
+	return fmt.Sprintf(`$$("%s p.bad, %[1]s p .warn").forEach((problem) => (problem.remove(), %s))`, part, again)
+}
+
+// openKey chooses a key from the list.
 func (p *page) openKey(key string) {
 	p.t.Helper()
 	link := fmt.Sprintf(`#list a[href$="/%s"]`, base64.RawURLEncoding.EncodeToString([]byte(key)))
-	const failed = `((alert) => (alert?.remove(), alert))($("%s p.bad, %[1]s p .warn"))`
-	p.await(fmt.Sprintf(`(`+fmt.Sprintf(failed, "#list")+` && (dispatchEvent(new Event("hashchange")), $("#bucket").value && $("#search").requestSubmit()), $(%q))`, link))
-	before, err := eval[string](p, `$("#key h2")?.innerText ?? ""`)
-	check(p.t, err)
+	p.await(fmt.Sprintf(`$(%q) || %s`, link, retry("#list")))
 	p.press(link)
-	p.await(fmt.Sprintf(`(`+fmt.Sprintf(failed, "#key")+` && dispatchEvent(new Event("hashchange")), $("#key pre") && $("#key h2").innerText !== %q)`, before))
+	p.await(fmt.Sprintf(`$("#key pre") && $("#key h2").textContent === $(%q).textContent || %s`, link, retry("#key")))
 }
 
 func button(label string) string { return fmt.Sprintf("button[aria-label=%q]", label) }
@@ -82,6 +89,8 @@ func TestANodesOwnConsole(t *testing.T) {
 	const markup = `<img src=x onerror="window.ran=1"><script>window.ran=1</script>`
 	d.send("PUT", n1+"/keys/"+url.PathEscape("x"+markup)+"?w=3&sloppy=false", markup)
 	d.send("PUT", n1+"/keys/x%FF%00?w=3&sloppy=false", "\x00\x01\xfe")
+	d.send("POST", n1+"/v1/buckets", `{"name":"locks","mode":"strong"}`)
+	d.send("PUT", n1+"/v1/kv/locks/job", "mine")
 	p := open(t, n1+"/console/", "ERR_CONNECTION", "ERR_EMPTY_RESPONSE", "status of 503", "status of 504")
 	p.healthy(3)
 	p.await(`!$("#nodes button")`)
@@ -101,19 +110,28 @@ func TestANodesOwnConsole(t *testing.T) {
 	p.openKey("x" + markup)
 	p.await(fmt.Sprintf(`$("#key h2").innerText === "x" + %[1]q && $("#key pre").innerText.trim() === %[1]q && !window.ran && !$("main img, main script")`, markup))
 
+	p.await(`(location.hash = "#keys/locks/am9i")`)
+	p.await(`$("#key pre")?.innerText.trim() === "mine" || ` + retry("#key"))
+	p.says("#key", `bucket locks.*Replicas.*present\s+\d+\.\d+\.\d+`)
+
 	p.press("#to-overview")
 	if !eventually(func() bool {
 		return exec.Command(*binary, "backup", "create", t.TempDir(), "--addrs", d.node(2)).Run() == nil
 	}) {
 		t.Fatal("no backup succeeded")
 	}
-	p.says("#work", `Backup.*bucket default, partition \d+ of 256`)
+	p.says("#work", `Backup.*bucket \w+, partition \d+ of 256`)
 	d.send("POST", d.base+"/demo/nodes/n1/kill", "")
 	p.says("#verdict.bad", `n1, which serves this page, does not answer.*The page shows the state of \d\d:`)
 	p.await(`$("#overview.stale")`)
 	p.look("unreachable", "")
-	p.press("#verdict a")
+	p.press(fmt.Sprintf(`#verdict a[href*=%q]`, d.node(2)))
 	p.says("#verdict.bad", "n1 is down")
+
+	d.send("POST", d.base+"/demo/nodes/n3/kill", "")
+	p.says("#verdict.bad", "n1 and n3 are down.*256 of 256 partitions are below quorum")
+	p.await(`$("#ring .danger.below_quorum") && $("#errors .codes .bad")`)
+	p.look("outage", "")
 }
 
 func TestATokenIsAskedFor(t *testing.T) {
