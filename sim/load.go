@@ -179,7 +179,7 @@ func (l *load) make(o *order) {
 func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token) *call {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	b, ok := ring.Bucket(req.Bucket)
-	if ok && b.Mode == hashring.Strong {
+	if ok && b.Mode == hashring.Strong && req.Op != core.OpList {
 		return l.askStrong(w, n, by, req, b, ring)
 	}
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now, token: with}

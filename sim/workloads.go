@@ -356,6 +356,7 @@ func survey(o *order) {
 			*bound = o.req.Key
 		}
 	}
+	o.req.Key = nil // a list is about no key, so no burst follows it
 	if _, ok := o.w.auth.state.Buckets[strongBucket]; ok && o.r.IntN(4) == 0 {
 		o.req.Bucket = strongBucket
 	}
