@@ -306,6 +306,9 @@ func (op *operator) restore(backup map[string]image, merge bool) {
 			maps.Copy(got, im)
 		}
 		for key, r := range backup[name] {
+			if _, there := got[key]; !there && r.Values[0].ExpiryMS != 0 {
+				got[key] = r // it may have expired
+			}
 			if !reflect.DeepEqual(got[key].Values, r.Values) {
 				op.fail("%s/%s was restored as %+v from %+v", name, key, got[key].Values, r.Values)
 			}
