@@ -30,6 +30,9 @@ func (t *truth) delivered(n *node, m *core.Message) {
 		}
 		reply = core.MsgForwarded
 	case core.MsgScan:
+		if m.Bucket == t.w.strong.bucket {
+			return // likewise
+		}
 		reply = core.MsgScanReply
 	default:
 		return
