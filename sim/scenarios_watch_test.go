@@ -197,6 +197,30 @@ var watchScenarios = []scenario{
 		s.acked(s.b, "strict", "v2")
 		s.sees(x, "v2", 0)
 	}},
+	{name: "W19 the source's disk is lost", about: "the watcher is reset, because its keys may have had no other copy", steps: func(s *script) {
+		x := s.watching(s.y, "strict")
+		s.acked(s.a, "strict", "v1", wOf(3))
+		s.sees(x, "v1", 0)
+		x.leave()
+		s.down(s.a)
+		s.a.loseStore("wiped")
+		s.a.start()
+		s.run(20 * time.Second)
+		s.resumes(x, s.y)
+		s.sees(x, "v1", 1)
+	}},
+	{name: "W19 the only owner changes", about: "the watcher is reset, because it cannot tell a move from a loss", steps: func(s *script) {
+		one := 1
+		s.w.auth.must(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: "strict", N: &one}})
+		s.w.auth.planned = true
+		s.w.settle()
+		x := s.watching(s.y, "strict")
+		s.acked(s.a, "strict", "v1")
+		s.sees(x, "v1", 0)
+		s.gives(0, s.a, s.x)
+		s.acked(s.x, "strict", "v2")
+		s.sees(x, "v2", 1)
+	}},
 	{name: "W19 a watcher that does not read", about: "its node stops polling, and forgets it; an idle one causes few messages", draw: strongly, steps: func(s *script) {
 		x, polls := s.watching(s.away(), strongBucket), 0
 		s.w.onSend = func(from, _ *node, m *core.Message) verdict {

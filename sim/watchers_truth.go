@@ -63,13 +63,26 @@ func (x *watcher) checkEventual(p uint32, old, row *core.Row) {
 	if row.Object != nil {
 		has = has.Join(row.Object.Context)
 	}
-	kt := x.w.truth.keys[truthKey{x.bucket.ID, string(row.Key)}]
-	for _, s := range old.Object.Siblings {
-		if !has.Covers(s.Dot) && !(kt != nil && kt.mints[s.Dot] != nil && kt.mints[s.Dot].by.forfeit) {
-			x.wrong(string(row.Key), "N1", "it is shown %s after %s", formatRow(row), formatRow(old))
-			return
-		}
+	if slices.ContainsFunc(old.Object.Siblings, func(s version.Sibling) bool { return !has.Covers(s.Dot) && !x.mayBeLost(string(row.Key), s.Dot) }) {
+		x.wrong(string(row.Key), "N1", "it is shown %s after %s", formatRow(row), formatRow(old))
 	}
+}
+
+// mayBeLost reports whether as many disks with a version were lost as its write had needed.
+func (x *watcher) mayBeLost(key string, d version.Dot) bool {
+	if ct := x.w.counters.keys[truthKey{x.bucket.ID, key}]; ct != nil { // their versions are not tracked
+		return len(x.w.sids) > len(x.w.nodes)
+	}
+	kt := x.w.truth.keys[truthKey{x.bucket.ID, key}]
+	return kt != nil && kt.mints[d] != nil && kt.mints[d].by.forfeit
+}
+
+// hasLost reports whether the view has a version of the key that the store may have lost.
+func (x *watcher) hasLost(key string, stored *version.Object) bool {
+	o := x.view[key].Object
+	return o != nil && slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool {
+		return (stored == nil || !stored.Context.Covers(s.Dot)) && x.mayBeLost(key, s.Dot)
+	})
 }
 
 // verifyWatchers checks that every watcher's view comes to equal the settled store.
@@ -103,7 +116,7 @@ func (x *watcher) difference() (key, what string) {
 	for _, key := range keys {
 		got, want := x.view[key], store[key]
 		nowMS := max(epochMS+x.w.now.Milliseconds(), ring.Purge(ring.PartitionOf(hashring.Hash(x.bucket.Name, []byte(key)))).TimeMS)
-		if !sameValue(got.Strong, want.Strong) || !slices.Equal(liveDots(got.Object, nowMS), liveDots(want.Object, nowMS)) {
+		if !sameValue(got.Strong, want.Strong) || !slices.Equal(liveDots(got.Object, nowMS), liveDots(want.Object, nowMS)) && !x.hasLost(key, want.Object) {
 			return key, fmt.Sprintf("it has %s, and the store has %s", formatRow(&got), formatRow(&want))
 		}
 	}

@@ -52,7 +52,9 @@ func (c *requests) continuePoll(q *poll) (*hashring.Bucket, Position) {
 	switch {
 	case !at.Open:
 		c.answerPoll(q, nil, here, false)
-	case at.Era != here.Era, (gap || at.Scan&ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
+	case at.Era != here.Era, at.Store != here.Store && c.mayHaveLost(bucket, p, at.Store):
+		c.resetPoll(q)
+	case (gap || at.Scan&ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
 		c.resetPoll(q)
 	case gap:
 		if !plant.Is(plant.WatchSkipsGap) {
@@ -64,6 +66,13 @@ func (c *requests) continuePoll(q *poll) (*hashring.Bucket, Position) {
 		return bucket, here
 	}
 	return nil, Position{}
+}
+
+// mayHaveLost reports whether keys that another source has reported may have been lost with a store. A scan would
+// not find them, and the ring records no loss when a bucket's only copy is replaced.
+func (c *requests) mayHaveLost(bucket *hashring.Bucket, p uint32, source hashring.SID) bool {
+	st, known := c.ring.Store(source)
+	return !known || st.State == hashring.StoreRetired || c.ring.Counted(bucket, p) == 1
 }
 
 // sourceOf returns an eventual bucket if this store is a full owner of it in p, and nil otherwise.

@@ -35,7 +35,7 @@ const (
 type Options struct {
 	MaxValue    int            // bytes per value, at most core.MaxValue; DefaultMaxValue
 	MaxInFlight int            // concurrent requests; DefaultMaxInFlight
-	MaxWatches  int            // open watches; DefaultMaxWatches
+	MaxWatches  int            // open watches, at most half of MaxConns; DefaultMaxWatches
 	MaxConns    int            // open connections; h1.DefaultMaxConns
 	Requests    *intake.Budget // memory for request bodies; DefaultMemory
 	Answers     *intake.Budget // memory for unsent responses; DefaultMemory
@@ -62,6 +62,9 @@ func (o *Options) fill() {
 	}
 	if o.MaxWatches <= 0 {
 		o.MaxWatches = DefaultMaxWatches
+	}
+	if o.MaxConns > 0 { // a watch's connection is never evicted, so watches could lock other clients out
+		o.MaxWatches = min(o.MaxWatches, o.MaxConns/2)
 	}
 	if o.Requests == nil {
 		o.Requests = intake.New(DefaultMemory, nil)

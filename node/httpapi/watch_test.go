@@ -113,3 +113,11 @@ func TestAWatchThatCannotBegin(t *testing.T) {
 		r.want(400, "invalid_argument", "GET", "/v1/watch/fixed?"+query, "")
 	}
 }
+
+func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.MaxConns = 2 })
+	r.b.pulls(func(int) { r.want(503, "overloaded", "GET", "/v1/watch/fixed", "") }, core.Changes{Open: true, Updates: r.b.opening()})
+	if a := r.do("HEAD", "/v1/watch/fixed", ""); a.StatusCode != 200 {
+		t.Errorf("status %d", a.StatusCode)
+	}
+}
