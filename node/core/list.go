@@ -166,9 +166,17 @@ func (o *listOp) onMessage(m *Message) {
 		o.settle()
 		return
 	}
+	// A message that was delivered twice brings an earlier slice again.
+	seen := func(key []byte) bool { return p.cursor != nil && compareKeys(key, p.cursor, o.req.List.Reverse) <= 0 }
+	if len(m.Cursor) > 0 && seen(m.Cursor) {
+		return
+	}
 	p.from = hashring.SID{}
 	o.open--
 	p.rows, p.more = m.Rows, m.More
+	for len(p.rows) > 0 && seen(p.rows[0].Key) {
+		p.rows = p.rows[1:]
+	}
 	for i := range p.rows {
 		if o.req.List.Values {
 			o.c.turns.observe(p.rows[i].size())

@@ -352,3 +352,38 @@ func TestListRangesNeedTheirFeatureLevel(t *testing.T) {
 		}
 	}
 }
+
+// A slice that arrives again, while the next one is awaited, is not merged again.
+func TestListsIgnoreRepeatedSlices(t *testing.T) {
+	w := newWorld(t, "abcx", 1)
+	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
+	keys := w.manyKeys("strict")
+	for _, reverse := range []bool{false, true} {
+		var first *Message
+		scans := 0
+		w.fate = func(_, _ *wnode, m *Message) fate {
+			if m.Kind == MsgScanReply {
+				if scans++; scans == 1 { // make it a short slice, so that another is needed
+					m.Rows, m.Cursor, m.More = m.Rows[:2], m.Rows[1].Key, true
+					first = new(*m)
+				} else {
+					return drop
+				}
+			}
+			return deliver
+		}
+		c := w.ask(w.node("x"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 4, Reverse: reverse}})
+		w.run(50 * time.Millisecond)
+		w.fate = nil
+		again := *first
+		w.step(w.node("x"), Event{Message: &again})
+		var got []string
+		for _, row := range w.wait(c).List.Rows {
+			got = append(got, string(row.Key))
+		}
+		if !slices.Equal(got, keys[:4]) {
+			t.Errorf("reverse %v: %q", reverse, got)
+		}
+		slices.Reverse(keys)
+	}
+}
