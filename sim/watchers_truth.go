@@ -124,7 +124,7 @@ func (x *watcher) difference() (key, what string) {
 }
 
 func liveDots(o *version.Object, nowMS int64) (dots []version.Dot) {
-	if o != nil {
+	if o.IsLive(nowMS) { // a counter's tombstone may cover its other siblings
 		for _, s := range o.Siblings {
 			if !s.Tombstone && (s.ExpiryMS == 0 || s.ExpiryMS > nowMS) {
 				dots = append(dots, s.Dot)
