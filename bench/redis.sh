@@ -5,7 +5,7 @@
 #
 # Three nodes, of which all clients of a bucket use one, against a Redis primary with two replicas and appendfsync always.
 # The systems take turns in each round. redis-benchmark can send neither frames nor WAIT, so loadgen drives all
-# three, and redis-benchmark the Redis port as well. It prints the median operations per second.
+# three, and redis-benchmark the Redis port as well. It prints the median of the successful operations per second.
 set -euo pipefail
 quorate=$1 loadgen=$2 rounds=${3:-3} seconds=${4:-2} port=${5:-7400}
 dir=$(mktemp -d) pids=() keys=10000 buckets=(strong lww lww)
@@ -33,7 +33,7 @@ load() { "$loadgen" -system "$1" -phases "$2:50:80:uniform" -keys $keys -dur "${
 all() {
   load redis "$1" -driver redis -addrs "$(at 0 5)" -opts wait=1
   for i in 0 1; do
-    load "${buckets[i]},frames" "$1" -driver frames -addrs "$(at $i 3)" -opts "bucket=${buckets[i]};conns=50"
+    load "${buckets[i]},frames" "$1" -driver frames -addrs "$(at $i 3)" -opts "bucket=${buckets[i]};mode=${buckets[i]};conns=50"
     load "${buckets[i]},redis-port" "$1" -driver redis -addrs "$(at $i 4)"
   done
 }

@@ -16,9 +16,10 @@ import (
 // framesDriver uses quorate's binary protocol. The workers pipeline their requests over a few shared
 // connections, as an application's goroutines would.
 //
-// Options: bucket; conns is the number of connections to each address (default 2).
+// Options: bucket; conns is the number of connections to each address (default 2); mode=strong for a strong bucket.
 type framesDriver struct {
 	bucket string
+	strong bool
 	slots  []*framesSlot
 }
 
@@ -30,7 +31,7 @@ func newFrames(addrs []string, o Opts) (Driver, error) {
 	if o["bucket"] == "" {
 		return nil, errors.New("driver frames needs option bucket")
 	}
-	d := &framesDriver{bucket: o["bucket"]}
+	d := &framesDriver{bucket: o["bucket"], strong: o["mode"] == "strong"}
 	for range n {
 		for _, a := range addrs {
 			d.slots = append(d.slots, &framesSlot{addr: a})
@@ -46,7 +47,7 @@ func (d *framesDriver) Close() {
 }
 
 func (d *framesDriver) Worker(ctx context.Context, id int) (Worker, error) {
-	w := &framesWorker{ctx: ctx, slot: d.slots[id%len(d.slots)], req: wire.ClientRequest{Bucket: d.bucket}}
+	w := &framesWorker{ctx: ctx, strong: d.strong, slot: d.slots[id%len(d.slots)], req: wire.ClientRequest{Bucket: d.bucket}}
 	_, err := w.slot.conn(ctx)
 	return w, err
 }
@@ -84,10 +85,11 @@ func (s *framesSlot) drop(c *frames.Conn) {
 }
 
 type framesWorker struct {
-	ctx   context.Context
-	slot  *framesSlot
-	req   wire.ClientRequest
-	reply wire.ClientReply
+	ctx    context.Context
+	strong bool
+	slot   *framesSlot
+	req    wire.ClientRequest
+	reply  wire.ClientReply
 }
 
 func (w *framesWorker) Close() {}
@@ -104,9 +106,12 @@ func (w *framesWorker) Delete(key []byte) error {
 
 // Increment sends an idempotency key, as the Go client does.
 func (w *framesWorker) Increment(key []byte) error {
-	id := strconv.FormatInt(time.Now().UnixMilli(), 10) + "-" + strconv.FormatUint(rand.Uint64()|1<<63, 16)
-	w.req = wire.ClientRequest{Op: wire.ClientIncrement, Bucket: w.req.Bucket, Key: key, Delta: 1, IdempotencyKey: id}
+	w.req = wire.ClientRequest{Op: wire.ClientIncrement, Bucket: w.req.Bucket, Key: key, Delta: 1, IdempotencyKey: idempotencyKey()}
 	return w.do()
+}
+
+func idempotencyKey() string {
+	return strconv.FormatInt(time.Now().UnixMilli(), 10) + "-" + strconv.FormatUint(rand.Uint64()|1<<63, 16)
 }
 
 func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
@@ -124,6 +129,11 @@ func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
 // do sends w.req and stores the result in w.reply.
 func (w *framesWorker) do() error {
 	w.reply = wire.ClientReply{}
+	if w.strong { // as the Go client does
+		if w.req.R, w.req.W, w.req.IdempotencyKey = 0, 0, ""; w.req.Op.Write() {
+			w.req.IdempotencyKey = idempotencyKey()
+		}
+	}
 	c, err := w.slot.conn(w.ctx)
 	if err != nil {
 		return err

@@ -63,7 +63,7 @@ var drivers = map[string]driver{
 	"etcd":      {newEtcd, []string{"conns"}},
 	"cassandra": {newCassandra, nil},
 	"redis":     {newRedis, []string{"wait"}},
-	"frames":    {newFrames, []string{"bucket", "conns"}},
+	"frames":    {newFrames, []string{"bucket", "conns", "mode"}},
 	"client":    {newClient, []string{"bucket", "transport", "route", "mode"}},
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/quoratedb/quorate/node/resp/resptest"
 )
 
-// What clients send when they connect, as recorded from the programs in examples/redis, and what they need to hear.
+// What clients send when they connect, and what they need to hear. The libraries' lines were recorded from the
+// programs in examples/redis.
 func TestClientsGetIn(t *testing.T) {
 	const (
 		greeting    = `"server" "quorate" "version" "7.0.0" "proto" :%d "id" :1 "mode" "standalone" "role" "master" "modules" []`
