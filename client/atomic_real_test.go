@@ -75,9 +75,9 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 func TestAtomicRefusals(t *testing.T) {
 	ctx, c := t.Context(), realClient(t)
 	b := taggedBucket(t, c)
-	puts := func(size int, keys ...string) (ops []Operation) {
+	puts := func(keys ...string) (ops []Operation) {
 		for _, key := range keys {
-			ops = append(ops, Operation{Key: key, Data: make([]byte, size)})
+			ops = append(ops, Operation{Key: key, Data: []byte("v")})
 		}
 		return ops
 	}
@@ -93,16 +93,15 @@ func TestAtomicRefusals(t *testing.T) {
 		ops  []Operation
 		code string
 	}{
-		"two tags":          {b, puts(1, "{t}0", "{u}0"), "atomic_needs_tag"},
-		"the tag as a key":  {b, puts(1, "{t}0", "t"), "atomic_needs_tag"},
-		"an empty tag":      {b, puts(1, "{}0"), "atomic_needs_tag"},
-		"no tags":           {bucketOf(t, c, BucketConfig{Mode: "strong"}), puts(1, "{t}0"), "atomic_needs_tag"},
-		"eventual":          {bucketOf(t, c, BucketConfig{}), puts(1, "{t}0"), "atomic_needs_tag"},
-		"a key twice":       {b, puts(1, "{t}0", "{t}0"), "invalid_argument"},
-		"too many keys":     {b, puts(1, many...), "invalid_argument"},
-		"too many bytes":    {b, puts(900<<10, many[:5]...), "value_too_large"},
-		"an empty check":    {b, append(puts(1, "{t}0"), Operation{Key: "{t}1", Check: true}), "invalid_argument"},
-		"a striped counter": {b, puts(1, "{t}0", "{t}striped"), "conflict"},
+		"two tags":          {b, puts("{t}0", "{u}0"), "atomic_needs_tag"},
+		"the tag as a key":  {b, puts("{t}0", "t"), "atomic_needs_tag"},
+		"an empty tag":      {b, puts("{}0"), "atomic_needs_tag"},
+		"no tags":           {bucketOf(t, c, BucketConfig{Mode: "strong"}), puts("{t}0"), "atomic_needs_tag"},
+		"eventual":          {bucketOf(t, c, BucketConfig{}), puts("{t}0"), "atomic_needs_tag"},
+		"a key twice":       {b, puts("{t}0", "{t}0"), "invalid_argument"},
+		"too many keys":     {b, puts(many...), "invalid_argument"},
+		"an empty check":    {b, append(puts("{t}0"), Operation{Key: "{t}1", Check: true}), "invalid_argument"},
+		"a striped counter": {b, puts("{t}0", "{t}striped"), "conflict"},
 	} {
 		if _, err := c.in.Atomic(ctx, c.ops); fault(t, err).Code != c.code || fault(t, err).Outcome != NotApplied {
 			t.Errorf("%s: %v", name, err)
@@ -112,16 +111,8 @@ func TestAtomicRefusals(t *testing.T) {
 	if _, err := b.GetAtomic(ctx, "{t}striped"); !errors.Is(err, ErrConflict) {
 		t.Errorf("the head of a striped counter is not its value: %v", err)
 	}
-	if _, err := b.Atomic(ctx, puts(1, many[:128]...)); err != nil {
+	if _, err := b.Atomic(ctx, puts(many[:128]...)); err != nil {
 		t.Errorf("as many keys as allowed: %v", err)
-	}
-	for _, op := range puts(900<<10, many[:5]...) {
-		if _, err := b.Put(ctx, op.Key, op.Data); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := b.GetAtomic(ctx, many[:5]...); fault(t, err).Code != "value_too_large" || fault(t, err).Operation != 4 {
-		t.Errorf("reading too much: %v", err)
 	}
 	if _, err := c.Buckets().Create(ctx, BucketConfig{Name: "tagged-eventual", Tags: true}); fault(t, err).Code != "not_supported" {
 		t.Errorf("an eventual bucket with tags: %v", err)

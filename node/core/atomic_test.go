@@ -58,6 +58,17 @@ func TestAtomicExpiry(t *testing.T) {
 	}
 }
 
+func TestBytesOfABatchAreLimited(t *testing.T) {
+	w := newTaggedWorld(t, 1)
+	puts := onKeys(3, Request{Op: OpPut, Value: make([]byte, strong.MaxAtomicBytes/2)})
+	w.expect("too much", w.atomic(puts...).Code.String(), "value_too_large")
+	w.expect("the limit", fmt.Sprint(w.atomic(puts[:2]...).Code, w.atomic(puts[2]).Code), "ok ok")
+	gets := onKeys(3, Request{Op: OpGet})
+	w.expect("reading the limit", w.atomic(gets[:2]...).Code.String(), "ok")
+	r := w.atomic(gets...)
+	w.expect("reading too much", fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
+}
+
 func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 	steps := onKeys(3, Request{Op: OpPut, TTL: time.Second})
