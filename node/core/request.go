@@ -44,7 +44,7 @@ const (
 	OpExpire
 	OpAtomic // all of Request.Steps or none; see Request.Atomic
 	OpCheck  // a step that has only a condition
-	OpWatch // the next changes of a watch; it never leaves the node
+	OpWatch  // the next changes of a watch; it never leaves the node
 )
 
 // Writes reports whether the operation changes a key. For an OpAtomic, see Request.IsWrite.
