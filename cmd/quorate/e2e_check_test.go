@@ -114,7 +114,7 @@ func TestE2EDemoIsolatesANode(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 30)
 	port := strconv.Itoa(first)
-	cmd := exec.Command(binary, "demo", "--nodes", "3", "--api-port", port, "--duration", "3m", "--script", "0s isolate n3; 6s heal n3")
+	cmd := exec.Command(binary, "demo", "--nodes", "3", "--api-port", port, "--duration", "3m", "--script", "0s isolate n3")
 	talk, out := &logBuffer{}, &logBuffer{}
 	cmd.Stdout, cmd.Stderr = out, talk
 	if err := cmd.Start(); err != nil {
@@ -142,10 +142,15 @@ func TestE2EDemoIsolatesANode(t *testing.T) {
 		return func() error { return seesThird(t, n1, alive) }
 	}
 	waitFor(t, "n3 is gone for n1", readyWithin, third(false))
-	if !strings.Contains(talk.String(), "heal n3") { // a busy machine may be late
-		if _, err := httpDo(t, http.MethodPut, n3+"/keys/alone?sloppy=false", "v", 503, 504); err != nil && !strings.Contains(talk.String(), "heal n3") {
-			t.Error(err)
-		}
+	if _, err := httpDo(t, http.MethodPut, n3+"/keys/alone?sloppy=false", "v", 503, 504); err != nil {
+		t.Error(err)
+	}
+	console := regexp.MustCompile(`(http://\S+)/console/`).FindStringSubmatch(out.String())
+	if console == nil {
+		t.Fatalf("no console in:\n%s", out.String())
+	}
+	if _, err := httpDo(t, http.MethodPost, console[1]+"/demo/nodes/n3/heal", "", 200); err != nil {
+		t.Fatal(err)
 	}
 	waitFor(t, "n3 is back for n1", readyWithin, third(true))
 	waitFor(t, "n3 writes with the others", readyWithin, func() error {
