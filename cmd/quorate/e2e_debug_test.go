@@ -114,7 +114,7 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	for name, text := range files {
 		for _, secret := range planted {
 			b := []byte(secret)
-			for _, form := range []string{strings.TrimLeft(secret, "\xff\xfe"), hex.EncodeToString(b), base64.RawURLEncoding.EncodeToString(b), base64.RawStdEncoding.EncodeToString(b)} {
+			for _, form := range []string{strings.ToValidUTF8(secret, ""), hex.EncodeToString(b), base64.RawURLEncoding.EncodeToString(b), base64.RawStdEncoding.EncodeToString(b)} {
 				if strings.Contains(text, form) {
 					t.Errorf("%s contains %q as %q", name, secret, form)
 				}

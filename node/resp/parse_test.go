@@ -113,7 +113,8 @@ func TestCursorsAreBounded(t *testing.T) {
 	known := func(id uint64) bool { _, ok := table.find(id, 1); return ok }
 	slow, fast := table.add(0, 1, nil), uint64(0)
 	for range 2 * maxCursors {
-		if fast = table.add(fast, 1, nil); !known(fast) || !known(fast) {
+		fast = table.add(fast, 1, nil)
+		if first, again := known(fast), known(fast); !first || !again {
 			t.Fatal("a page cannot be asked for again")
 		}
 	}
