@@ -192,13 +192,17 @@ func (r *Ring) Building(p uint32, sid SID) (session uint64, building bool) {
 	return r.Partitions[p].Session, true
 }
 
-// Owned counts the partitions that sid is building and the partitions that list it as a replica.
+// Owned counts the partitions that sid is building and the partitions that list it as a replica. If there is
+// a strong bucket, a replica is being built until it also counts toward every strong quorum.
 func (r *Ring) Owned(sid SID) (building, owned int) {
+	strong := r.hasStrongBucket()
 	for p := range r.Partitions {
-		if slices.Contains(r.Partitions[p].Replicas, sid) {
+		part := &r.Partitions[p]
+		owns := slices.Contains(part.Replicas, sid)
+		if owns {
 			owned++
 		}
-		if slices.Contains(r.Partitions[p].Building, sid) {
+		if slices.Contains(part.Building, sid) || owns && strong && part.Strong.awaits(sid) {
 			building++
 		}
 	}

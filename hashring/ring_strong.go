@@ -62,6 +62,11 @@ func (c *StrongConfig) IsMember(sid SID) bool {
 	return slices.ContainsFunc(c.Sets, func(set []SID) bool { return slices.Contains(set, sid) })
 }
 
+// awaits reports whether an owner has yet to become a member of every set. A lost one never will. c may be nil.
+func (c *StrongConfig) awaits(owner SID) bool {
+	return c != nil && !slices.Contains(c.Lost, owner) && slices.ContainsFunc(c.Sets, func(set []SID) bool { return !slices.Contains(set, owner) })
+}
+
 // Holds reports whether sid receives the log, as a member or a learner.
 func (c *StrongConfig) Holds(sid SID) bool {
 	return c.IsMember(sid) || slices.Contains(c.Learners, sid)

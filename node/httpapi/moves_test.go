@@ -197,6 +197,35 @@ func TestReadyInSync(t *testing.T) {
 	}
 }
 
+// A store that has replaced another is full for eventual buckets before it votes for strong ones. Stopping a
+// second node in between would stop their partitions.
+func TestReadyInSyncWaitsForStrongPartitions(t *testing.T) {
+	self, b, c, old := testSID(1), testSID(2), testSID(3), testSID(9)
+	for _, step := range []struct {
+		name   string
+		mode   hashring.Mode
+		config hashring.StrongConfig
+		want   NodeState
+	}{
+		{"no member", hashring.Strong, hashring.StrongConfig{Sets: [][]hashring.SID{{old, b, c}}}, NodeBuilding},
+		{"joint", hashring.Strong, hashring.StrongConfig{Sets: [][]hashring.SID{{old, b, c}, {self, b, c}}}, NodeBuilding},
+		{"a member", hashring.Strong, hashring.StrongConfig{Sets: [][]hashring.SID{{self, b, c}}}, NodeUp},
+		{"excluded for good", hashring.Strong, hashring.StrongConfig{Sets: [][]hashring.SID{{b, c}}, Lost: []hashring.SID{self}}, NodeUp},
+		{"no strong bucket is left", hashring.Eventual, hashring.StrongConfig{Sets: [][]hashring.SID{{old, b, c}}}, NodeUp},
+	} {
+		r := newRig(t)
+		s := *r.b.ring.State
+		s.Buckets = map[string]hashring.Bucket{"b": {ID: 1, Name: "b", Mode: step.mode, N: 3}}
+		s.Partitions = slices.Clone(s.Partitions)
+		s.Partitions[2].Replicas, s.Partitions[2].Strong = []hashring.SID{self, b, c}, &step.config
+		r.b.ring = hashring.NewRing(&s)
+		state := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })[0].State
+		if status := r.do("GET", "/readyz?sync", "").StatusCode; state != step.want || (status == 200) != (step.want == NodeUp) {
+			t.Errorf("%s: the node is %s, and the probe returns %d", step.name, state, status)
+		}
+	}
+}
+
 func TestSafeToStop(t *testing.T) {
 	r := movingRig(t)
 	got := decodeInto[safeJSON](t, r.want(200, "", "GET", "/v1/cluster/safe-to-stop?nodes=n1,n4", ""))
