@@ -22,8 +22,8 @@ const (
 	pollSkips = 256
 	// maxPollWait limits how long a poll waits for a change.
 	maxPollWait = 20 * time.Second
-	// maxWaitingPolls limits a node's waiting polls, of about 200 bytes each. Further ones are repeated instead.
-	maxWaitingPolls = 512 << 10
+	// maxWaitingBytes limits the size of a node's waiting polls. Further ones are repeated instead.
+	maxWaitingBytes = 128 << 20
 	// feedFor is how long a partition counts as watched after a poll.
 	feedFor = 2 * time.Minute
 )
@@ -76,6 +76,9 @@ type poll struct {
 	until     time.Duration // PollWait
 }
 
+// size returns about how much memory the poll takes.
+func (q *poll) size() int { return 256 + len(q.prefix) }
+
 // wants reports whether a change of this key belongs to the watch.
 func (q *poll) wants(b hashring.BucketID, key []byte) bool {
 	return b == q.bucket && bytes.HasPrefix(key, q.prefix) && !IsStripe(key)
@@ -102,7 +105,7 @@ type feed struct {
 type feeds struct {
 	of      map[uint32]*feed
 	due     []*poll // to be served at the end of the step
-	waiting int
+	waiting int     // the size of the waiting polls
 }
 
 // onPoll queues a poll for the end of the step.
@@ -133,10 +136,15 @@ func (fs *feeds) watched(p uint32) *feed {
 
 // wake makes the polls that wait in f due.
 func (fs *feeds) wake(f *feed) {
-	fs.due, fs.waiting = append(fs.due, f.waiting...), fs.waiting-len(f.waiting)
+	for _, q := range f.waiting {
+		fs.release(q)
+	}
 	clear(f.waiting)
 	f.waiting = f.waiting[:0]
 }
+
+// release makes a waiting poll due.
+func (fs *feeds) release(q *poll) { fs.due, fs.waiting = append(fs.due, q), fs.waiting-q.size() }
 
 // tick makes the polls due that have waited long enough, and forgets what is no longer watched.
 func (fs *feeds) tick(now time.Duration) {
@@ -144,7 +152,7 @@ func (fs *feeds) tick(now time.Duration) {
 		f := fs.of[p]
 		f.waiting = slices.DeleteFunc(f.waiting, func(q *poll) bool {
 			if now >= q.until {
-				fs.due, fs.waiting = append(fs.due, q), fs.waiting-1
+				fs.release(q)
 			}
 			return now >= q.until
 		})
@@ -159,12 +167,12 @@ func (k *kernel) nothingNew(q *poll, to Position) {
 	switch {
 	case q.kind != PollWait, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
 		k.answerPoll(q, nil, to, false)
-	case k.feeds.waiting >= maxWaitingPolls/k.cfg.Shards:
+	case k.feeds.waiting >= maxWaitingBytes/k.cfg.Shards:
 		k.refusePoll(q, quorum.ReasonOverloaded)
 	default:
 		q.at = to
 		f := k.feed(q.partition)
-		f.waiting, k.feeds.waiting = append(f.waiting, q), k.feeds.waiting+1
+		f.waiting, k.feeds.waiting = append(f.waiting, q), k.feeds.waiting+q.size()
 	}
 }
 
