@@ -219,3 +219,18 @@ func TestBubbleWatchStream(t *testing.T) {
 		n.watch("s?initial&cursor="+again.cursor, "").expect("reset", `put {"key":"new",.*"context":`, "synced")
 	})
 }
+
+func TestBubbleBlockedWatcherDoesNotDelayAStop(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.startAll()
+		n := b.nodes[0]
+		n.watch("default", "") // never read
+		for i := range 8 {
+			n.put(fmt.Sprint(i), strings.Repeat("x", 1<<20), "")
+		}
+		began := time.Now()
+		if n.stop(); time.Since(began) > 5*time.Second {
+			t.Errorf("the stop took %v", time.Since(began))
+		}
+	})
+}

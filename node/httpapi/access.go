@@ -198,14 +198,28 @@ func (c *call) chargeKeys(n int) {
 
 // pace runs between the parts of a streamed response. It slows the stream down to the caller's limits, and
 // ends it if the credentials are no longer valid.
-func (c *call) pace() *api.Fault {
+func (c *call) pace() *api.Fault { return c.holdBack(c.owed()) }
+
+// owed charges what the stream has sent, and returns how long it must now wait.
+func (c *call) owed() time.Duration {
+	if c.who == nil {
+		return 0
+	}
+	wait := c.who.Charge(0, c.moved)
+	c.moved = 0
+	return min(wait, core.MaxDeadline)
+}
+
+// holdBack waits, unless the node stops, and then checks the credentials.
+func (c *call) holdBack(wait time.Duration) *api.Fault {
 	if c.who == nil {
 		return nil
 	}
-	wait := c.who.Charge(0, c.moved)
-	if c.moved = 0; wait > 0 {
+	if wait > 0 {
 		select {
-		case <-time.After(min(wait, core.MaxDeadline)):
+		case <-time.After(wait):
+		case <-c.a.stopping.Done():
+			return api.Refuse(api.Draining, "this node is stopping")
 		case <-c.ctx.Done():
 		}
 	}

@@ -143,6 +143,7 @@ func TestARouteWithoutANeedDoesNotStart(t *testing.T) {
 type guarded struct {
 	*rig
 	addr     string
+	api      *apiHandler
 	ca       *trust.Authority
 	tls      *http.Client // shows no certificate
 	optional atomic.Bool  // the trust mode is accept
@@ -189,7 +190,8 @@ func newGuarded(t *testing.T) *guarded {
 	g.b.reg.MustRegister(AccessMetrics{gate})
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	g.addr = l.Addr().String()
-	server := NewServer(New(g.b, Options{Guard: gate, Profile: true, Now: now, Log: log}))
+	g.api = New(g.b, Options{Guard: gate, Profile: true, Now: now, Log: log}).(*apiHandler)
+	server := NewServer(g.api)
 	var served sync.WaitGroup
 	served.Go(func() { _ = server.Serve(gate.Listen(l)) })
 	t.Cleanup(func() { _ = server.Close(); served.Wait() })

@@ -7,6 +7,7 @@
 package httpapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"sync/atomic"
@@ -96,6 +97,9 @@ type apiHandler struct {
 	hosts   hosts
 
 	inFlight, watches atomic.Int64
+
+	stopping context.Context // done once the server shuts down
+	stop     context.CancelFunc
 }
 
 // New returns the handler for a node's API. It starts no goroutines.
@@ -106,6 +110,7 @@ func New(b Backend, o Options) http.Handler {
 		origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
 	a.metrics = newMetrics(a.inFlight.Load, a.watches.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)
+	a.stopping, a.stop = context.WithCancel(context.Background())
 	a.mux = a.routes()
 	return a
 }

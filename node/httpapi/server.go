@@ -35,6 +35,7 @@ func NewServer(h http.Handler) *h1.Server {
 	if a, ok := h.(*apiHandler); ok {
 		cfg.Names, cfg.Takes, cfg.Serve, cfg.Log = fastHeaders, a.fast.takes, a.fast.serve, a.Log
 		cfg.Refusal, cfg.MaxConns, cfg.Heads = a.refusal, a.MaxConns, a.Requests
+		cfg.Other.RegisterOnShutdown(a.stop)
 	} else {
 		cfg.Takes = func(*h1.Exchange) bool { return false }
 	}

@@ -19,6 +19,8 @@ const (
 	// A cursor follows events after cursorEvery, or after cursorBytes of them. It is too large to send with each.
 	cursorEvery = time.Second
 	cursorBytes = 256 << 10
+	// stopGrace is how long a write to a watcher may take once the node is stopping.
+	stopGrace = time.Second
 )
 
 // watcher pulls a watch's changes from its shard and writes them as server-sent events (watch_events.go).
@@ -153,7 +155,7 @@ func (w *watcher) stream(ch *core.Changes) {
 	c := w.c
 	for {
 		c.openAnswer()
-		f := c.pace() // nothing is shown to a token that was revoked during the pull
+		f := w.pace(ch.Unavailable) // nothing is shown to a token that was revoked during the pull
 		if f == nil {
 			var gone bool
 			if gone, f = w.write(ch); gone {
@@ -171,6 +173,22 @@ func (w *watcher) stream(ch *core.Changes) {
 			return
 		}
 	}
+}
+
+// pace is call.pace with progress events. Without them, a client would take a long wait for a dead stream, and
+// resume at a cursor before the changes that caused it, again and again.
+func (w *watcher) pace(unavailable int) *api.Fault {
+	wait := w.c.owed()
+	for ; wait > progressEvery; wait -= progressEvery {
+		var b eventBuffer
+		w.progress(&b, "progress", progressEvent{unavailable})
+		w.send(&b) // if it fails, so does the next
+		w.c.openAnswer()
+		if f := w.c.holdBack(progressEvery); f != nil {
+			return f
+		}
+	}
+	return w.c.holdBack(wait)
 }
 
 // next pulls until the next cursor is due. It waits for a busy shard: a new watch would cost it more.

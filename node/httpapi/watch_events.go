@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -149,8 +151,10 @@ func (w *watcher) send(b *eventBuffer) (ok bool) {
 		return true
 	}
 	w.c.deliver(b.Len()/2, func() {
+		stream := http.NewResponseController(w.c.w)
+		defer context.AfterFunc(w.c.a.stopping, func() { _ = stream.SetWriteDeadline(time.Now().Add(stopGrace)) })()
 		_, err := w.c.Write(b.Bytes())
-		ok = err == nil && http.NewResponseController(w.c.w).Flush() == nil
+		ok = err == nil && stream.Flush() == nil
 	})
 	return ok
 }

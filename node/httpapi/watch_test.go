@@ -100,6 +100,21 @@ func TestAWatchFollowsItsToken(t *testing.T) {
 	}
 }
 
+// The token's limit makes the stream wait for a minute after the first value.
+func TestAThrottledWatchSendsItsCursorAndEndsWithItsNode(t *testing.T) {
+	g := newGuarded(t)
+	g.b.pulls(func(pull int) {
+		if pull == 2 {
+			g.api.stop()
+		}
+	}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Updates: []core.Update{wrote(1, strings.Repeat("v", 100_000))}}, core.Changes{Updates: []core.Update{wrote(2, "v")}})
+	secret := g.token(access.Token{Limits: access.Limits{Bytes: 1000}}, "read,list:*")
+	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed", ""))
+	if got, want := eventsOf(t, a.body, ""), "progress@0 put progress@1 end@1"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
 func TestAWatchThatCannotBegin(t *testing.T) {
 	r := newRig(t)
 	r.b.pulls(func(int) {}, core.Changes{})
