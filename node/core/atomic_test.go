@@ -69,6 +69,27 @@ func TestBytesOfABatchAreLimited(t *testing.T) {
 	w.expect("reading too much", fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
 }
 
+// Every step loads its key's value while the shard does nothing else, even a step that returns none.
+func TestWhatABatchLoadsIsLimited(t *testing.T) {
+	w := newTaggedWorld(t, 1)
+	steps := onKeys(5, Request{Op: OpGet})
+	w.atomic(Request{Op: OpPut, Key: steps[3].Key})
+	steps[4].Op = OpDelete
+	first := Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.ClusterMS, Nonce: [16]byte{1}}}
+	first.Atomic(steps)
+	w.expect("small values", fmt.Sprint(w.do(w.node("c"), new(first)).Strong.Values[3].Live()), "true")
+	for _, put := range onKeys(3, Request{Op: OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {
+		w.atomic(put)
+	}
+	r := w.do(w.node("c"), new(first))
+	w.expect("a retry stops reading", fmt.Sprint(r.Code, r.Strong.Again, r.Strong.Values[3].Live()), "ok true false")
+	for _, op := range []Op{OpCheck, OpPut, OpDelete} {
+		r := w.atomic(onKeys(4, Request{Op: op})...)
+		w.expect(fmt.Sprint("op ", op), fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
+	}
+	w.expect("the limit", w.atomic(onKeys(2, Request{Op: OpDelete})...).Code.String(), "ok")
+}
+
 func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 	steps := onKeys(3, Request{Op: OpPut, TTL: time.Second})

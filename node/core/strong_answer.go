@@ -130,7 +130,7 @@ var verdicts = [strong.CodeCount]struct {
 	strong.CounterRange:       {Conflict, overflowDetail},
 	strong.Striped:            {Conflict, stripedDetail},
 	strong.StripesExpire:      {Conflict, "a striped counter cannot expire, but the counter or its bucket has a ttl"},
-	strong.TooLarge:           {ValueTooLarge, "the values that the batch reads exceed 4 MiB"},
+	strong.TooLarge:           {ValueTooLarge, "the batch reads more than 4 MiB, or its keys hold more than 8 MiB"},
 	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
 	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},

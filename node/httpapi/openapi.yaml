@@ -369,7 +369,8 @@ paths:
         `if_match` or `if_none_match`.
 
         With `atomic`, in a strong bucket with `tags`, all operations are applied or none. There are at most 128, their keys
-        differ and carry one tag (else 422 atomic_needs_tag), and they write and read at most 4 MiB of values each. `get` reads a
+        differ and carry one tag (else 422 atomic_needs_tag), and they write and read at most 4 MiB of values each.
+        Before the batch, its keys may hold at most 8 MiB together. `get` reads a
         key, and `check` only requires a condition. The Idempotency-Key header identifies the whole batch. A refusal is one
         problem, whose `operation` says what caused it. In the answer to a retry, a get has status 409 unless its key has a
         value that is older than the batch.

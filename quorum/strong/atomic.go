@@ -15,6 +15,9 @@ const (
 	// MaxAtomicBytes limits both the values that it writes and those that it reads. An entry or a reply is thus
 	// about as large as with a single value.
 	MaxAtomicBytes = 4 << 20
+	// maxLoaded limits the values that its keys hold before it. Every step loads one, even a check or a delete,
+	// and the shard serves nobody else meanwhile.
+	maxLoaded = 2 * MaxAtomicBytes
 )
 
 // Writes reports whether an operation of this kind sets a value.
@@ -70,7 +73,7 @@ func (r *Replica) evaluateAtomic(op *Op, reply Reply) {
 
 // run evaluates the steps of a batch. Their keys differ, so none of them sees another's effect.
 func (r *Replica) run(op *Op) (v verdict, err error) {
-	read := 0
+	read, loaded := 0, 0
 	v.values = make([]*Value, len(op.Steps))
 	for i := range op.Steps {
 		step := &op.Steps[i]
@@ -80,11 +83,13 @@ func (r *Replica) run(op *Op) (v verdict, err error) {
 		}
 		v.saw = max(v.saw, index)
 		value, _, code := step.effect(old, r.expiryOf(step, old))
-		if step.Kind == OpGet && old.Live() {
-			v.values[i] = old
-			if read += len(old.Data); read > MaxAtomicBytes && code == Done {
-				code = TooLarge
+		if old.Live() {
+			if loaded += len(old.Data); step.Kind == OpGet {
+				v.values[i], read = old, read+len(old.Data)
 			}
+		}
+		if code == Done && (read > MaxAtomicBytes || loaded > maxLoaded) {
+			code = TooLarge
 		}
 		if code != Done && (i == 0 || !plant.Is(plant.AtomicChecksFirst)) {
 			refused := verdict{code: code, step: i, saw: v.saw}
@@ -105,13 +110,15 @@ func (r *Replica) run(op *Op) (v verdict, err error) {
 // values, but one that is older than the batch is still the one that the batch read (A5).
 func (r *Replica) reread(op *Op, index uint64) []*Value {
 	values := make([]*Value, len(op.Steps))
-	for i := range op.Steps {
+	for i, loaded := 0, 0; i < len(op.Steps) && loaded <= maxLoaded; i++ { // the values may have grown since
 		if step := &op.Steps[i]; step.Kind == OpGet {
 			v, at, err := r.current(op.Bucket, step.Key)
 			if err != nil {
 				r.damaged(err)
-			} else if v.Live() && at < index {
-				values[i] = v
+			} else if v.Live() {
+				if loaded += len(v.Data); at < index {
+					values[i] = v
+				}
 			}
 		}
 	}

@@ -177,7 +177,7 @@ const (
 	Redirect                // no: this replica cannot show that it is current; ask the primary
 	Striped                 // no: the key holds a striped counter
 	StripesExpire           // no: a striped counter would have an expiry
-	TooLarge                // no: the gets of a batch exceed MaxAtomicBytes
+	TooLarge                // no: the gets of a batch exceed MaxAtomicBytes, or its keys hold more than maxLoaded
 	CodeCount
 )
 
