@@ -38,8 +38,9 @@ func (c *Core) route(to origin, r *Request) {
 		c.requests.startList(to, r, bucket)
 	case r.Op == OpScan:
 		c.requests.startScan(to, r, bucket)
-	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard:
-		// The front end chose this shard by a ring in which the bucket places keys otherwise.
+	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard,
+		bucket.Mode != hashring.Strong && !r.If.IsZero():
+		// The front end has used a ring in which the bucket places keys otherwise, or is strong.
 		c.refuse(to, r, 0, QuorumUnavailable, "this node is learning that the bucket was created or replaced")
 	case r.Op == OpAtomic:
 		if code, why := checkAtomic(r, bucket); code != OK {

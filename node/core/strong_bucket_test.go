@@ -108,6 +108,17 @@ func TestStrongBucketOfAnotherMode(t *testing.T) {
 	}
 }
 
+// A front end may have checked a request against a strong bucket that the shard knows as an eventual one.
+func TestAConditionIsNeverIgnored(t *testing.T) {
+	w := newStrongWorld(t, "abc", 1)
+	w.active()
+	w.remake("s", hashring.Eventual)
+	w.run(100 * time.Millisecond)
+	w.put("a", "s", "lock", "held")
+	w.expect("put", strongShow(w.put("a", "s", "lock", "mine", ifAbsent)), "quorum_unavailable not_applied")
+	w.expect("get", w.show(w.get("a", "s", "lock")), "held")
+}
+
 // What waits for a primary does not outlive its bucket.
 func TestStrongBucketDeletedMeanwhile(t *testing.T) {
 	w := newStrongWorld(t, "abcd", 1)
