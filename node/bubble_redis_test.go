@@ -129,6 +129,8 @@ func (r redisRig) tags() {
 func (r redisRig) besideHTTP() {
 	n := r.nodes[0]
 	n.ask("PUT", "/v1/kv/s/text", "41")
+	n.ask("POST", "/v1/counter/s/kept", `{"delta":5,"stripes":4}`)
+	r.play(n, "APPEND kept 1 => -ERR conflict: ...\nGETDEL kept => -ERR conflict: ...\nGETEX kept PERSIST => \"5\"\nDEL kept => :1")
 	for db, bucket := range []string{"s", "lww"} {
 		n.ask("POST", "/v1/counter/"+bucket+"/striped", `{"delta":5,"stripes":4}`)
 		r.play(n, fmt.Sprintf("SELECT %d => +OK\nGET striped => \"5\"\nDEL striped => :1\nGET striped => nil", db))

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/node/core"
@@ -77,14 +79,18 @@ func ttl(unit timeUnit) func(*call, [][]byte) *failure {
 // ttlCondition compares a key's TTL, which is 0 if it does not expire, with the new one.
 type ttlCondition func(old, next time.Duration) bool
 
+// ttlConditions holds the valid sets of options, each in alphabetical order.
 var ttlConditions = map[string]ttlCondition{
 	"nx": func(old, _ time.Duration) bool { return old == 0 },
 	"xx": func(old, _ time.Duration) bool { return old != 0 },
 	"gt": func(old, next time.Duration) bool { return old != 0 && next > old },
 	"lt": func(old, next time.Duration) bool { return old == 0 || next < old },
+
+	"gt xx": func(old, next time.Duration) bool { return old != 0 && next > old },
+	"lt xx": func(old, next time.Duration) bool { return old != 0 && next < old },
 }
 
-// EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT
+// EXPIRE key seconds [NX | XX] [GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT
 func expire(unit timeUnit) func(*call, [][]byte) *failure {
 	return func(c *call, args [][]byte) *failure {
 		ttl, f := c.parseTTL(args[1], unit)
@@ -93,10 +99,16 @@ func expire(unit timeUnit) func(*call, [][]byte) *failure {
 			return f
 		case len(args) == 2:
 			return c.setTTL(args[0], ttl, nil)
-		case len(args) > 3 || ttlConditions[keyword(args[2])] == nil:
-			return badSyntax
 		}
-		return c.setTTL(args[0], ttl, ttlConditions[keyword(args[2])])
+		var words []string
+		for _, arg := range args[2:] {
+			words = append(words, keyword(arg))
+		}
+		slices.Sort(words)
+		if holds := ttlConditions[strings.Join(words, " ")]; holds != nil {
+			return c.setTTL(args[0], ttl, holds)
+		}
+		return badSyntax
 	}
 }
 

@@ -123,6 +123,9 @@ func (c *call) update(key []byte, change func(old *value) (*core.Request, *failu
 		if req == nil || f != nil {
 			return old, f
 		}
+		if old.stripes != 0 { // the version of its sum would never match
+			return old, fromFault(api.Refuse(api.Conflict, "the key holds a striped counter, which only DEL can remove"), true)
+		}
 		req.If = strong.Condition{IfMatch: old.version, IfNoneMatch: !old.found}
 		if done, f := c.write(req); done || f != nil {
 			return old, f

@@ -97,6 +97,14 @@ func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
 	})
 }
 
+// The bucket may be replaced by an eventual one after the command has looked it up.
+func TestAnIncrementInAReplacedBucket(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		r.tell(func(*core.Request) *core.Reply { return &core.Reply{Outcome: core.Applied} })
+		r.play(r.dial(), "INCR k => -UNKNOWN ...")
+	})
+}
+
 // Each command ends before the next begins, and a long pipeline does not run out of time.
 func TestPipelinesRunInOrder(t *testing.T) {
 	inRig(t, nil, func(r *rig) {

@@ -199,6 +199,9 @@ func incr(sign int64) func(*call, [][]byte) *failure {
 func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
 	switch rep := c.do(&core.Request{Op: core.OpIncrement, Key: key, Delta: delta}); rep.Code {
 	case core.OK:
+		if rep.Strong == nil {
+			return 0, &failure{wordUnknown, "the bucket was replaced by an eventual one meanwhile", api.Internal}
+		}
 		return rep.Strong.Count, nil
 	case core.Conflict: // an overflow, or a value that is not marked as a number
 	default:
