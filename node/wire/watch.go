@@ -105,14 +105,15 @@ func DecodePositions(b []byte) ([]core.Position, error) {
 	d := decoder{b: b}
 	all := make([]core.Position, d.count(hashring.MaxPartitions, 2))
 	var sources []source
+	known := map[source]bool{}
 	for i := range all {
 		head := d.uvarintTo(uint64(len(sources))<<2 | uint64(positionScan))
 		if int(head>>2) == len(sources) {
 			s := d.source()
-			if slices.Contains(sources, s) {
+			if known[s] {
 				return nil, ErrMalformed
 			}
-			sources = append(sources, s)
+			sources, known[s] = append(sources, s), true
 		}
 		s := sources[head>>2]
 		all[i] = core.Position{Open: true, Scan: core.ScanSet(byte(head) & positionScan), Store: s.store, Boot: s.boot, Era: s.era, Index: d.uvarint()}
