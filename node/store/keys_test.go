@@ -156,6 +156,8 @@ func (k Key) encode() []byte {
 		return appendDoneKey(nil, k.Partition, k.Generation, k.ID)
 	case KindPack:
 		return appendPackKey(nil, k.Index)
+	case KindExpiry:
+		return appendExpiryKey(nil, k.Partition, k.Generation, k.ExpiryMS, k.Bucket, k.Key)
 	}
 	return appendRecordKey(nil, k.Partition, k.Bucket, k.Key)
 }
@@ -197,6 +199,7 @@ func FuzzDecodeKey(f *testing.F) {
 	f.Add(appendPackKey(nil, 7))
 	f.Add(appendValueKey(nil, 7, 1, 9, []byte("k")))
 	f.Add(appendDoneKey(nil, 7, 1, strong.RequestID{StampMS: 1}))
+	f.Add(appendExpiryKey(nil, 7, 1, 1000, 9, []byte("k")))
 	f.Add([]byte{0, 0, 0, 1, byte(KindHint), 1, 2, 3})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		k, err := DecodeKey(b)
