@@ -43,7 +43,7 @@ var opNames = [opCount]string{"other", "get", "head", "put", "delete", "list", "
 	"cluster", "ring", "locate", "inspect", "hints", "repair", "counter", "expire", "backup", "watch", "probe", "metrics"}
 
 // isData reports whether the operation reads or writes keys for an application.
-func (o op) isData() bool { return opGet <= o && o <= opBatch || o == opCounter }
+func (o op) isData() bool { return opGet <= o && o <= opBatch || o == opCounter || o == opExpire }
 
 // Bucket modes as labels.
 var modeNames = [...]string{"none", string(hashring.Eventual), string(hashring.Strong)}
