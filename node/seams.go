@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/membership"
 )
 
@@ -23,5 +24,5 @@ func (s seams) listener(addr string) (net.Listener, error) {
 	if s.listen != nil {
 		return s.listen(addr)
 	}
-	return net.Listen("tcp", addr)
+	return socket.Listen(addr)
 }

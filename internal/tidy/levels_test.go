@@ -36,6 +36,7 @@ var table = []unit{
 	{dir: "internal/buildinfo", level: 0, class: plain},
 	{dir: "internal/capacity", level: 0, class: pure},
 	{dir: "internal/process", level: 0, class: adapter},
+	{dir: "internal/socket", level: 0, class: adapter},
 	{dir: "internal/atomicfile", level: 0, class: adapter},
 	{dir: "internal/topk", level: 0, class: pure},
 	{dir: "internal/trust", level: 1, class: adapter},

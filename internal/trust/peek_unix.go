@@ -11,7 +11,7 @@ import (
 
 // peek waits for the next byte of a TCP connection and leaves it in the socket.
 func peek(c net.Conn) (byte, error) {
-	tcp, ok := c.(*net.TCPConn)
+	tcp, ok := c.(syscall.Conn)
 	if !ok {
 		return 0, errors.ErrUnsupported
 	}

@@ -39,6 +39,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/core"
 )
@@ -126,9 +127,7 @@ func New(ln net.Listener, cfg Config) *Transport {
 		cfg.Log = slog.Default()
 	}
 	if cfg.Dial == nil {
-		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		}
+		cfg.Dial = socket.Dial
 	}
 	if cfg.Voter == nil {
 		cfg.Voter = func() hashring.SID { return cfg.Self().SID }

@@ -1,0 +1,96 @@
+//go:build !race
+
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// maxCall bounds the bytes of one call, during which the garbage collector cannot stop the thread.
+const maxCall = 256 << 10
+
+// conn behaves like the TCPConn that it embeds, errors included.
+type conn struct {
+	*net.TCPConn
+	raw     syscall.RawConn
+	in, out transfer
+}
+
+// transfer is one direction of a connection. It holds the arguments and results of try, because a closure
+// would be allocated for each call.
+type transfer struct {
+	mu    sync.Mutex
+	trap  uintptr
+	try   func(fd uintptr) bool
+	bytes []byte
+	n     int
+	errno syscall.Errno
+}
+
+func wrap(c net.Conn, err error) (net.Conn, error) {
+	if err != nil {
+		return nil, err
+	}
+	w := &conn{TCPConn: c.(*net.TCPConn)}
+	if w.raw, err = w.SyscallConn(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	w.in.trap, w.in.try = syscall.SYS_READ, w.in.call
+	w.out.trap, w.out.try = syscall.SYS_WRITE, w.out.call
+	return w, nil
+}
+
+// call makes the system call. It returns false if the socket is not ready.
+func (t *transfer) call(fd uintptr) bool {
+	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
+		n, _, errno := syscall.RawSyscall(t.trap, fd, uintptr(unsafe.Pointer(&t.bytes[0])), uintptr(min(len(t.bytes), maxCall)))
+		t.n, t.errno = max(int(n), 0), errno
+	}
+	return t.errno != syscall.EAGAIN
+}
+
+// once transfers some of p, which is not empty. wait is the RawConn's Read or Write.
+func (c *conn) once(t *transfer, op string, wait func(func(uintptr) bool) error, p []byte) (int, error) {
+	t.bytes = p
+	err := wait(t.try)
+	t.bytes = nil
+	switch {
+	case err != nil:
+		err = errors.Unwrap(err) // RawConn names the operation "raw-read" or "raw-write"
+	case t.errno != 0:
+		err = os.NewSyscallError(op, t.errno)
+	default:
+		return t.n, nil
+	}
+	return 0, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return c.TCPConn.Read(p)
+	}
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	n, err := c.once(&c.in, "read", c.raw.Read, p)
+	if n == 0 && err == nil {
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (written int, err error) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	for n := 0; written < len(p) && err == nil; written += n {
+		n, err = c.once(&c.out, "write", c.raw.Write, p[written:])
+	}
+	return written, err
+}
