@@ -191,6 +191,28 @@ func TestTimersAreInOrder(t *testing.T) {
 	}
 }
 
+// A finished request must not wake its shard for its hedge, its late stores or its deadline.
+func TestFinishedOpsSetNoDeadline(t *testing.T) {
+	c := New(Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
+	c.ops[2] = recorder{}
+	c.timers.add(3, 1, timerHedge)
+	c.timers.add(4, 1, timerDeadline)
+	c.timers.add(5, 2, timerLate)
+	c.timers.add(6, 3, timerExchange) // exchanges are not ops
+	c.timers.add(7, 0, timerPace)
+	if r := c.Step(Now{Mono: 1}, nil); r.Deadline != 5 {
+		t.Errorf("next at %v", r.Deadline)
+	}
+	delete(c.ops, 2)
+	if r := c.Step(Now{Mono: 2}, nil); r.Deadline != 6 {
+		t.Errorf("next at %v", r.Deadline)
+	}
+	c.timers.due(6)
+	if r := c.Step(Now{Mono: 2}, nil); r.Deadline != 7 {
+		t.Errorf("next at %v", r.Deadline)
+	}
+}
+
 type recorder struct {
 	order *[]string
 	name  string

@@ -71,6 +71,7 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	}
 	c.watches.advanceDue()
 	c.closeBatch()
+	c.dropSpentTimers()
 	c.ready.Deadline = soonest(soonest(c.timers.next(), c.strong.wakes.next()), c.strong.nextFlush())
 	c.ready.Deadline = soonest(soonest(c.ready.Deadline, c.strong.beats.by), c.turns.deadline(now.Mono))
 	c.ready.Deadline = soonest(c.ready.Deadline, held)
@@ -210,6 +211,14 @@ func (c *Core) fireTimers() {
 				o.onTimer(t.kind)
 			}
 		}
+	}
+}
+
+// dropSpentTimers removes the earliest timers while they belong to finished ops. Otherwise each request
+// would wake the shard two or three more times.
+func (c *Core) dropSpentTimers() {
+	for t := c.timers.first(); t != nil && t.op != 0 && t.kind != timerExchange && c.ops[t.op] == nil; t = c.timers.first() {
+		c.timers.due(t.at)
 	}
 }
 
