@@ -40,7 +40,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	tree := leveldisk.Defaults()
 	tree.WriteBuffer = cmp.Or(o.WriteBuffer, tree.WriteBuffer)
 	if o.TableSize > 0 {
-		tree.CompactionTableSize, tree.CompactionTotalSize = o.TableSize, 8*o.TableSize
+		tree.CompactionTableSize, tree.CompactionTotalSize = o.TableSize, o.TableSize
 	}
 	files := max(1, o.openFiles()/2)
 	tree.OpenFilesCacheCapacity = files
