@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"math"
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,83 +21,106 @@ type buffer struct {
 
 	mu      sync.RWMutex
 	entries entries
-	newest  map[uint32]ref // by hash of the key; on a collision, by the next free number
+	// slots is a hash table of the keys with linear probing, at most half full. Its size is a power of two.
+	// A lookup misses the processor's cache once, and three times in a Go map.
+	slots   []slot
+	keys    int
 	groups  map[uint64]*group
 	ordered []*group // by prefix
 }
 
-// entries only grows, so a copy of the slice is a snapshot. An entry is the ref of the key's
-// previous entry, the sizes of key and row (4 bytes each), the key and the row.
+// slot is free if its hash is 0.
+type slot struct {
+	hash uint32
+	key  ref
+}
+
+// entries holds each key once, and all its rows. It only grows, so keys and rows can be read from a copy
+// of the slice without a lock. Both kinds of entry are a link, a size (4 bytes each) and the bytes. A key
+// links to its newest row, which is the only field that changes, and a row to the row before it.
 type entries []byte
 
 // ref is the offset of an entry.
 type ref uint32
 
 const (
-	entryHeader = 12
+	entryHeader = 8
 	none        = math.MaxUint32 // as a ref: no entry; as the size of a row: a deletion
+	minSlots    = 16
 )
 
-func (e entries) previous(r ref) ref { return ref(binary.LittleEndian.Uint32(e[r:])) }
+func (e entries) link(r ref) ref { return ref(binary.LittleEndian.Uint32(e[r:])) }
 
-func (e entries) key(r ref) []byte {
+// at returns a key or a row, or nil for a deletion.
+func (e entries) at(r ref) []byte {
 	size := binary.LittleEndian.Uint32(e[r+4:])
-	return e[r+entryHeader:][:size:size]
-}
-
-// row returns nil for a deletion.
-func (e entries) row(r ref) []byte {
-	size := binary.LittleEndian.Uint32(e[r+8:])
 	if size == none {
 		return nil
 	}
-	return e[int(r)+entryHeader+len(e.key(r)):][:size:size]
+	return e[r+entryHeader:][:size:size]
+}
+
+func (e entries) add(link ref, b []byte) entries {
+	size := uint32(len(b))
+	if b == nil {
+		size = none
+	}
+	return append(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(e, uint32(link)), size), b...)
 }
 
 func newBuffer(limit int) *buffer {
-	return &buffer{limit: limit, seed: maphash.MakeSeed(), newest: map[uint32]ref{}, groups: map[uint64]*group{}}
+	return &buffer{limit: limit, seed: maphash.MakeSeed(), slots: make([]slot, minSlots), groups: map[uint64]*group{}}
 }
 
 // successor returns an empty buffer with enough capacity for b's contents.
 func (b *buffer) successor() *buffer {
 	next := newBuffer(b.limit)
 	next.entries = make(entries, 0, min(len(b.entries), b.limit)+b.limit/16)
-	next.newest = make(map[uint32]ref, len(b.newest))
+	next.slots = make([]slot, max(minSlots, 1<<bits.Len(uint(2*b.keys))))
 	return next
 }
 
-// find returns the key's slot in newest, and its newest entry. The caller holds mu.
-func (b *buffer) find(key []byte) (slot uint32, r ref) {
-	for slot = uint32(maphash.Bytes(b.seed, key)); ; slot++ {
-		r, ok := b.newest[slot]
-		if !ok {
-			return slot, none
+func (b *buffer) hash(key []byte) uint32 { return uint32(maphash.Bytes(b.seed, key)) | 1<<31 }
+
+// find returns the key's slot, or the free one that it would take. The caller holds mu.
+func (b *buffer) find(hash uint32, key []byte) *slot {
+	for i := hash; ; i++ {
+		s := &b.slots[i&uint32(len(b.slots)-1)]
+		if s.hash == 0 || s.hash == hash && bytes.Equal(b.entries.at(s.key), key) {
+			return s
 		}
-		if bytes.Equal(b.entries.key(r), key) {
-			return slot, r
+	}
+}
+
+// grow doubles the hash table. The caller holds mu.
+func (b *buffer) grow() {
+	old := b.slots
+	b.slots = make([]slot, 2*len(old))
+	for _, s := range old {
+		if s.hash != 0 {
+			*b.find(s.hash, b.entries.at(s.key)) = s
 		}
 	}
 }
 
 // put adds a row, or with nil a deletion. The caller holds mu.
 func (b *buffer) put(key, row []byte) {
-	slot, previous := b.find(key)
-	e, size := b.entries, uint32(len(row))
-	if row == nil {
-		size = none
+	if 2*b.keys >= len(b.slots) {
+		b.grow()
 	}
-	if need := entryHeader + len(key) + len(row); need > cap(e)-len(e) {
+	e, hash := b.entries, b.hash(key)
+	if need := 2*entryHeader + len(key) + len(row); need > cap(e)-len(e) {
 		e = slices.Grow(e, max(need, min(3*len(e), b.limit+b.limit/16-len(e)))) // few, large steps
 	}
-	r := ref(len(e))
-	e = binary.LittleEndian.AppendUint32(e, uint32(previous))
-	e = binary.LittleEndian.AppendUint32(e, uint32(len(key)))
-	e = binary.LittleEndian.AppendUint32(e, size)
-	b.entries, b.newest[slot] = append(append(e, key...), row...), r
-	if previous == none {
+	s := b.find(hash, key)
+	if s.hash == 0 {
+		*s, b.keys = slot{hash, ref(len(e))}, b.keys+1
+		e = e.add(none, key)
 		g := b.groupOf(key)
-		g.keys = append(g.keys, r)
+		g.keys = append(g.keys, s.key)
 	}
+	b.entries = e.add(e.link(s.key), row)
+	binary.LittleEndian.PutUint32(b.entries[s.key:], uint32(len(e)))
 }
 
 // view is a snapshot of a buffer. The zero view is empty.
@@ -122,10 +146,19 @@ func (v view) get(key []byte) (row []byte, found bool) {
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	for _, r := b.find(key); r != none; r = b.entries.previous(r) {
-		if r < v.end {
-			return b.entries.row(r), true
-		}
+	s := b.find(b.hash(key), key)
+	if s.hash == 0 || s.key >= v.end {
+		return nil, false
 	}
-	return nil, false
+	return v.rowOf(s.key), true
+}
+
+// rowOf returns the newest row of a key that is part of the view. The caller holds the buffer's lock.
+func (v view) rowOf(key ref) []byte {
+	e := v.buffer.entries
+	r := e.link(key)
+	for r >= v.end {
+		r = e.link(r)
+	}
+	return e.at(r)
 }

@@ -50,7 +50,7 @@ func (db *DB) copyToTree(from *buffer, segments map[uint64]usage) (*leveldb.Batc
 	b, began := new(leveldb.Batch), time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
 	for c.seek(nil); c.key != nil; c.next() {
-		row, _ := c.get(c.key)
+		row := c.row()
 		if row == nil {
 			b.Delete(c.key)
 		} else {

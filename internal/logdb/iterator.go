@@ -134,7 +134,7 @@ func (it *Iterator) settle() bool {
 		if from == nil {
 			return it.key != nil
 		}
-		if it.row, _ = from.get(it.key); it.row != nil {
+		if it.row = from.row(); it.row != nil {
 			return true
 		}
 	}
@@ -159,6 +159,12 @@ func (it *Iterator) Brief() ([]byte, error) {
 		return summary, nil
 	}
 	return it.db.values.read(p)
+}
+
+// InLog reports whether the current value is in the log rather than beside its key.
+func (it *Iterator) InLog() bool {
+	_, _, ok := it.db.pointerIn(it.key, it.row)
+	return ok
 }
 
 // Error returns the error that ended the iteration, or nil.

@@ -74,6 +74,7 @@ type DB struct {
 	filter      atomic.Pointer[filter] // nil until the first walk has ended
 	written     atomic.Int64           // bytes that Write has appended since the last walk began
 	inserted    atomic.Int64           // how many of those bytes are values of new keys
+	replaced    atomic.Int64           // separable keys that were probably overwritten or deleted since then
 	stale       atomic.Int64           // estimated bytes of deleted rows in the tree
 	logging     atomic.Bool            // recovery is over, and writes go to the log
 	waiters     atomic.Int32           // goroutines that wait for a checkpoint

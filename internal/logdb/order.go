@@ -24,7 +24,7 @@ func prefixKey(prefix uint64) []byte {
 	return binary.BigEndian.AppendUint64(nil, prefix)[8-PrefixSize:]
 }
 
-// group holds the first entry of each key in a buffer that has a given prefix.
+// group holds the keys in a buffer that have a given prefix.
 type group struct {
 	prefix uint64
 	keys   []ref // in order of arrival; guarded by the buffer's lock
@@ -87,10 +87,10 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 	if len(added) == 0 {
 		return g.sorted, e
 	}
-	slices.SortFunc(added, func(x, y ref) int { return bytes.Compare(e.key(x), e.key(y)) })
+	slices.SortFunc(added, func(x, y ref) int { return bytes.Compare(e.at(x), e.at(y)) })
 	old, merged := g.sorted, make([]ref, 0, len(g.sorted)+len(added))
 	for _, r := range added {
-		i := e.search(old, e.key(r))
+		i := e.search(old, e.at(r))
 		merged, old = append(append(merged, old[:i]...), r), old[i:]
 	}
 	g.sorted = append(merged, old...)
@@ -99,7 +99,7 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 
 // search returns the index of the first sorted entry at or after key.
 func (e entries) search(sorted []ref, key []byte) int {
-	i, _ := slices.BinarySearchFunc(sorted, key, func(r ref, key []byte) int { return bytes.Compare(e.key(r), key) })
+	i, _ := slices.BinarySearchFunc(sorted, key, func(r ref, key []byte) int { return bytes.Compare(e.at(r), key) })
 	return i
 }
 
@@ -110,10 +110,18 @@ type cursor struct {
 	start []byte // inclusive
 	limit []byte // exclusive
 	key   []byte // nil at the end
+	at    ref    // of key
 
 	entries   entries
 	rest      []ref  // of the current group
 	nextGroup uint64 // the groups before this prefix lie behind next, and ahead of prev
+}
+
+// row returns the current key's row, which is shared, or nil for a deletion.
+func (c *cursor) row() []byte {
+	c.buffer.mu.RLock()
+	defer c.buffer.mu.RUnlock()
+	return c.rowOf(c.at)
 }
 
 func (c *cursor) seek(key []byte) {
@@ -138,11 +146,11 @@ func (c *cursor) next() {
 	c.key = nil
 	for len(c.rest) > 0 || c.enterGroup() {
 		r := c.rest[0]
-		if bytes.Compare(c.entries.key(r), c.limit) >= 0 {
+		if bytes.Compare(c.entries.at(r), c.limit) >= 0 {
 			return
 		}
 		if c.rest = c.rest[1:]; r < c.end {
-			c.key = c.entries.key(r)
+			c.key, c.at = c.entries.at(r), r
 			return
 		}
 	}
@@ -170,11 +178,11 @@ func (c *cursor) prev() {
 	c.key = nil
 	for len(c.rest) > 0 || c.enterGroupBefore() {
 		r := c.rest[len(c.rest)-1]
-		if bytes.Compare(c.entries.key(r), c.start) < 0 {
+		if bytes.Compare(c.entries.at(r), c.start) < 0 {
 			return
 		}
 		if c.rest = c.rest[:len(c.rest)-1]; r < c.end {
-			c.key = c.entries.key(r)
+			c.key, c.at = c.entries.at(r), r
 			return
 		}
 	}

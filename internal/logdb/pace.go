@@ -26,7 +26,7 @@ func (db *DB) pace(worked time.Duration) {
 		return
 	}
 	if room := db.level0Room(); room > 0 {
-		db.rest(treeRest*worked, room)
+		db.rest(treeRest*worked, db.yielding(), room)
 	}
 }
 
@@ -58,8 +58,8 @@ const maxRest = 100 * time.Millisecond
 
 // rest pauses background work to leave CPU and disk to clients. room, from 0 to 1, is how far
 // the work can afford to yield.
-func (db *DB) rest(d time.Duration, room float64) {
-	if d = min(d, maxRest); db.yielding() {
+func (db *DB) rest(d time.Duration, yield bool, room float64) {
+	if d = min(d, maxRest); yield {
 		d += time.Duration((yieldFactor - 1) * room * float64(d))
 	}
 	select {

@@ -22,14 +22,14 @@ func TestReclaimingYieldsToSlowClients(t *testing.T) {
 		must(t, db.StartLog())
 		for _, c := range []struct {
 			slow, reclaiming bool
-			factor           time.Duration
-		}{{false, true, 1}, {true, false, 1}, {true, true, yieldFactor}} {
+			tree, log        time.Duration // factors
+		}{{false, true, 1, 1}, {true, false, 1, yieldFactor}, {true, true, yieldFactor, yieldFactor}} {
 			db.Yield(c.slow)
 			db.reclaimer.busy.Store(c.reclaiming)
 			tree := timed(func() { db.pace(time.Millisecond) })
 			log := timed(func() { db.restReclaiming(time.Now().Add(-time.Millisecond)) })
 			longest := timed(func() { db.pace(time.Hour) })
-			if unit := c.factor * time.Millisecond; tree != treeRest*unit || log != reclaimRest*unit || longest != c.factor*maxRest {
+			if tree != c.tree*treeRest*time.Millisecond || log != c.log*reclaimRest*time.Millisecond || longest != c.tree*maxRest {
 				t.Errorf("%+v: compaction rested %v, reclaiming %v, and at most %v", c, tree, log, longest)
 			}
 		}

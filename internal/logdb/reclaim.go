@@ -14,10 +14,12 @@ import (
 const (
 	// reclaimEvery is how often the reclaimer checks whether a pass is due.
 	reclaimEvery = time.Second
-	// After few writes a pass waits at least minIdle, and idlePerKey for each key. Walking
-	// over them then takes about 2 % of a processor.
+	// A pass waits at least minIdle, and idlePerKey for each key, which is about 15 times as long as
+	// walking over it takes. It waits calmFactor times as long while fewer than calmShare of the keys were replaced.
 	minIdle    = 10 * time.Second
 	idlePerKey = 30 * time.Microsecond
+	calmFactor = 10
+	calmShare  = 1.0 / 16
 	// reclaimRest is the ratio of pause to work in a pass, unless it falls behind.
 	reclaimRest = 7
 	// maxMoves is about how many offsets of live values one walk collects: 16 MiB.
@@ -69,12 +71,18 @@ func (db *DB) reclaimDue() bool {
 		return true
 	case written == 0 && r.done:
 		return false
-	case idle >= max(minIdle, wait):
+	case idle >= max(minIdle, wait) && (idle >= calmFactor*wait || !r.done || db.replacedShare() >= calmShare || db.treeIsStale()):
 		return true
 	case idle >= max(minIdle, wait/8) && db.available() < r.live/16:
 		return true // on a nearly full disk, deletes must free space soon
 	}
 	return db.behind()
+}
+
+// replacedShare estimates the share of the keys that were overwritten or deleted since the last walk began.
+// The caller holds reclaimer.mu.
+func (db *DB) replacedShare() float64 {
+	return float64(db.replaced.Load()) / float64(max(1, db.reclaimer.keys))
 }
 
 // behind reports whether so much garbage may have accumulated since the last walk began that the next walk
@@ -105,16 +113,17 @@ func (db *DB) Reclaim() error {
 	if err := db.coverIfShort(); err != nil {
 		return err
 	}
-	var victims []uint64 // none at first: choosing them needs fresh counts
 	for first := true; ; first = false {
+		// The counts are old. Guessing which segments have become sparse usually saves a second walk.
+		candidates := db.victims(2 * db.replacedShare())
 		db.written.Store(0)
 		db.inserted.Store(0)
-		progress, err := db.walk(victims)
+		db.replaced.Store(0)
+		progress, err := db.walk(candidates)
 		if err != nil {
 			return err
 		}
-		valueSize := max(int64(db.o.LargeValue), r.live/max(1, r.keys))
-		victims = chooseVictims(db.usage(), db.available(), maxMoves*valueSize)
+		victims := db.victims(0)
 		if first && len(victims) > 0 {
 			continue // segments free more space than the tree, and sooner
 		}
@@ -131,7 +140,7 @@ func (db *DB) Reclaim() error {
 // restReclaiming pauses after a slice of work that started at began.
 func (db *DB) restReclaiming(began time.Time) {
 	if !db.behind() {
-		db.rest(reclaimRest*time.Since(began), 1)
+		db.rest(reclaimRest*time.Since(began), db.clientsSlow.Load(), 1)
 	}
 }
 
@@ -147,15 +156,22 @@ func (db *DB) coverIfShort() error {
 	return nil
 }
 
-// chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes.
-func chooseVictims(segments map[uint64]usage, available, budget int64) (victims []uint64) {
+// victims is chooseVictims for the covered segments. The caller holds reclaimer.mu.
+func (db *DB) victims(margin float64) []uint64 {
+	valueSize := max(int64(db.o.LargeValue), db.reclaimer.live/max(1, db.reclaimer.keys))
+	return chooseVictims(db.usage(), db.available(), maxMoves*valueSize, margin)
+}
+
+// chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes. It includes those
+// whose live share is at most margin too high.
+func chooseVictims(segments map[uint64]usage, available, budget int64, margin float64) (victims []uint64) {
 	threshold := 1.0 / 2 // copy at most one byte for each byte freed
 	if all := total(segments); available < all.size-all.live {
 		threshold = 7.0 / 8
 	}
 	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }
 	for _, n := range slices.SortedFunc(maps.Keys(segments), func(a, b uint64) int { return cmp.Compare(share(a), share(b)) }) {
-		if live := segments[n].live; share(n) <= threshold && live <= budget {
+		if live := segments[n].live; share(n) <= threshold+margin && live <= budget {
 			victims, budget = append(victims, n), budget-live
 		}
 	}

@@ -186,7 +186,7 @@ func TestLongKeysAreNotDeadBytes(t *testing.T) {
 			must(t, m.write(db, model{key(i) + strings.Repeat("k", 500): value(i, 100)}))
 		}
 		must(t, db.Checkpoint())
-		if victims := chooseVictims(db.usage(), 0, maxBatch); len(victims) > 0 {
+		if victims := chooseVictims(db.usage(), 0, maxBatch, 0); len(victims) > 0 {
 			t.Errorf("%v of %v would be rewritten", victims, db.usage())
 		}
 	})
@@ -196,9 +196,11 @@ func TestChooseVictims(t *testing.T) {
 	segments := map[uint64]usage{1: {100, 50}, 2: {100, 10}, 3: {100, 80}, 4: {100, 95}}
 	for _, c := range []struct {
 		free, budget int64
+		margin       float64
 		want         []uint64
-	}{{1000, 500, []uint64{2, 1}}, {1000, 55, []uint64{2}}, {1000, 5, nil}, {100, 500, []uint64{2, 1, 3}}} {
-		if got := chooseVictims(segments, c.free, c.budget); !slices.Equal(got, c.want) {
+	}{{1000, 500, 0, []uint64{2, 1}}, {1000, 55, 0, []uint64{2}}, {1000, 5, 0, nil}, {100, 500, 0, []uint64{2, 1, 3}},
+		{1000, 500, 0.4, []uint64{2, 1, 3}}, {1000, 100, 1, []uint64{2, 1}}} {
+		if got := chooseVictims(segments, c.free, c.budget, c.margin); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -370,6 +372,53 @@ func TestRemovedSegmentsAreClosed(t *testing.T) {
 		must(t, errors.Join(m.write(db, model{key(1): gone}), db.Reclaim()))
 		if synctest.Wait(); before != 1 || db.values.open.Size() != 0 {
 			t.Errorf("%d segments are open, and %d were before", db.values.open.Size(), before)
+		}
+	})
+}
+
+// A walk over millions of keys takes seconds of CPU, and finds little after few writes.
+func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 1000))
+		time.Sleep(betweenTicks)
+		must(t, m.write(db, model{key(0): value(2, 1000)}))
+		r := &db.reclaimer
+		r.keys = 2_000_000
+		for _, c := range []struct {
+			idle     time.Duration
+			replaced int64
+			want     bool
+		}{{59 * time.Second, r.keys, false}, {time.Minute, r.keys / 16, true}, {9 * time.Minute, r.keys / 17, false}, {10 * time.Minute, 0, true}} {
+			r.ended = time.Now().Add(-c.idle)
+			if db.replaced.Store(c.replaced); db.reclaimDue() != c.want {
+				t.Errorf("%+v", c)
+			}
+		}
+	})
+}
+
+func TestOneWalkCountsAndMoves(t *testing.T) {
+	var visits atomic.Int64
+	o, last := small(), prefixOf([]byte("9999z"))
+	separable := o.Separable
+	o.Separable = func(prefix uint64) bool {
+		if prefix == last {
+			visits.Add(1)
+		}
+		return separable(prefix)
+	}
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		must(t, db.StartLog())
+		fill(t, db, m, 1, value(1, 1000))
+		must(t, errors.Join(m.write(db, model{"9999z": "end"}), db.Checkpoint()))
+		visits.Store(0)
+		must(t, db.Reclaim())
+		oneWalk := visits.Swap(0)
+		fill(t, db, m, 2, "small")
+		must(t, db.Reclaim())
+		if s := db.Stats(); visits.Load() != oneWalk || s.Reclaimed < 150_000 {
+			t.Errorf("%d visits, %d in one walk: %+v", visits.Load(), oneWalk, s)
 		}
 	})
 }

@@ -26,7 +26,7 @@ type walker struct {
 	filter  *filter // to be filled, or nil
 	keys    int64
 	counted map[uint64]usage
-	offsets map[uint64][]uint32 // of the live values of victims
+	offsets map[uint64][]uint32 // of the live values of candidates
 
 	budget int64 // bytes of large values that may be moved out of the tree
 	taken  int64 // bytes moved within the budget
@@ -34,8 +34,8 @@ type walker struct {
 }
 
 // walk counts the live bytes of covered segments, and moves large values from the tree to the
-// log. Then it empties the victims in order. The caller holds reclaimer.mu.
-func (db *DB) walk(victims []uint64) (progress bool, err error) {
+// log. Then it empties those of the candidates that are sparse. The caller holds reclaimer.mu.
+func (db *DB) walk(candidates []uint64) (progress bool, err error) {
 	r, before, filter := &db.reclaimer, db.usage(), db.beginFilter()
 	if len(before) == 0 && r.migrated && filter == nil {
 		return false, db.err()
@@ -45,7 +45,7 @@ func (db *DB) walk(victims []uint64) (progress bool, err error) {
 	for number, u := range before {
 		w.counted[number] = usage{size: u.size}
 	}
-	for _, number := range victims {
+	for _, number := range candidates {
 		w.offsets[number] = nil
 	}
 	if err := w.visitAll(); err != nil {
@@ -54,10 +54,10 @@ func (db *DB) walk(victims []uint64) (progress bool, err error) {
 	if err := w.publish(before); err != nil {
 		return false, err
 	}
-	for _, number := range victims {
-		if live := w.counted[number].live; live > 0 && live <= db.o.Free()/2 {
+	for _, number := range db.victims(0) {
+		if offsets := w.offsets[number]; len(offsets) > 0 && w.counted[number].live <= db.o.Free()/2 {
 			r.busy.Store(true)
-			if err := w.evacuate(segmentID{number, db.log.id.salt}, w.offsets[number]); err != nil {
+			if err := w.evacuate(segmentID{number, db.log.id.salt}, offsets); err != nil {
 				return false, err
 			}
 		}
@@ -114,7 +114,7 @@ func (w *walker) visit(key, row []byte) {
 	switch p, _, inLog := w.db.pointerIn(key, row); {
 	case inLog:
 		count(w.counted, key, p)
-		if offsets, victim := w.offsets[p.segment]; victim {
+		if offsets, candidate := w.offsets[p.segment]; candidate {
 			w.offsets[p.segment] = append(offsets, uint32(p.offset))
 		}
 	case len(row) < w.db.o.LargeValue:

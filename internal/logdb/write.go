@@ -127,10 +127,12 @@ func (db *DB) apply(b *buffer, f frame, verify bool) error {
 		if c.kind != rowInline {
 			db.log.touched.add(c.key)
 		}
+		if c.kind == rowApart && db.filter.Load().add(c.key) {
+			db.inserted.Add(int64(len(c.value)))
+		} else if db.o.Separable(prefixOf(c.key)) {
+			db.replaced.Add(1)
+		}
 		if c.kind == rowApart {
-			if db.filter.Load().add(c.key) {
-				db.inserted.Add(int64(len(c.value)))
-			}
 			db.log.nextFilter.add(c.key)
 		}
 		switch {
