@@ -170,6 +170,7 @@ type Load struct {
 	MaxBytes  int
 	Brief     bool // without values
 	Summaries bool // objects, with Brief: the values need not be read either
+	Warm      bool // purgeable: the shard will soon look the rows up, so the engine should cache them
 
 	Leaves    []uint16        // leaf rows
 	LeafAfter antientropy.Pos // leaf rows, purgeable: exclusive; zero: from the start

@@ -227,6 +227,25 @@ func TestPurgeLeavesWhatCameSince(t *testing.T) {
 	w.expect("after that", w.everywhere("sloppy", "written")+w.everywhere("sloppy", "deleted"), "newnewnew-"+"----")
 }
 
+// During a mass delete, each walk would otherwise look up all the tombstones that wait for later rounds.
+func TestPurgeWalkSkipsLaterTombstones(t *testing.T) {
+	w := newPurgeWorld(t, "abc", 1)
+	w.put("a", "sloppy", "gone", "v")
+	w.del("a", "sloppy", "gone")
+	c := w.node("c")
+	w.decide = func(Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
+	w.until("the commit", func() bool { return w.rounds == 1 })
+	w.run(time.Second)
+	w.register(c, c.boot+1)
+	w.keep(c, "sloppy", "later", &version.Object{Context: version.Vector{{Actor: 9, Counter: 1}}, Siblings: []version.Sibling{{Dot: version.Dot{Actor: 9, Counter: 1}, Tombstone: true}}})
+	w.start(c, true)
+	c.disk.warm = map[rowKey]bool{}
+	w.until("the walk", func() bool { return c.core.Stats().Purge.Dropped == 1 && c.core.purge.walks == 0 })
+	if len(c.disk.warm) != 1 {
+		t.Errorf("it looked up %v", c.disk.warm)
+	}
+}
+
 // A context from before the purge goes on working: for a write, a delete, a session.
 func TestPurgeAndOldContexts(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)

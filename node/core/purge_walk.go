@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -85,7 +86,7 @@ func (c *purger) beginWalks(old *hashring.Ring) {
 }
 
 func (w *purgeWalk) read() {
-	l := Load{Kind: LoadPurgeable, Partition: w.part.id, LeafAfter: w.after, AtMS: w.expiredBy(), MaxRows: purgeRows, MaxBytes: LoadSliceBytes, Brief: true}
+	l := Load{Kind: LoadPurgeable, Partition: w.part.id, LeafAfter: w.after, AtMS: w.expiredBy(), MaxRows: purgeRows, MaxBytes: LoadSliceBytes, Brief: true, Warm: true}
 	w.c.loadSlice(l, func(l *Loaded) { w.loaded(l) })
 }
 
@@ -95,11 +96,16 @@ func (w *purgeWalk) loaded(l *Loaded) {
 		w.end()
 		return
 	}
-	w.rows, w.after, w.more = l.Rows, l.Last, l.More
+	w.rows, w.after, w.more = slices.DeleteFunc(l.Rows, w.stays), l.Last, l.More
 	w.next()
 }
 
-// next processes only a few rows, because each needs a lookup and all owners walk at the same time.
+// stays reports whether a row is a tombstone that this round does not cover. During a mass delete most are.
+func (w *purgeWalk) stays(r Row) bool {
+	return onlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.purgeClock(w.part.id)) && !plant.Is(plant.PurgeUnproven)
+}
+
+// next processes only a few rows, because each may need a lookup and all owners walk at the same time.
 func (w *purgeWalk) next() {
 	rows := w.rows[:min(len(w.rows), settleRows)]
 	w.rows = w.rows[len(rows):]

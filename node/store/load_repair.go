@@ -140,6 +140,10 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 	out := core.Loaded{Token: l.Token}
 	r := purgeRange(l)
+	var before *cacheEpochs
+	if l.Warm {
+		before = s.rows.epochs()
+	}
 	it := s.db.NewIterator(&r)
 	defer it.Release()
 	walked, read, size := 0, 0, 0
@@ -163,6 +167,9 @@ func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 		}
 		if o, err = decodeAt(it, l.Brief, wire.DecodeSummary); err != nil {
 			continue
+		}
+		if l.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record
+			s.rows.fillScanned(it.Key(), brief, before)
 		}
 		size += len(key) + o.Size()
 		out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Object: trim(o, l.Brief)})

@@ -140,6 +140,27 @@ func TestLoadObjectsWarms(t *testing.T) {
 	}
 }
 
+// A purge walk looks up every row that its scan returns, and a lookup in the tree costs as much as scanning thirty.
+func TestLoadPurgeableWarms(t *testing.T) {
+	s := fresh(t)
+	deleted, expired := object(1, ""), object(2, string(make([]byte, 1000)))
+	deleted.Siblings[0] = version.Sibling{Dot: deleted.Siblings[0].Dot, Tombstone: true}
+	expired.Siblings[0].ExpiryMS = 1
+	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(7, 1, "deleted", deleted), record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
+	s.rows = newRowCache(cacheBytes)
+	for _, warm := range []bool{false, true} {
+		s.Load(core.Load{Kind: core.LoadPurgeable, Partition: 7, AtMS: 1, Brief: true, Warm: warm})
+		for key, want := range map[string]bool{"deleted": warm, "expired": warm, "live": false} {
+			if s.RecordCached(7, 1, []byte(key), true) != want {
+				t.Errorf("with Warm %v, %s is cached: %v", warm, key, !want)
+			}
+		}
+	}
+	if o, err := s.Record(7, 1, []byte("expired")); err != nil || len(o.Siblings[0].Value) != 1000 {
+		t.Errorf("the summary was taken for the record: %v, %v", o, err)
+	}
+}
+
 func TestLoadPurgeable(t *testing.T) {
 	s := fresh(t)
 	batch := &core.Batch{}

@@ -19,6 +19,7 @@ type rowCache struct {
 
 const (
 	cacheStripes = 8
+	stripeEpochs = 256
 	cachePage    = 64 << 10
 	// maxCachedRow bounds a row with its key: several fit into a page.
 	maxCachedRow = 12 << 10
@@ -36,7 +37,7 @@ type stripe struct {
 	at    int // the page that is being filled
 	// epochs count writes by key hash, so that a row read from the database before a write is not cached
 	// after it. With a single counter, slow reads would hardly ever be cached.
-	epochs [256]uint64
+	epochs [stripeEpochs]uint64
 }
 
 func (s *stripe) epoch(h uint64) *uint64 { return &s.epochs[h>>56] }
@@ -96,6 +97,27 @@ func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	if *s.epoch(h) == epoch {
 		s.put(h, key, row)
 	}
+}
+
+// cacheEpochs holds the epochs of all keys.
+type cacheEpochs [cacheStripes][stripeEpochs]uint64
+
+// epochs is for a scan, which does not know its keys in advance. Call it before the scan takes its snapshot.
+func (c *rowCache) epochs() *cacheEpochs {
+	all := new(cacheEpochs)
+	for i := range c.stripes {
+		s := &c.stripes[i]
+		s.mu.Lock()
+		all[i] = s.epochs
+		s.mu.Unlock()
+	}
+	return all
+}
+
+// fillScanned is fill for a row of that scan.
+func (c *rowCache) fillScanned(key, row []byte, before *cacheEpochs) {
+	_, h := c.find(key)
+	c.fill(key, row, before[h%cacheStripes][h>>56])
 }
 
 // set must be called for every written row once it is durable.
