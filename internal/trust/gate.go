@@ -31,8 +31,8 @@ func (g Gate) AcceptsPlain() bool { return g.Dir == nil || g.Plain != nil && g.P
 var (
 	// ErrPlain refuses a caller without TLS. Its text is sent to the caller.
 	ErrPlain = errors.New("this cluster requires TLS: start the node with --trust (see docs/SECURITY.md)")
-	// ErrNoTLS means that a dialled node hung up on the TLS handshake.
-	ErrNoTLS = errors.New("the node does not speak TLS: start it with --trust, or join its cluster with --trust-mode accept")
+	// ErrNoTLS means that a dialled node hung up on the TLS handshake. An overloaded or stopping node does that too.
+	ErrNoTLS = errors.New("the node hung up on the TLS handshake; if it does not speak TLS, start it with --trust, or join its cluster with --trust-mode accept")
 )
 
 // Accept secures an inbound connection, under the deadline that the caller has set on it. It returns a
