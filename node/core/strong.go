@@ -27,6 +27,7 @@ type strongDriver struct {
 	led           *topk.Sketch // the requests that it serves as primary, by key (strong_hot.go)
 	beats         beats
 	sweeps        sweeps
+	dropped       int                // tombstones dropped in this step
 	flushes       fifo[pendingFlush] // partitions with deferred rows, oldest first
 	deferredBytes int                // total size of those rows
 
@@ -210,11 +211,19 @@ func (c *strongDriver) onSynced() {
 	c.unsynced = kept
 }
 
+// maxDropped is the number of dropped tombstones after which a step cuts no more logs. One message of heartbeats
+// can allow a cut in hundreds of partitions, and each tombstone costs a read. The next heartbeats continue.
+const maxDropped = 1024
+
 // finishSteps ends the step of every touched replica, including those touched along the way.
 func (c *strongDriver) finishSteps() {
+	c.dropped = 0
 	for i := 0; i < len(c.stepping); i++ {
 		sp := c.stepping[i]
 		sp.open = false
+		if c.dropped >= maxDropped {
+			sp.r.PostponeCut()
+		}
 		out := sp.r.Finish()
 		c.handleOutput(sp, &out)
 		sp.r.Recycle(out)
@@ -284,7 +293,8 @@ func (c *strongDriver) loadSlice(sp *strongPart, l *strong.Load) {
 	c.whenDurable(c.lastSeq, func() {
 		c.load(load, func(in *Loaded) {
 			if load.Part == strong.PartExpiries {
-				c.sweeps.running--
+				c.sweeps.loading--
+				c.sweeps.applying = append(c.sweeps.applying, loadedSweep{sp, c.now.Mono})
 			}
 			c.beginStep(sp)
 			sp.r.Loaded(token, in.Strong, in.Next, in.More, in.Err)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
@@ -29,14 +30,20 @@ func Remaining(v *strong.Value, nowMS int64) time.Duration {
 	return time.Duration(min(max(v.ExpiryMS-nowMS, 1), Forever.Milliseconds())) * time.Millisecond
 }
 
-// maxSweeps limits a shard's sweep slices in progress, so that keys which expire together in all partitions
-// leave room for clients.
-const maxSweeps = 4
+const (
+	// maxSweeps limits a shard's sweep slices, so that keys which expire together in all partitions leave room for
+	// clients. A slice counts until its expiries are applied, because most of its cost is at the members.
+	maxSweeps = 4
+	// sweepTurn is how long a loaded slice counts at most, so that partitions without a majority do not stop the
+	// others.
+	sweepTurn = 500 * time.Millisecond
+)
 
 // sweeps holds the slices that the replicas have asked for.
 type sweeps struct {
-	running int
-	waiting fifo[sweepSlice] // one for each partition and epoch at most
+	waiting  fifo[sweepSlice] // one for each partition and epoch at most
+	loading  int
+	applying []loadedSweep
 }
 
 type sweepSlice struct {
@@ -44,11 +51,18 @@ type sweepSlice struct {
 	load strong.Load
 }
 
-// startSweeps loads the waiting slices that fit.
+type loadedSweep struct {
+	sp *strongPart
+	at time.Duration
+}
+
+// startSweeps loads the waiting slices that fit. It needs no timer, since heartbeats step every primary.
 func (c *strongDriver) startSweeps() {
-	for s := &c.sweeps; s.running < maxSweeps && s.waiting.len() > 0; {
+	s := &c.sweeps
+	s.applying = slices.DeleteFunc(s.applying, func(l loadedSweep) bool { return !l.sp.r.Expiring() || c.now.Mono >= l.at+sweepTurn })
+	for s.loading+len(s.applying) < maxSweeps && s.waiting.len() > 0 {
 		next := s.waiting.pop()
-		s.running++
+		s.loading++
 		c.loadSlice(next.sp, &next.load)
 	}
 }

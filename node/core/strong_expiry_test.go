@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -127,4 +128,76 @@ func TestAKeyInAnIdlePartitionExpiresOnTime(t *testing.T) {
 	w.expect("just before", w.left(), "0s")
 	w.run(150 * time.Millisecond)
 	w.expect("just after", w.left(), "key_not_found")
+}
+
+// expireTogether writes keys to each partition that all become overdue at the same moment, and runs until just
+// before it.
+func (w *strongWorld) expireTogether(keys int) {
+	at := w.now + 10*time.Second
+	for tag, done := 0, map[uint32]bool{}; len(done) < len(w.ring.Partitions); tag++ {
+		p := w.partition("s", fmt.Sprint(tag))
+		for first := 0; !done[p] && first < keys; first += strong.MaxSteps {
+			steps := make([]Request, min(strong.MaxSteps, keys-first))
+			for i := range steps {
+				steps[i] = Request{Op: OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}
+			}
+			w.atomic(steps...)
+		}
+		done[p] = true
+	}
+	w.run(at - w.now - time.Millisecond)
+}
+
+// Clients wait behind the expiries that are on their way to the members, and behind the step that drops their
+// tombstones. Neither may grow with the number of partitions.
+func TestKeysThatExpireTogetherLeaveRoomForClients(t *testing.T) {
+	const partitions, keys = 48, 256
+	w := newTaggedWorld(t, partitions)
+	w.expireTogether(keys)
+	for _, n := range w.nodes {
+		n.hearsFor = 10 * time.Millisecond
+	}
+	before := map[uint32]uint64{}
+	for p, sp := range w.node("a").core.strong.partitions {
+		before[p] = sp.r.Commit()
+	}
+	uncommitted, dropped := 0, 0
+	w.onStep = func(n *wnode, r *Ready) {
+		open, drops := 0, 0
+		for p, sp := range n.core.strong.partitions {
+			if sp.r.Leads() {
+				open += int(before[p] + sp.r.Expired() - sp.r.Commit())
+			}
+		}
+		for i := 0; r.Batch != nil && i < len(r.Batch.Strong); i++ {
+			if r.Batch.Strong[i].Kind == strong.DropValue {
+				drops++
+			}
+		}
+		uncommitted, dropped = max(uncommitted, open), max(dropped, drops)
+	}
+	w.run(8 * time.Second)
+	if uncommitted > 256 || dropped > maxDropped+keys {
+		t.Errorf("a shard had %d expiries uncommitted, and dropped %d tombstones in one step", uncommitted, dropped)
+	}
+	w.expect("values left", fmt.Sprint(w.liveOnDisk()), "0")
+	for _, n := range w.nodes {
+		for p, part := range n.disk.strong {
+			if left := len(part.gen(part.hard.Generation).values); left >= 256 {
+				t.Errorf("%s keeps %d tombstones in partition %d", n.name, left, p)
+			}
+		}
+	}
+}
+
+func TestPartitionsThatCannotCommitDoNotStopOtherSweeps(t *testing.T) {
+	const keys = 200 // several slices
+	w := newTaggedWorld(t, 3*(maxSweeps+2))
+	w.expireTogether(keys)
+	w.fate = func(_, _ *wnode, m *Message) fate { // only partition 0 gets entries through
+		m.Strong = slices.DeleteFunc(slices.Clone(m.Strong), func(s *strong.Message) bool { return s.Partition != 0 && len(s.Entries) > 0 })
+		return deliver
+	}
+	w.run(3 * sweepTurn)
+	w.expect("expired", fmt.Sprint(w.node("a").core.strong.partitions[0].r.Expired()), fmt.Sprint(keys))
 }

@@ -42,6 +42,7 @@ func (sp *strongPart) Stage(w strong.Write) {
 		o.nameValue(sp.id, w.Generation, w.Row.Bucket, w.Row.Key)
 		o.putStrong(w.Row.Value, nil, b.Seq, len(w.Row.Key)+len(w.Row.Value.Data))
 	case strong.DropValue:
+		sp.c.dropped++
 		o.nameValue(sp.id, w.Generation, w.Row.Bucket, w.Row.Key)
 		o.putStrong(nil, nil, b.Seq, len(w.Row.Key))
 	case strong.PutCompletion:

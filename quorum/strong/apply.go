@@ -112,6 +112,8 @@ func (r *Replica) compact() {
 			to = max(to, min(half, r.pinned()))
 		}
 		to = min(to, r.hard.Applied)
+	} else if r.postponed {
+		return
 	}
 	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && to <= r.safe && r.log.bytes >= cutBytes
 	if !asked && !large && to < base+uint64(o.CutEntries) {

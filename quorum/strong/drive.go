@@ -21,6 +21,9 @@ func (r *Replica) Generation() uint64 { return r.hard.Generation }
 // frees. It may be called from Storage.Stage.
 func (r *Replica) CutSoon(index uint64) { r.cutSoon = index }
 
+// PostponeCut keeps this step from cutting the log, unless the log is over its limits.
+func (r *Replica) PostponeCut() { r.postponed = true }
+
 // HandOver makes a primary ask for a successor, preferably prefer if set, until its epoch ends. It keeps
 // leading meanwhile, but gives up its lease at once.
 func (r *Replica) HandOver(prefer hashring.SID) {

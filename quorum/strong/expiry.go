@@ -100,7 +100,12 @@ type sweep struct {
 	appended  uint64 // the next slice waits until this index is applied
 }
 
+// Expiring reports whether the last slice of a sweep is not applied yet.
+func (r *Replica) Expiring() bool { return r.lead != nil && r.hard.Applied < r.lead.sweep.appended }
+
 const (
+	// sweepRows bounds the keys that one slice expires. Clients of all partitions queue behind their entries.
+	sweepRows = 64
 	// sweepBytes bounds the values that one slice expires, because each is read first.
 	sweepBytes = 1 << 20
 	// sweepSleep is the longest that a sweep sleeps, in case the clocks jump ahead.
@@ -121,7 +126,7 @@ func (r *Replica) sweepNext() {
 		return
 	}
 	s := &l.sweep
-	if s.token != 0 || s.nextMS == math.MaxInt64 || r.hard.Applied < s.appended {
+	if s.token != 0 || s.nextMS == math.MaxInt64 || r.Expiring() {
 		return
 	}
 	if left := s.nextMS - r.logTime(); left > 0 {
@@ -133,7 +138,7 @@ func (r *Replica) sweepNext() {
 	}
 	s.token, s.fromMS, s.nextMS, s.notBefore = r.newID(), s.nextMS, math.MaxInt64, r.now.Mono+r.opts.Sweep
 	r.out.Loads = append(r.out.Loads, Load{Token: s.token, Part: PartExpiries, Generation: r.hard.Generation,
-		After: binary.BigEndian.AppendUint64(nil, uint64(s.fromMS)), Rows: r.opts.SliceRows, Bytes: r.opts.SliceBytes})
+		After: binary.BigEndian.AppendUint64(nil, uint64(s.fromMS)), Rows: min(sweepRows, r.opts.SliceRows), Bytes: r.opts.SliceBytes})
 }
 
 // swept handles a loaded slice.

@@ -45,6 +45,7 @@ type Replica struct {
 	expireMS   int64         // completion records stamped before this have been expired
 	safe       uint64        // every store that holds the log has applied this much
 	cutSoon    uint64        // see CutSoon
+	postponed  bool          // see PostponeCut
 	keepUntil  time.Duration // see KeepLog
 	retain     retention     // see RetainLog
 
@@ -124,7 +125,7 @@ func (r *Replica) Begin(now Now, seq uint64) {
 	if seq <= r.synced || seq < r.seq {
 		assert.Fail("D1", "batch %d after %d, synced %d", seq, r.seq, r.synced)
 	}
-	r.before, r.now, r.seq = r.now, now, seq
+	r.before, r.now, r.seq, r.postponed = r.now, now, seq, false
 	r.out, r.spare = Out{Sends: r.spare.Sends, Replies: r.spare.Replies}, Out{}
 	if r.wakeAt != 0 && now.Mono >= r.wakeAt+r.opts.Silence/2 && !plant.Is(plant.StrongSleeperSpeaks) {
 		r.resetSilence()
