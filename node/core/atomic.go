@@ -26,6 +26,11 @@ func (r *Request) stepsWrite() bool {
 	return false
 }
 
+// stepsRead reports whether any step of a batch returns a value.
+func (r *Request) stepsRead() bool {
+	return slices.ContainsFunc(r.Steps, func(step Request) bool { return step.Op == OpGet })
+}
+
 // stores reports whether a write needs disk space, as a delete does not.
 func (r *Request) stores() bool {
 	if r.Op == OpAtomic {

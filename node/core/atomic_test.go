@@ -169,3 +169,30 @@ func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w.atomic(append(onKeys(2, Request{Op: OpPut}), Request{Op: OpGet, Key: []byte("{t}read")})...)
 	w.expect("keys written and read", fmt.Sprint(len(h.writes.Summary().Items), len(h.reads.Summary().Items)), "2 1")
 }
+
+// A batch holds what it has read until it is answered, whatever its other steps are.
+func TestBatchesThatReadTakeTurns(t *testing.T) {
+	const value, asked = 1 << 20, 100
+	for _, other := range []Op{OpCheck, OpPut} {
+		w := newTaggedWorld(t, 1)
+		w.atomic(Request{Op: OpPut, Key: []byte("{t}large"), Value: make([]byte, value)})
+		ask := func() *call {
+			r := &Request{Bucket: "s", Timeout: time.Minute}
+			r.Atomic(append([]Request{{Op: OpGet, Key: []byte("{t}large")}}, onKeys(40, Request{Op: other})...))
+			return w.ask(w.node("a"), r)
+		}
+		for range 3 { // the shard learns how large the values are
+			w.wait(ask())
+		}
+		var calls []*call
+		for range asked {
+			calls = append(calls, ask())
+		}
+		if n := w.node("a").core.strong.running; n > 2*maxReading/value {
+			t.Errorf("op %d: %d batches hold a value at once", other, n)
+		}
+		for _, c := range calls {
+			w.expect("the batch", w.wait(c).Code.String(), "ok")
+		}
+	}
+}

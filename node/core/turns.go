@@ -103,8 +103,8 @@ func (k *kernel) keysOf(r *Request) int {
 		return 1
 	case r.Op == OpList && r.List.Values:
 		return len(k.ring.Partitions)
-	case r.Op == OpAtomic && !r.isWrite():
-		return len(r.Steps)
+	case r.Op == OpAtomic && r.stepsRead():
+		return len(r.Steps) // as in the average, a step without a value counts
 	}
 	return 0
 }
@@ -139,8 +139,12 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	case !r.Answered(): // errors reveal no size
 	case r.List != nil: // its rows were counted on arrival
 	case r.Strong != nil && r.Strong.Values != nil:
+		total := 0
 		for _, v := range r.Strong.Values {
-			k.turns.observe(bytesOf(nil, v))
+			total += bytesOf(nil, v)
+		}
+		for range r.Strong.Values { // one by one, the last steps would hide a large value in the first
+			k.turns.observe(total / len(r.Strong.Values))
 		}
 	case r.Strong != nil:
 		k.turns.observe(bytesOf(nil, r.Strong.Value))
