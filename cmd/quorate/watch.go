@@ -108,7 +108,7 @@ func (w *watching) print(e *client.Event) error {
 	case e.Siblings > 1:
 		text = fmt.Sprintf("%-6s  %s  (%d siblings)", text, printable(row.name()), e.Siblings)
 	case e.Data != nil:
-		text = fmt.Sprintf("%-6s  %s  %s", text, printable(row.name()), valueText(e.Data))
+		text = fmt.Sprintf("%-6s  %s  %s", text, printable(row.name()), printable(valueText(e.Data)))
 	default:
 		text = fmt.Sprintf("%-6s  %s", text, printable(row.name()))
 	}

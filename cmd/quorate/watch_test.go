@@ -54,6 +54,10 @@ func TestWatchCommand(t *testing.T) {
 	if got := watch("watch", "--cursor", first.Cursor); got != "delete  greeting\nsynced\n" {
 		t.Errorf("%q", got)
 	}
+	run(exitOK, "put", "forged", "\x1b[2J\ndelete  greeting")
+	if got := watch("watch", "--initial"); got != `put     forged  \x1b[2J\ndelete  greeting`+"\nsynced\n" {
+		t.Errorf("%q", got)
+	}
 	run(exitNotFound, "watch", "-b", "none")
 	run(exitUsage, "watch", "--cursor", "x")
 }
