@@ -112,8 +112,11 @@ func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
 	}
 	reached := map[string]string{"up": "up", "draining": "up", "down": "down", "stopped": "down"}
 	for _, n := range nodes {
-		if reached[n.word()] != w.state {
+		switch {
+		case reached[n.word()] != w.state:
 			left = append(left, n.Name+" is "+n.word())
+		case w.state == "up" && n.Version == "": // a frozen node stays up until gossip gives up on it
+			left = append(left, n.Name+" is not answering")
 		}
 	}
 	return strings.Join(left, ", "), nil

@@ -12,9 +12,10 @@ func TestNodeWait(t *testing.T) {
 	t.Parallel()
 	type answer = func(http.ResponseWriter, *http.Request)
 	cluster := func(n2 string) answer {
-		return jsonReply(`{"partitions":{"total":8},"nodes":[{"name":"n1","state":"draining"},{"name":"n0","state":"retired"}` + n2 + `]}`)
+		return jsonReply(`{"partitions":{"total":8},"nodes":[{"name":"n1","state":"draining","version":"1"},{"name":"n0","state":"retired"}` + n2 + `]}`)
 	}
-	is := func(state string) answer { return cluster(`,{"name":"n2","state":"` + state + `"}`) }
+	is := func(state string) answer { return cluster(`,{"name":"n2","version":"1","state":"` + state + `"}`) }
+	silent := cluster(`,{"name":"n2","version":"","state":"up"}`) // gossip has not given it up yet
 	for args, c := range map[string]struct {
 		answers []answer // the last one is repeated
 		code    int
@@ -23,7 +24,8 @@ func TestNodeWait(t *testing.T) {
 		"n2":            {[]answer{problemReply(503, "starting", ""), cluster(""), is("building"), is("building"), is("up")}, exitOK, "waiting: n2 is not in the cluster\nwaiting: n2 is building\n"},
 		"--timeout 0":   {[]answer{jsonReply(`{"waiting":"1 of 3 nodes"}`), is("down"), is("up")}, exitOK, "waiting: the cluster has no ring yet\nwaiting: n2 is down\n"},
 		"n1":            {[]answer{is("down")}, exitOK, ""},
-		"n2 --for down": {[]answer{is("up"), is("stopped")}, exitOK, "waiting: n2 is up\n"},
+		"n2 --for up":   {[]answer{silent, is("up")}, exitOK, "waiting: n2 is not answering\n"},
+		"n2 --for down": {[]answer{is("up"), silent, is("stopped")}, exitOK, "waiting: n2 is up\n"},
 		"--timeout 1ms": {[]answer{is("refused")}, exitUnavailable, "gave up after 1ms"},
 		"n1 n2":         {[]answer{problemReply(401, "unauthenticated", "")}, exitAuth, ""},
 		"--for down":    {nil, exitUsage, "needs the name"},
