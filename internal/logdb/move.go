@@ -10,6 +10,10 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
+// moveWork is the longest that a slice of moves works. The rest of its time it waits for the log and the disk.
+// Pausing for that too let a busy node free less space than its clients' overwrites took.
+const moveWork = 2 * time.Millisecond
+
 // mover rewrites values at the end of the log.
 type mover struct {
 	db      *DB
@@ -120,7 +124,7 @@ func (m *mover) copyFrom(in *bufio.Reader, id segmentID, offsets []uint32) (left
 		}
 		if offset += n; err == nil && (m.pending >= sliceBytes || offset-rested >= 8*sliceBytes) {
 			err = m.flush()
-			m.db.restReclaiming(began)
+			m.db.restReclaiming(min(time.Since(began), moveWork))
 			rested, began = offset, time.Now()
 		}
 	}

@@ -137,10 +137,10 @@ func (db *DB) Reclaim() error {
 	}
 }
 
-// restReclaiming pauses after a slice of work that started at began.
-func (db *DB) restReclaiming(began time.Time) {
+// restReclaiming pauses after a slice of work.
+func (db *DB) restReclaiming(worked time.Duration) {
 	if !db.behind() {
-		db.rest(reclaimRest*time.Since(began), db.clientsSlow.Load(), 1)
+		db.rest(reclaimRest*worked, db.clientsSlow.Load(), 1)
 	}
 }
 

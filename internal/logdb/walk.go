@@ -86,7 +86,7 @@ func (w *walker) visitAll() (err error) {
 		if w.taken > int64(w.db.o.BufferSize) { // more than the last frame of a restart
 			w.db.reclaimer.busy.Store(true)
 		}
-		w.db.restReclaiming(began)
+		w.db.restReclaiming(time.Since(began))
 	}
 }
 
