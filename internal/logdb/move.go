@@ -10,10 +10,6 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// moveWork is the longest that a slice of moves works. The rest of its time it waits for the log and the disk.
-// Pausing for that too let a busy node free less space than its clients' overwrites took.
-const moveWork = 2 * time.Millisecond
-
 // mover rewrites values at the end of the log.
 type mover struct {
 	db      *DB

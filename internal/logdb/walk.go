@@ -9,10 +9,13 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
-// One slice of reclaiming is about a millisecond of work.
+// One slice of reclaiming is a few milliseconds of work at most. For the rest of its time it waits for a processor,
+// the log or the disk. Pausing for that too let a busy node free less space than its clients' overwrites took.
 const (
 	sliceRows  = 2048
 	sliceBytes = 128 << 10
+	walkWork   = 4 * time.Millisecond
+	moveWork   = 2 * time.Millisecond
 )
 
 // migrateFrom is the free space, in segments, below which large values stay in the tree: moving them takes
@@ -86,7 +89,7 @@ func (w *walker) visitAll() (err error) {
 		if w.taken > int64(w.db.o.BufferSize) { // more than the last frame of a restart
 			w.db.reclaimer.busy.Store(true)
 		}
-		w.db.restReclaiming(time.Since(began))
+		w.db.restReclaiming(min(time.Since(began), walkWork))
 	}
 }
 
