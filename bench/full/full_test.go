@@ -44,9 +44,9 @@ func TestReport(t *testing.T) {
 }
 
 // historyOf returns one reading per second: r means reclaiming, + means that the counter grew.
-func historyOf(text string, dead float64) (h history) {
+func historyOf(text string) (h history) {
 	for i, c := range text {
-		h = append(h, space{at: time.Unix(int64(i), 0), live: 100, dead: dead, reclaiming: c == 'r', reclaimed: float64(strings.Count(text[:i+1], "+"))})
+		h = append(h, space{at: time.Unix(int64(i), 0), reclaiming: c == 'r', reclaimed: float64(strings.Count(text[:i+1], "+"))})
 	}
 	return h
 }
@@ -54,16 +54,14 @@ func historyOf(text string, dead float64) (h history) {
 func TestEndOfReclaiming(t *testing.T) {
 	for _, c := range []struct {
 		why, text string
-		dead      float64
 		want      bool
 	}{
-		{"not begun", "........", 0, false},
-		{"paused", "....r+..", 50, false},
-		{"ended", ".r+.....", 50, true},
-		{"ended during the deletes", "+.......", 1, true},
-		{"more to come", "+.......", 50, false},
+		{"not begun", "........", false},
+		{"paused", "....r++..", false},
+		{"ended", ".r++.....", true},
+		{"only one segment was freed", ".r+.......", false},
 	} {
-		if got := historyOf(c.text, c.dead).over(space{}); got != c.want {
+		if got := historyOf(c.text).over(space{live: 8}); got != c.want {
 			t.Errorf("%s: over is %t", c.why, got)
 		}
 	}
@@ -79,7 +77,7 @@ func TestIdleTimeDoesNotDiluteReclaiming(t *testing.T) {
 		curve = append(curve, p)
 	}
 	r := reclaim{Baseline: load.Result{Curve: curve}, After: load.Result{Curve: curve}}
-	r.summarise(options{rate: 1000}, historyOf("...+", 0), historyOf("+..+"+strings.Repeat(".", 120), 0))
+	r.summarise(options{rate: 1000}, historyOf("...+"), historyOf("+..+"+strings.Repeat(".", 120)))
 	if r.IdleP99 != 2 || r.BusyP99 != 6 || r.BusySeconds != 1 || r.Remark != "" {
 		t.Error(r.IdleP99, r.BusyP99, r.BusySeconds, r.Remark)
 	}

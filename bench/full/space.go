@@ -11,7 +11,7 @@ import (
 const (
 	sampleEvery = 500 * time.Millisecond
 	idleEnough  = 5 * time.Second // a longer pause counts as the end of reclaiming
-	deadLittle  = 0.1             // dead bytes below this fraction of live bytes are not worth waiting for
+	freedEnough = 0.25            // of the live bytes before the deletes; until then any pause is only a pause
 )
 
 var errNoMetrics = errors.New("this build has no metrics for reclaiming space")
@@ -57,12 +57,15 @@ func (h history) busy(i int) bool {
 // before is the reading before the deletes.
 func (h history) over(before space) bool {
 	now := h.last()
+	if now.reclaimed-before.reclaimed < freedEnough*before.live {
+		return false
+	}
 	for i := len(h) - 1; i > 0; i-- {
 		if h.busy(i) {
 			return now.at.Sub(h[i].at) >= idleEnough
 		}
 	}
-	return now.at.Sub(h[0].at) >= idleEnough && now.reclaimed > before.reclaimed && now.dead < deadLittle*now.live
+	return now.at.Sub(h[0].at) >= idleEnough
 }
 
 // split divides operations by whether space was being reclaimed when they were due.
