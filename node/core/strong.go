@@ -212,7 +212,7 @@ func (c *strongDriver) onSynced() {
 }
 
 // maxDropped is the number of dropped tombstones after which a step cuts no more logs. One message of heartbeats
-// can allow a cut in hundreds of partitions, and each tombstone costs a read. The next heartbeats continue.
+// can allow a cut in hundreds of partitions, and each tombstone costs a read.
 const maxDropped = 1024
 
 // finishSteps ends the step of every touched replica, including those touched along the way.

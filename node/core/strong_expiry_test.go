@@ -201,3 +201,22 @@ func TestPartitionsThatCannotCommitDoNotStopOtherSweeps(t *testing.T) {
 	w.run(3 * sweepTurn)
 	w.expect("expired", fmt.Sprint(w.node("a").core.strong.partitions[0].r.Expired()), fmt.Sprint(keys))
 }
+
+// A primary without other members sends no heartbeats, so nothing else would step it again.
+func TestALonePrimaryMakesUpForAPostponedCut(t *testing.T) {
+	const partitions, keys = 16, 16 * 400
+	w := newStrongWorld(t, "a", partitions)
+	a := w.node("a")
+	for _, op := range []Op{OpPut, OpDelete} {
+		w.run(time.Second)
+		for i := range keys { // one sync commits them all
+			w.ask(a, w.request(op, "s", fmt.Sprint(i), "", nil))
+		}
+	}
+	w.run(5 * time.Second)
+	for p, part := range a.disk.strong {
+		if left := len(part.gen(part.hard.Generation).values); left >= 256 {
+			t.Errorf("partition %d keeps %d tombstones", p, left)
+		}
+	}
+}

@@ -104,7 +104,8 @@ func (r *Replica) compact() {
 		}
 		to = base
 	}
-	if n > o.LogEntries || r.log.bytes > o.LogBytes {
+	full := n > o.LogEntries || r.log.bytes > o.LogBytes
+	if full {
 		half := base + uint64(n+1)/2
 		if over {
 			to = max(to, half)
@@ -112,11 +113,13 @@ func (r *Replica) compact() {
 			to = max(to, min(half, r.pinned()))
 		}
 		to = min(to, r.hard.Applied)
-	} else if r.postponed {
-		return
 	}
 	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && to <= r.safe && r.log.bytes >= cutBytes
 	if !asked && !large && to < base+uint64(o.CutEntries) {
+		return
+	}
+	if r.postponed && !full {
+		r.wake(r.now.Mono + o.Heartbeat) // a primary without other members has no heartbeats
 		return
 	}
 	r.dropTombstones(base+1, to)

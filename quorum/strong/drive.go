@@ -21,7 +21,8 @@ func (r *Replica) Generation() uint64 { return r.hard.Generation }
 // frees. It may be called from Storage.Stage.
 func (r *Replica) CutSoon(index uint64) { r.cutSoon = index }
 
-// PostponeCut keeps this step from cutting the log, unless the log is over its limits.
+// PostponeCut keeps this step from cutting the log, unless the log is over its limits. The replica
+// then asks for another step.
 func (r *Replica) PostponeCut() { r.postponed = true }
 
 // HandOver makes a primary ask for a successor, preferably prefer if set, until its epoch ends. It keeps
