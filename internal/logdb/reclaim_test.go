@@ -383,14 +383,15 @@ func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
 		fill(t, db, m, 1, value(1, 1000))
 		time.Sleep(betweenTicks)
 		must(t, m.write(db, model{key(0): value(2, 1000)}))
-		r := &db.reclaimer
-		r.keys = 2_000_000
+		const keys = 2_000_000
 		for _, c := range []struct {
 			idle     time.Duration
 			replaced int64
 			want     bool
-		}{{59 * time.Second, r.keys, false}, {time.Minute, r.keys / 16, true}, {9 * time.Minute, r.keys / 17, false}, {10 * time.Minute, 0, true}} {
-			r.ended = time.Now().Add(-c.idle)
+		}{{59 * time.Second, keys, false}, {time.Minute, keys / 16, true}, {9 * time.Minute, keys / 17, false}, {10 * time.Minute, 0, true}} {
+			db.reclaimer.mu.Lock()
+			db.reclaimer.keys, db.reclaimer.ended = keys, time.Now().Add(-c.idle)
+			db.reclaimer.mu.Unlock()
 			if db.replaced.Store(c.replaced); db.reclaimDue() != c.want {
 				t.Errorf("%+v", c)
 			}
