@@ -30,6 +30,7 @@ type app struct {
 	addrs            []string
 	trust, tokenFile string
 	creds            *rest.Credentials // read on first use
+	failed           rest.FailedNodes
 	output           string
 	timeout          time.Duration
 	running          bool // the arguments were valid and the command has started
@@ -105,7 +106,7 @@ const defaultAddr = "127.0.0.1:7400"
 
 // clientFlags adds the flags shared by all commands that contact nodes.
 func (a *app) clientFlags(c *cobra.Command, formats string) {
-	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order (env QUORATE_ADDRS)")
+	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
 	c.Flags().DurationVar(&a.timeout, "timeout", 5*time.Second, "request timeout")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmpty(c) }
 	a.outputFlag(c, formats)
@@ -169,7 +170,7 @@ func (a *app) clientFor(conns int) (*rest.Client, error) {
 	if a.timeout <= 0 || a.timeout > timeoutMax {
 		return nil, usagef("--timeout: %v is outside 1ms to %v", a.timeout, timeoutMax)
 	}
-	return &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout}, nil
+	return &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout, Failed: &a.failed}, nil
 }
 
 // ask sends one request and returns the reply.

@@ -81,6 +81,8 @@ func exitOfProblem(p *rest.Problem) int {
 		return exitUnknown
 	case p.Status == http.StatusUnauthorized, p.Status == http.StatusForbidden:
 		return exitAuth
+	case p.Code == "http_404": // a proxy's, which must not pass for an absent key
+		return exitUnavailable
 	case p.Status == http.StatusNotFound:
 		return exitNotFound
 	case p.Status == http.StatusConflict, p.Status == http.StatusPreconditionFailed:

@@ -46,7 +46,7 @@ up, and 5 if --timeout passes first.`,
 			return w.run(c.Context(), a)
 		}}
 	f := c.Flags()
-	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order (env QUORATE_ADDRS)")
+	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
 	f.StringVar(&w.state, "for", "up", "up, or down (which includes stopped)")
 	f.DurationVar(&w.limit, "timeout", 5*time.Minute, "how long to wait; 0 means no limit")
 	return c

@@ -86,7 +86,7 @@ func Collect(ctx context.Context, c *rest.Client) (*Bundle, error) {
 }
 
 func at(c *rest.Client, addrs ...string) *rest.Client {
-	return &rest.Client{Addrs: addrs, HTTP: c.HTTP, Timeout: c.Timeout}
+	return &rest.Client{Addrs: addrs, HTTP: c.HTTP, Timeout: c.Timeout, Failed: c.Failed}
 }
 
 // clusterView is the part of /v1/cluster that leads to other nodes.

@@ -23,11 +23,12 @@ const (
 	dialTimeout = 2 * time.Second
 )
 
-// Client tries Addrs in order until a node answers.
+// Client tries Addrs in order until a node answers. Nodes that have failed lately come last.
 type Client struct {
 	Addrs   []string // base URLs, see ParseAddrs
 	HTTP    *http.Client
 	Timeout time.Duration // per attempt; also sent as Quorate-Timeout
+	Failed  *FailedNodes  // shared by all clients of a command; with nil, every request begins at Addrs[0]
 }
 
 // Request is one API call. Write means that it may change state, so a lost reply leaves its outcome
@@ -126,8 +127,12 @@ func ParseAddrs(list []string, creds *Credentials) ([]string, error) {
 func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 	var last error
 	unknown := false
-	for _, addr := range c.Addrs {
+	for _, addr := range c.Failed.order(c.Addrs, time.Now()) {
+		began := time.Now()
 		reply, err := c.attempt(ctx, addr, r)
+		if ctx.Err() == nil { // a cancelled attempt says nothing about the node
+			c.Failed.record(addr, err, began, time.Now())
+		}
 		if err == nil {
 			return reply, nil
 		}

@@ -70,13 +70,18 @@ func (p *Problem) Error() string {
 
 // DecodeProblem parses an error reply. If the body is not a problem document, because it is truncated or
 // comes from a proxy, the code is "http_" plus the status. The outcome is then unknown for statuses of 500
-// and above.
+// and above. Such a 404 says nothing about a key or a bucket: proxies send it while they have no route to the
+// node, so it is retryable.
 func DecodeProblem(status int, header http.Header, body []byte, addr string) *Problem {
 	p := &Problem{}
 	if err := json.Unmarshal(body, p); err != nil || p.Code == "" {
 		*p = Problem{Code: "http_" + fmt.Sprint(status), Title: http.StatusText(status)}
 		if status >= http.StatusInternalServerError {
 			p.Outcome, p.Retryable = Unknown, true
+		}
+		if status == http.StatusNotFound {
+			p.Detail = "the answer is not a node's; check the address, and the routes of a proxy in front of it"
+			p.Retryable = true
 		}
 	}
 	p.Status, p.Node, p.Header = status, addr, header
