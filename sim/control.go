@@ -151,7 +151,7 @@ func (a *authority) reachable(n *node) bool {
 // learnSoon delivers the newest state to n after a short delay.
 func (n *node) learnSoon() {
 	if n.up {
-		n.later(evLearn, between(n.w.ctlRand, time.Millisecond, 50*time.Millisecond))
+		n.later(evLearn, n.w.toMajority(n)/2+between(n.w.ctlRand, time.Millisecond, 50*time.Millisecond))
 	}
 }
 
@@ -194,7 +194,8 @@ func (n *node) fetchRing(version uint64, from hashring.SID) {
 		return
 	}
 	n.w.probe.hit(pRingFetched)
-	n.w.after(between(n.w.ctlRand, time.Millisecond, 20*time.Millisecond), event{kind: evLearn, n: n, inc: n.inc, x: uint32(o.ring.Version)})
+	took := n.w.roundTrip(n, o) + between(n.w.ctlRand, time.Millisecond, 20*time.Millisecond)
+	n.w.after(took, event{kind: evLearn, n: n, inc: n.inc, x: uint32(o.ring.Version)})
 }
 
 // boot schedules the confirmation of this start, by the authority or a majority of the other stores (D6).

@@ -12,7 +12,7 @@ import (
 )
 
 // classes lists all fault classes. Changing the list changes what every seed does.
-var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults, moveFaults)
+var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults, moveFaults, delayFaults)
 
 var processFaults = []class{
 	{name: "kill", about: "a process or machine crashes and restarts", draw: func(f *Fault, r *rand.Rand, d *Draw) {

@@ -96,7 +96,7 @@ func (n *node) sendReports(reports []strong.Report) {
 	}
 	reports = slices.Clone(reports)
 	inc := n.inc
-	w.do(between(w.ctlRand, time.Millisecond, 15*time.Millisecond), func() {
+	w.do(w.toMajority(n)/2+between(w.ctlRand, time.Millisecond, 15*time.Millisecond), func() {
 		a.elect()
 		l := a.leaders.now
 		if old := a.leaders.old; old != nil && (l == nil || w.ctlRand.IntN(4) == 0) {
@@ -141,7 +141,7 @@ func (a *authority) evaluate(l *leadership) {
 	if len(changes) == 0 {
 		return
 	}
-	w.do(between(w.ctlRand, time.Millisecond, 40*time.Millisecond), func() { a.commitChanges(l, changes) })
+	w.do(w.toMajority(l.n)+between(w.ctlRand, time.Millisecond, 40*time.Millisecond), func() { a.commitChanges(l, changes) })
 }
 
 // commitChanges commits the changes if the leader has a quorum, or had one when it logged them.

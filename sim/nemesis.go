@@ -63,9 +63,14 @@ type nemesis struct {
 
 func (d *Draw) drawFaults(o *Options, r *rand.Rand) {
 	always := moveFaults[r.IntN(len(moveFaults))].name // ownership changes in every run
+	delays := stream(o.Seed, forDelays)                // not r, which would change the rest of every seed's configuration
 	for i := range classes {
 		c := &classes[i]
-		on := r.IntN(2) == 0 && !c.off || c.name == always
+		coin := r
+		if i >= len(classes)-len(delayFaults) {
+			coin = delays
+		}
+		on := coin.IntN(2) == 0 && !c.off || c.name == always
 		if o.Faults != nil {
 			on = slices.Contains(o.Faults, c.name)
 		}
@@ -151,6 +156,7 @@ func (w *World) heal() {
 		w.nemesis.end(w, f)
 	}
 	w.wire = wireFaults{}
+	w.endDelays()
 	w.load.boost, w.load.requestLost, w.load.replyLost, w.load.hasty = 1, 0, 0, false
 	for _, n := range w.nodes {
 		for n.paused > 0 {

@@ -15,6 +15,7 @@ const (
 	silentAfter = 3 * time.Second // a silent connection is closed after this long
 	dialTimeout = 3 * time.Second // for a dial over a cut link
 	backoffMax  = time.Second     // between dials
+	dialTrips   = 2               // round trips until a connection is open: TCP and the hellos
 	heldMax     = 4096            // messages queued for a connection; the rest are dropped
 )
 
@@ -44,6 +45,7 @@ type pair struct {
 	since   uint32 // incremented when the link changes, to cancel pending silence timers
 	cut     [2]int // number of faults that block each direction
 	tries   int
+	delay   [2]time.Duration // added to each direction by faults and scenarios; see oneWay
 	last    [2]time.Duration // latest arrival time, to keep messages in order
 	held    [2][][]byte      // messages blocked by a cut or waiting for a connection
 }
@@ -126,7 +128,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 		from, to = to, from
 	}
 	r := w.netRand
-	delay := around(r, w.draw.NetDelay)
+	delay := w.oneWay(from, to) + around(r, w.draw.NetDelay)
 	if w.draw.NetTail > 0 && r.IntN(100) == 0 {
 		delay += between(r, 0, w.draw.NetTail)
 	}
@@ -212,7 +214,8 @@ func (w *World) dial(p *pair) {
 	if p.cut[0]+p.cut[1] > 0 {
 		pause += dialTimeout
 	}
-	w.after(around(w.netRand, pause), event{kind: evDial, p: p})
+	handshake := dialTrips * w.roundTrip(p.lo, p.hi)
+	w.after(around(w.netRand, pause)+handshake, event{kind: evDial, p: p})
 }
 
 func (w *World) onDial(p *pair) {

@@ -121,6 +121,7 @@ type Draw struct {
 	FaultEvery time.Duration  `json:"fault_every_ns"` // on average
 	NetDelay   time.Duration  `json:"net_delay_ns"`   // typical, one way
 	NetTail    time.Duration  `json:"net_tail_ns"`    // extra delay for 1% of messages, at most
+	RoundTrip  time.Duration  `json:"round_trip_ns"`  // steady, between any two nodes, besides NetDelay
 	SyncTime   time.Duration  `json:"sync_time_ns"`   // typical, per commit
 	StepTime   time.Duration  `json:"step_time_ns"`   // CPU time per event
 	DeadAfter  time.Duration  `json:"dead_after_ns"`  // gossip's failure timeout

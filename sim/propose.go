@@ -14,13 +14,14 @@ import (
 func (s *shard) propose(p core.Proposal) {
 	n, w, inc := s.n, s.n.w, s.n.inc
 	answer := func(applied bool) {
-		w.do(between(w.ctlRand, time.Millisecond, 50*time.Millisecond), func() {
+		w.do(w.toMajority(n)/2+between(w.ctlRand, time.Millisecond, 50*time.Millisecond), func() {
 			if n.inc == inc {
 				s.take(core.Event{Decided: &core.Decided{Token: p.Token, Applied: applied}})
 			}
 		})
 	}
-	d := between(w.ctlRand, time.Millisecond, 50*time.Millisecond)
+	untilCommit := 3 * w.toMajority(n) / 2 // to the leader, and from there to a majority and back
+	d := untilCommit + between(w.ctlRand, time.Millisecond, 50*time.Millisecond)
 	if w.ctlRand.IntN(20) == 0 { // an election is in progress
 		d += between(w.ctlRand, 0, 2*time.Second)
 	}

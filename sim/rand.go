@@ -20,6 +20,7 @@ const (
 	forLeases
 	forTransfers
 	forWatchers
+	forDelays
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {
