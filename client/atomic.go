@@ -18,7 +18,7 @@ func (b *Bucket) Atomic(ctx context.Context, ops []Operation, opts ...WriteOptio
 	for _, o := range opts {
 		o.applyPut(k)
 	}
-	if len(ops) == 0 || k.req.context != "" || k.req.match != "" || k.req.noneMatch != "" {
+	if len(ops) == 0 || k.hasCondition() {
 		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "Atomic needs operations, and cannot be used with With, IfMatch or IfAbsent"})
 	}
 	ask := make([]operationJSON, len(ops))
@@ -38,8 +38,8 @@ func (b *Bucket) Atomic(ctx context.Context, ops []Operation, opts ...WriteOptio
 }
 
 // GetAtomic reads keys as they were at one instant, linearizably. The keys must meet the requirements of Atomic.
-// A missing key yields a Value without Data or ETag.
-func (b *Bucket) GetAtomic(ctx context.Context, keys ...string) ([]Value, error) {
+// A missing key yields nil. To write it only while it is still missing, set Operation.IfAbsent.
+func (b *Bucket) GetAtomic(ctx context.Context, keys ...string) ([]*Value, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
@@ -51,11 +51,11 @@ func (b *Bucket) GetAtomic(ctx context.Context, keys ...string) ([]Value, error)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]Value, len(keys))
+	out := make([]*Value, len(keys))
 	for i := range results {
 		switch f := results[i].fault(opGet, b.name); {
 		case f == nil:
-			out[i] = *results[i].value()
+			out[i] = results[i].value()
 		case !f.Is(ErrNotFound):
 			return nil, f
 		}

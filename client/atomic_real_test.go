@@ -20,6 +20,11 @@ func holds(t *testing.T, b *Bucket, want string, keys ...string) {
 	values, err := b.GetAtomic(t.Context(), keys...)
 	var got []string
 	for _, v := range values {
+		if v == nil {
+			v = &Value{}
+		} else if v.ETag == "" {
+			t.Errorf("a missing key yields %+v, want nil", v)
+		}
 		got = append(got, string(v.Data))
 	}
 	if err != nil || strings.Join(got, ",") != want {

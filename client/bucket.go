@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
-
-	"github.com/quoratedb/quorate/node/api"
 )
 
 // Bucket is a handle for a named set of keys. Keys are 1 to 1,024 arbitrary bytes. Handles are cheap, but
@@ -32,13 +30,13 @@ func (b *Bucket) call(o op, key string) *call {
 }
 
 // Get reads a key. If the key has no value, it fails with ErrNotFound, and the *Error carries the Context
-// for a subsequent write.
+// for a subsequent write. If it has several, Get fails with a *SiblingsError that holds them.
 func (b *Bucket) Get(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
 	return b.read(ctx, b.call(opGet, key), opts)
 }
 
-// Head is like Get but returns only the size, content type, ETag and context. For siblings it returns only
-// their Count.
+// Head is like Get but returns only the size, content type, ETag and context. Its *SiblingsError has the
+// Count of the siblings, but not their values.
 func (b *Bucket) Head(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
 	return b.read(ctx, b.call(opHead, key), opts)
 }
@@ -66,12 +64,15 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 	if p.status == 304 {
 		return nil, ErrNotModified
 	}
+	if p.hasSiblings() {
+		return nil, k.siblingsError()
+	}
 	return p.read(), nil
 }
 
 // read converts the response to a Value.
 func (p *response) read() *Value {
-	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Siblings: p.siblings, Count: max(p.count, 1),
+	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Count: max(p.count, 1),
 		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Stale: p.stale, Applied: p.applied, TTL: p.ttl}
 }
 
@@ -95,9 +96,6 @@ func (b *Bucket) Delete(ctx context.Context, key string, opts ...DeleteOption) (
 }
 
 func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
-	if k.emptyMatch {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the ETag to match is empty"})
-	}
 	k.ensureIdempotencyKey()
 	if f := k.check(); f != nil {
 		return nil, b.c.end(k, f)
@@ -117,32 +115,6 @@ func (k *call) ensureIdempotencyKey() {
 	if k.req.idempotency == "" && !k.noIdempotency {
 		k.req.idempotency = newIdempotencyKey()
 	}
-}
-
-// Update reads a key, passes the value to change, and writes the result in place of all siblings it read.
-// A missing key is passed as a Value without Data. If change fails, nothing is written. Update is not a
-// compare-and-set (see Swap): concurrent calls create siblings, which the next Update receives.
-func (b *Bucket) Update(ctx context.Context, key string, change func(*Value) ([]byte, error), opts ...PutOption) (*Result, error) {
-	v, err := b.Get(ctx, key)
-	if err != nil {
-		f, ok := err.(*Error)
-		if !ok || f.Code != api.KeyNotFound.String() {
-			return nil, err
-		}
-		v = &Value{Context: f.Context}
-	}
-	data, err := change(v)
-	if err != nil {
-		return nil, err
-	}
-	with := make([]PutOption, 0, 2+len(opts))
-	if v.Context != "" {
-		with = append(with, With(v.Context))
-	}
-	if v.ContentType != "" {
-		with = append(with, ContentType(v.ContentType))
-	}
-	return b.Put(ctx, key, data, append(with, opts...)...)
 }
 
 // newIdempotencyKey returns <unix_ms>-<64 random bits in hex>.
@@ -166,11 +138,29 @@ func (k *call) check() *Error {
 			return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "a context, ETag, idempotency key or content type contains bytes not allowed in a header"}
 		}
 	}
+	if k.emptyMatch {
+		return invalidArgument("the ETag to match is empty")
+	}
+	if k.emptyContext {
+		return invalidArgument("the context is empty; in a strong bucket, use IfMatch or Update")
+	}
 	if q.key == "" {
 		return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the key is empty; a key must be 1 to 1024 bytes"}
 	}
 	return nil
 }
+
+// hasCondition reports whether With, IfMatch or IfAbsent was given.
+func (k *call) hasCondition() bool {
+	return k.req.context != "" || k.emptyContext || k.req.match != "" || k.emptyMatch || k.req.noneMatch != ""
+}
+
+func invalidArgument(detail string) *Error {
+	return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: detail}
+}
+
+// invalid ends a call that is not sent.
+func (c *Client) invalid(k *call, detail string) *Error { return c.end(k, invalidArgument(detail)) }
 
 func printable(s string) bool {
 	for i := range len(s) {

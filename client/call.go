@@ -18,6 +18,8 @@ type call struct {
 	strong        bool        // valid only in strong buckets
 	atomic        bool        // an atomic batch; req.key is its first key
 	emptyMatch    bool        // IfMatch("") was given, which would be sent as no condition
+	emptyContext  bool        // With("") was given, which would be sent as no context
+	merge         mergeOption // for Update; may be nil
 	noHedge       bool        // never hedge
 	prefer        *node       // target of the first attempt; may be nil
 	known         *bucketInfo // may be nil

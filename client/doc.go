@@ -3,8 +3,8 @@
 //	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:7400"}})
 //	defer c.Close()
 //	b := c.Bucket("carts")
-//	v, err := b.Get(ctx, "cart:17")
-//	r, err := b.Put(ctx, "cart:17", data, client.With(v.Context))
+//	v, err := b.Get(ctx, "cart:17") // a *SiblingsError if there are concurrent values
+//	r, err := b.Update(ctx, "cart:17", change, client.Merge(merge))
 //
 // A [Client] caches the ring and sends each request directly to an owner of its key.
 // It retries reads and writes within the deadline, an attempt limit and a retry

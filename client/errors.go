@@ -41,6 +41,8 @@ var (
 	// ErrNotFound means that the key has no value. A write that carries the Context of the *Error does not
 	// replace anything written since the read.
 	ErrNotFound = errors.New("key not found")
+	// ErrSiblings means that the key has several concurrent values. The error is a *SiblingsError.
+	ErrSiblings = errors.New("key has siblings")
 	// ErrBucketNotFound means that the bucket does not exist.
 	ErrBucketNotFound = errors.New("bucket not found")
 	// ErrNotModified means that the value still has the ETag passed to IfNoneMatch.
@@ -157,6 +159,8 @@ func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrNotFound:
 		return e.Code == api.KeyNotFound.String()
+	case ErrSiblings:
+		return e.Code == api.Siblings.String()
 	case ErrBucketNotFound:
 		return e.Code == api.BucketNotFound.String()
 	case ErrInvalid:

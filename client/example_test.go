@@ -50,9 +50,6 @@ func ExampleBucket_Update() {
 	for _, tag := range []string{"red", "blue", "red"} {
 		must(b.Update(ctx, "tags", func(v *client.Value) ([]byte, error) {
 			tags := append(strings.Fields(string(v.Data)), tag)
-			for _, s := range v.Siblings { // merge concurrent writes
-				tags = append(tags, strings.Fields(string(s.Data))...)
-			}
 			slices.Sort(tags)
 			return []byte(strings.Join(slices.Compact(tags), " ")), nil
 		}))
@@ -68,8 +65,8 @@ func ExampleValue() {
 
 	must(b.Put(ctx, "motd", []byte("welcome"), client.ContentType("text/plain")))
 	v := must(b.Get(ctx, "motd"))
-	fmt.Printf("%s (%s, %d bytes), conflicting: %v\n", v.Data, v.ContentType, v.Size, v.Conflicting())
-	// Output: welcome (text/plain, 7 bytes), conflicting: false
+	fmt.Printf("%s (%s, %d bytes)\n", v.Data, v.ContentType, v.Size)
+	// Output: welcome (text/plain, 7 bytes)
 }
 
 func ExampleResult() {
@@ -117,14 +114,18 @@ func ExampleSibling() {
 	must(b.Put(ctx, "drink", []byte("tea"), client.With(base.Context)))
 	must(b.Put(ctx, "drink", []byte("milk"), client.With(base.Context)))
 
-	v := must(b.Get(ctx, "drink"))
+	_, err := b.Get(ctx, "drink")
+	conflict, ok := errors.AsType[*client.SiblingsError](err)
+	if !ok {
+		log.Fatal(err)
+	}
 	var drinks []string
-	for _, s := range v.Siblings {
+	for _, s := range conflict.Siblings {
 		drinks = append(drinks, string(s.Data))
 	}
 	slices.Sort(drinks)
 	// The read's context covers both siblings, so this write replaces them.
-	must(b.Put(ctx, "drink", []byte(strings.Join(drinks, " and ")), client.With(v.Context)))
+	must(b.Put(ctx, "drink", []byte(strings.Join(drinks, " and ")), client.With(conflict.Context)))
 	fmt.Printf("%s\n", must(b.Get(ctx, "drink")).Data)
 	// Output: milk and tea
 }

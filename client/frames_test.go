@@ -22,6 +22,7 @@ func TestOverFrames(t *testing.T) {
 	}{
 		{"RoundTrip", TestRoundTrip}, {"AnyKey", TestAnyKey}, {"Siblings", TestSiblings}, {"Session", TestSession}, {"ManyAtOnce", TestManyAtOnce},
 		{"Strong", TestStrong}, {"StrongRepeats", TestStrongRepeats}, {"StrongRaces", TestStrongRaces},
+		{"SiblingsAreErrors", TestNoReadPassesSiblingsOffAsAValue}, {"Updates", TestConcurrentUpdatesAreAllKept},
 		{"EventualCounter", TestEventualCounter}, {"StripedCounter", TestStripedCounter},
 	} {
 		t.Run(x.name, x.run)

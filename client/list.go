@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"iter"
 	"net/url"
 	"strconv"
@@ -29,9 +30,12 @@ type Item struct {
 	ETag        ETag
 	ContentType string // of the newest sibling
 	Siblings    int    // number of values, usually 1
-	Data        []byte // with ListOptions.Values: the only value; siblings are in Values
-	Values      []Sibling
-	Context     Context // with ListOptions.Values in an eventual bucket: the context to write with
+
+	// The remaining fields are set only if values were asked for.
+	Data    []byte  // the value; of several siblings, the newest
+	Context Context // in an eventual bucket, the context to write with; empty if there is a Conflict
+	// Conflict holds the siblings and their context if there are several, and is nil otherwise.
+	Conflict *SiblingsError
 }
 
 // listMax bounds a page. It fits 16 values of the maximum size in base64; a page has more values only if
@@ -53,13 +57,15 @@ type rowJSON struct {
 type pageJSON struct {
 	Keys     []rowJSON `json:"keys"`
 	Cursor   string    `json:"cursor"`
-	Complete *bool     `json:"complete"` // on the last page; older nodes send it on all
+	Complete *bool     `json:"complete"` // on the last page
 	Partial  bool      `json:"partial"`
 }
 
 // List iterates over a bucket's keys in byte order. It reads one replica of each partition, so it may miss
-// a recent write. Iteration stops at the first error. If a partition could not be read, keys are missing
-// and List ends with ErrIncomplete.
+// a recent write. If a partition could not be read, keys are missing and List ends with ErrIncomplete.
+//
+// With Values, a key that has siblings is yielded together with a *SiblingsError, and the caller may go on.
+// Every other error ends the iteration.
 func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		left, cursor, complete := o.Limit, "", true
@@ -72,7 +78,15 @@ func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 			complete = complete && !page.Partial && (page.Complete == nil || *page.Complete)
 			for i := range page.Keys {
 				item, err := page.Keys[i].item()
-				if !yield(item, err) || err != nil {
+				if err != nil {
+					yield(Item{}, err)
+					return
+				}
+				if item.Conflict != nil {
+					item.Conflict.cause.Bucket = b.name
+					err = item.Conflict
+				}
+				if !yield(item, err) {
 					return
 				}
 			}
@@ -120,7 +134,13 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	path := string(appendEscaped([]byte("/v1/kv/"), b.name)) + "?" + q.Encode()
 	k.exchange = b.c.web.exchange(&webRequest{method: "GET", path: path, limit: listMax}, func(body []byte) error {
 		page = new(pageJSON)
-		return json.Unmarshal(body, page)
+		if err := json.Unmarshal(body, page); err != nil {
+			return err
+		}
+		if page.Cursor == "" && page.Complete == nil {
+			return errors.New("a page has neither a cursor nor the mark of the last page")
+		}
+		return nil
 	})
 	if f := b.c.run(ctx, k); f != nil {
 		return nil, f
@@ -130,8 +150,13 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 
 func (row *rowJSON) item() (Item, error) {
 	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: row.Context}
-	if row.Values != nil {
-		item.Values = siblingList(row.Values)
+	if len(row.Values) > 0 {
+		item.Conflict = newSiblingsError(opMulti, "", len(row.Values))
+		item.Conflict.Siblings = siblingList(row.Values)
+		item.Conflict.Context = row.Context
+		item.Conflict.ETag = item.ETag
+		item.Data = item.Conflict.Siblings[0].Data
+		item.Context = ""
 	}
 	if row.Key != nil {
 		item.Key = *row.Key

@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/node/api"
 )
 
-// Got is the result of GetMany for one key: a Value or an error.
+// Got is the result of GetMany for one key: a Value, or the error that Get would return.
 type Got struct {
 	Key   string
 	Value *Value
@@ -98,18 +98,27 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 			}
 			continue
 		}
+		if len(r.Siblings) > 1 {
+			out[i].Err = r.siblingsError(b.name)
+			continue
+		}
 		out[i].Value, out[i].Err = r.value(), nil
 	}
 	return again, why
 }
 
+func (r *resultJSON) siblingsError(bucket string) *SiblingsError {
+	e := newSiblingsError(opGet, bucket, len(r.Siblings))
+	e.Siblings = siblingList(r.Siblings)
+	e.Context = r.Context
+	e.ETag = ETag(r.ETag)
+	e.Receipt = parseReceipt([]byte(r.Receipt))
+	return e
+}
+
 func (r *resultJSON) value() *Value {
 	v := &Value{ContentType: r.ContentType, Context: r.Context, ETag: ETag(r.ETag), Receipt: parseReceipt([]byte(r.Receipt)), Count: max(r.Count, 1),
 		TTL: msDuration(r.TTLMS)}
-	if len(r.Siblings) > 1 {
-		v.Siblings, v.Count = siblingList(r.Siblings), len(r.Siblings)
-		return v
-	}
 	v.Data, v.Size = r.Value, int64(len(r.Value))
 	if v.Data == nil {
 		v.Data = []byte{}
@@ -154,10 +163,10 @@ type Operation struct {
 	Data        []byte
 	ContentType string        // defaults to application/octet-stream
 	TTL         time.Duration // 0 means the bucket's default; Forever disables expiry
-	Context     Context       // what the write replaces; see With
+	Context     Context       // what the write replaces (see With); if empty, whatever the key holds
 
 	// Preconditions, for strong buckets only.
-	IfMatch  ETag // the key must have this ETag
+	IfMatch  ETag // the key must have this ETag; if empty, there is no such condition
 	IfAbsent bool // the key must have no value
 }
 
@@ -194,7 +203,7 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	for _, o := range opts {
 		o.applyPut(k)
 	}
-	if k.req.context != "" || k.req.idempotency != "" || k.req.match != "" || k.req.noneMatch != "" {
+	if k.hasCondition() || k.req.idempotency != "" {
 		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "With, IdempotencyKey, IfMatch and IfAbsent cannot be used with Batch"})
 	}
 	out := make([]Done, len(ops))

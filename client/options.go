@@ -114,12 +114,16 @@ func NoHedge() GetOption { return noHedgeOption{} }
 
 type withOption Context
 
-func (t withOption) applyPut(c *call)    { c.req.context = Context(t) }
-func (t withOption) applyDelete(c *call) { c.req.context = Context(t) }
+func (t withOption) applyPut(c *call) {
+	c.req.context = Context(t)
+	c.emptyContext = t == ""
+}
 
-// With makes a write replace exactly the values that an earlier read saw. Pass the Context of the Value,
-// or of the *Error after ErrNotFound. A write with no context, or an empty one, replaces whatever its
-// coordinating node holds.
+func (t withOption) applyDelete(c *call) { t.applyPut(c) }
+
+// With makes a write replace exactly the values that an earlier read saw. Pass the Context of the Value, of
+// the *SiblingsError, or of the *Error after ErrNotFound. An empty context fails with ErrInvalid. A write
+// without With replaces whatever its coordinating node holds.
 func With(t Context) WriteOption { return withOption(t) }
 
 type ttlOption time.Duration

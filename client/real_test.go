@@ -39,7 +39,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatalf("%+v %v", put, err)
 	}
 	v, err := b.Get(ctx, "k", R(2), Strict())
-	if err != nil || string(v.Data) != "one" || v.ContentType != "text/plain" || v.Count != 1 || v.Conflicting() || v.ETag != put.ETag || v.Size != 3 || v.Receipt.Acks < 2 {
+	if err != nil || string(v.Data) != "one" || v.ContentType != "text/plain" || v.Count != 1 || v.ETag != put.ETag || v.Size != 3 || v.Receipt.Acks < 2 {
 		t.Fatalf("%+v %v", v, err)
 	}
 	if _, err := b.Get(ctx, "k", IfNoneMatch(v.ETag)); !errors.Is(err, ErrNotModified) {
@@ -182,11 +182,12 @@ func TestSiblings(t *testing.T) {
 		}
 	}
 	v, err := b.Get(ctx, "k", All())
-	if err != nil || !v.Conflicting() || v.Count != 3 || v.Data != nil || v.Context == "" {
+	conflict, ok := errors.AsType[*SiblingsError](err)
+	if v != nil || !ok || conflict.Count != 3 {
 		t.Fatalf("%+v %v", v, err)
 	}
 	var seen []string
-	for _, s := range v.Siblings {
+	for _, s := range conflict.Siblings {
 		if s.ContentType != "text/"+string(s.Data) || s.ETag == "" || time.Since(s.Time()).Abs() > time.Hour {
 			t.Errorf("%+v", s)
 		}
@@ -195,24 +196,11 @@ func TestSiblings(t *testing.T) {
 	if newest, err := b.Get(ctx, "k", Newest(), All()); err != nil || string(newest.Data) != seen[0] || newest.Count != 3 {
 		t.Errorf("%+v %v, newest is %q", newest, err, seen[0])
 	}
-	if h, err := b.Head(ctx, "k", All()); err != nil || h.Count != 3 {
-		t.Errorf("head: %+v %v", h, err)
-	}
-	if g := must(b.GetMany(ctx, []string{"k"}, All())); len(g[0].Value.Siblings) != 3 || g[0].Value.Context == "" {
-		t.Errorf("many: %+v", g[0])
-	}
-	_, err = b.Update(ctx, "k", func(v *Value) ([]byte, error) {
-		var all []string
-		for _, s := range v.Siblings {
-			all = append(all, string(s.Data))
-		}
-		slices.Sort(all)
-		return []byte(strings.Join(all, "+")), nil
-	})
+	_, err = b.Update(ctx, "k", addWord("d"), Merge(union))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, err = b.Get(ctx, "k", All()); err != nil || string(v.Data) != "a+b+c" {
+	if v, err = b.Get(ctx, "k", All()); err != nil || string(v.Data) != "a b c d" {
 		t.Errorf("%+v %v", v, err)
 	}
 	stop := errors.New("stop")
@@ -249,12 +237,12 @@ func TestFirstWritesByContext(t *testing.T) {
 	if done := must(b.Batch(ctx, []Operation{{Key: "k", Data: []byte("batch"), Context: first[0]}})); done[0].Err != nil {
 		t.Fatal(done[0].Err)
 	}
-	v := must(b.Get(ctx, "k", All()))
+	v := must(b.Get(ctx, "k", All(), Newest()))
 	if v.Count != len(first)+1 {
 		t.Errorf("%d of %d first writes are left", v.Count, len(first)+1)
 	}
 	for item, err := range b.List(ctx, ListOptions{Values: true}) {
-		if err != nil || len(item.Values) == 0 || item.Context == "" {
+		if !errors.Is(err, ErrSiblings) || item.Conflict.Context == "" {
 			t.Errorf("%+v %v", item, err)
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	// minBackoff and maxBackoff bound the jittered, exponential delay before a retry.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
-	// minSwapBackoff and maxSwapBackoff bound the delay before Swap retries after a conflict. They
+	// minSwapBackoff and maxSwapBackoff bound the delay before Update starts over after a conflict. They
 	// approximate the duration of a write.
 	minSwapBackoff = time.Millisecond
 	maxSwapBackoff = 50 * time.Millisecond

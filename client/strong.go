@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -147,39 +146,6 @@ func (b *Bucket) Expire(ctx context.Context, key string, ttl time.Duration, opts
 	TTL(ttl).applyPut(k)
 	k.strong = true
 	return b.write(ctx, k)
-}
-
-// Swap atomically updates a key in a strong bucket. It reads the key, passes the value to change, and
-// writes the result with PutIf. After a conflict it starts over, until the deadline, so change may run
-// several times. A missing key is passed as a Value without Data or ETag. If change fails, nothing is
-// written.
-func (b *Bucket) Swap(ctx context.Context, key string, change func(*Value) ([]byte, error), opts ...PutOption) (*Result, error) {
-	ctx, cancel := b.c.within(ctx)
-	defer cancel()
-	for attempts := 0; ; attempts++ {
-		v, err := b.Get(ctx, key, Consistency(Leader))
-		if errors.Is(err, ErrNotFound) {
-			v, err = &Value{}, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		data, err := change(v)
-		if err != nil {
-			return nil, err
-		}
-		with := opts
-		if v.ContentType != "" {
-			with = append([]PutOption{ContentType(v.ContentType)}, opts...)
-		}
-		r, err := b.PutIf(ctx, key, data, v.ETag, with...)
-		if !errors.Is(err, ErrPreconditionFailed) {
-			return r, err
-		}
-		if !b.c.pause(ctx, jitter(min(minSwapBackoff<<min(attempts, 10), maxSwapBackoff))) {
-			return r, err
-		}
-	}
 }
 
 // Counter is the state of a counter.

@@ -42,18 +42,15 @@ func (r Receipt) String() string {
 
 // Value is the result of a read.
 type Value struct {
-	// Data is the value, or nil if there are Siblings.
-	Data        []byte
+	Data        []byte // nil after Head
 	ContentType string
 	Size        int64 // value length in bytes; Head sets it too
 
-	// Siblings holds the values of concurrent writes, newest first, if there are several and the read did
-	// not use Newest. To replace them all, write a merged value with Context.
-	Siblings []Sibling
-	// Count is the number of siblings, including those that Newest omits.
+	// Count is the number of values that Context covers. It is above 1 only with Newest, or after the Merge
+	// of an Update. It is 0 only when Update or Swap pass a missing key.
 	Count int
 
-	Context Context // pass it to With
+	Context Context // pass it to With; empty in a strong bucket
 	ETag    ETag    // the version
 	Receipt Receipt
 	Node    string // the coordinating node
@@ -66,9 +63,6 @@ type Value struct {
 	Stale   bool
 	Applied uint64
 }
-
-// Conflicting reports whether the read returned Siblings instead of Data.
-func (v *Value) Conflicting() bool { return len(v.Siblings) > 1 }
 
 // Sibling is one of several concurrent values.
 type Sibling struct {

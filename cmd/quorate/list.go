@@ -25,11 +25,12 @@ type listPage struct {
 }
 
 type listRow struct {
-	Key      string `json:"key"`
-	Key64    string `json:"key64"`
-	ETag     string `json:"etag"`
-	Siblings int    `json:"siblings"`
-	Value    []byte `json:"value"`
+	Key      string    `json:"key"`
+	Key64    string    `json:"key64"`
+	ETag     string    `json:"etag"`
+	Siblings int       `json:"siblings"`
+	Value    []byte    `json:"value"`
+	Values   []sibling `json:"values"` // instead of Value, if there are several
 }
 
 // listing iterates over a bucket page by page.
@@ -165,10 +166,15 @@ func (l *listing) fill(g *grid, page []json.RawMessage) error {
 		if row.Siblings > 1 {
 			etag += fmt.Sprintf(" (%d siblings)", row.Siblings)
 		}
-		if l.values {
-			g.add(row.name(), etag, valueText(row.Value))
-		} else {
+		if !l.values {
 			g.add(row.name(), etag)
+			continue
+		}
+		if len(row.Values) == 0 {
+			g.add(row.name(), etag, valueText(row.Value))
+		}
+		for _, s := range row.Values {
+			g.add(row.name(), etag, valueText(s.Value))
 		}
 	}
 	return nil

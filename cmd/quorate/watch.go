@@ -125,8 +125,11 @@ func (w *watching) line(e *client.Event) watchLine {
 	if !e.Expires.IsZero() {
 		line.ExpiresMS = e.Expires.UnixMilli()
 	}
-	for _, s := range e.Values {
-		line.Values = append(line.Values, s.Data)
+	if e.Conflict != nil {
+		line.Value = nil
+		for _, s := range e.Conflict.Siblings {
+			line.Values = append(line.Values, s.Data)
+		}
 	}
 	if e.Cursor != w.options.Cursor {
 		w.options.Cursor, line.Cursor = e.Cursor, e.Cursor

@@ -30,12 +30,24 @@ type customer struct {
 
 func (c customer) key(what string) string { return "{" + c.name + "}/" + what }
 
-func amount(v client.Value) int {
+// amount returns the balance of an account, which is 0 if it does not exist.
+func amount(v *client.Value) int {
+	if v == nil {
+		return 0
+	}
 	n, _ := strconv.Atoi(string(v.Data)) // only transfer and open write these keys
 	return n
 }
 
 func text(n int) []byte { return []byte(strconv.Itoa(n)) }
+
+// replace returns the operation that sets an account to n if it is still as it was read.
+func replace(key string, read *client.Value, n int) client.Operation {
+	if read == nil {
+		return client.Operation{Key: key, Data: text(n), IfAbsent: true}
+	}
+	return client.Operation{Key: key, Data: text(n), IfMatch: read.ETag}
+}
 
 // open creates both accounts, or neither if one exists.
 func (c customer) open(ctx context.Context, deposit int) error {
@@ -55,14 +67,14 @@ func (c customer) transfer(ctx context.Context, id, from, to string, n int) erro
 		switch {
 		case err != nil:
 			return err
-		case v[2].ETag != "":
+		case v[2] != nil:
 			return nil
 		case amount(v[0]) < n:
 			return errFunds
 		}
 		_, err = c.bucket.Atomic(ctx, []client.Operation{
-			{Key: from, Data: text(amount(v[0]) - n), IfMatch: v[0].ETag, IfAbsent: v[0].ETag == ""},
-			{Key: to, Data: text(amount(v[1]) + n), IfMatch: v[1].ETag, IfAbsent: v[1].ETag == ""},
+			replace(from, v[0], amount(v[0])-n),
+			replace(to, v[1], amount(v[1])+n),
 			{Key: receipt, Data: text(n), IfAbsent: true},
 		})
 		if !errors.Is(err, client.ErrPreconditionFailed) { // otherwise another transfer came first

@@ -71,14 +71,18 @@ func load(ctx context.Context, b *client.Bucket, key string) (*draft, error) {
 		// Without this context, save could replace a cart that was created meanwhile.
 		return &draft{cart: cart{}, seen: e.Context}, nil
 	}
+	if conflict, ok := errors.AsType[*client.SiblingsError](err); ok {
+		return merged(conflict.Siblings, conflict.Context)
+	}
 	if err != nil {
 		return nil, err
 	}
-	siblings := v.Siblings
-	if !v.Conflicting() {
-		siblings = []client.Sibling{{Data: v.Data}}
-	}
-	d := &draft{cart: cart{}, seen: v.Context, siblings: len(siblings)}
+	return merged([]client.Sibling{{Data: v.Data}}, v.Context)
+}
+
+// merged returns the draft that replaces the values of one read.
+func merged(siblings []client.Sibling, seen client.Context) (*draft, error) {
+	d := &draft{cart: cart{}, seen: seen, siblings: len(siblings)}
 	for _, s := range siblings {
 		var other cart
 		if err := json.Unmarshal(s.Data, &other); err != nil {
@@ -148,11 +152,11 @@ func run(addr string, out io.Writer) error {
 	fmt.Fprintln(out, "the phone saves", phone.items())
 	fmt.Fprintln(out, "the laptop saves", laptop.items())
 
-	merged, err := load(ctx, carts, key)
+	both, err := load(ctx, carts, key)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, merged.siblings, "siblings merge into", merged.items())
-	_, err = carts.Delete(ctx, key, client.With(merged.seen))
+	fmt.Fprintln(out, both.siblings, "siblings merge into", both.items())
+	_, err = carts.Delete(ctx, key, client.With(both.seen))
 	return err
 }

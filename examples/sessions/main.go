@@ -1,6 +1,6 @@
 // Sessions stores login sessions with a TTL, so the cluster removes them when they expire.
 //
-// The bucket is eventual, because only those support TTLs, and strict, so that a lookup
+// The bucket is eventual but strict, so that a lookup
 // sees every acknowledged login and logout. A session is written only once: a write that
 // extended it could race with a logout and bring it back.
 package main
