@@ -68,3 +68,19 @@ func TestAWrongClockAtTheStart(t *testing.T) {
 		}
 	})
 }
+
+// E9: a process that starts within a moment of its predecessor's last write must not stamp writes ahead of the
+// time, or they would win over later writes at other nodes.
+func TestAQuickRestartStampsNothingAhead(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.startAll()
+		n := b.nodes[0]
+		n.put("k", "v", "")
+		n.kill()
+		n.start()
+		bound := n.node.store.HLCBound()
+		if lead := bound.MS() - time.Now().UnixMilli(); bound == 0 || lead >= 0 {
+			t.Errorf("the node runs while its stamps would be %d ms ahead", lead)
+		}
+	})
+}

@@ -87,7 +87,7 @@ func (s *snapshot) hintAge() float64 {
 	if s.core.OldestHintMS == 0 {
 		return 0
 	}
-	return max(0, float64(s.n.now().ClusterMS-s.core.OldestHintMS)/1000)
+	return max(0, float64(s.n.now().Cluster.BestMS()-s.core.OldestHintMS)/1000)
 }
 
 func (s *snapshot) prefetches() (total float64) {
@@ -136,9 +136,9 @@ var nodeMetrics = []metric{
 	counter("hint_marks_total", "Times a partition was marked because one of its owners missed a write.", func(s *snapshot) float64 { return float64(s.core.MarksMade) }),
 	counter("hint_marks_cleared_total", "Marks cleared after a full comparison with the owner.", func(s *snapshot) float64 { return float64(s.core.MarksCleared) }),
 	gauge("hint_marks", "Marks currently set.", func(s *snapshot) float64 { return float64(s.core.Marks) }),
-	gauge("clock_ahead_seconds", "How far this machine's clock is ahead of the median of the members' clocks.", func(s *snapshot) float64 {
+	gauge("clock_ahead_seconds", "How far this machine's clock is certainly ahead of the median of the members' clocks; negative if it is behind.", func(s *snapshot) float64 {
 		now := s.n.now()
-		return float64(now.WallMS-now.ClusterMS) / 1000
+		return float64(now.WallMS-now.Cluster.BestMS()) / 1000
 	}),
 	gauge("hints_oldest_seconds", "Age of the oldest hint held for other stores.", func(s *snapshot) float64 { return s.hintAge() }),
 	gauge("hints", "Hints held for other stores.", func(s *snapshot) float64 { return float64(s.core.Hints) }),

@@ -29,6 +29,7 @@ import (
 	"github.com/quoratedb/quorate/node/resp"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 type storeStats = store.Stats
@@ -140,6 +141,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
+	time.Sleep(version.ResumeAfter(n.store.HLCBound(), n.readClocks().Wall)) // 250 ms at most
 	n.buildShards()
 	n.membership = membership.New(n.membershipConfig(ports))
 	if err = n.loadTrustMode(n.store); err != nil {

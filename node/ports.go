@@ -116,7 +116,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		RequireTrust: n.trust != nil && n.cfg.TrustMode != httpapi.TrustAccept,
 		Feature:      wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings, OnStrongChanges: n.strongChanges.add,
-		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().ClusterMS },
+		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().Cluster.BestMS() },
 	}
 	if n.store != nil { // nil for a suspect store
 		cfg.Spare, cfg.Room = n.store.Spare(), n.roomForPlaces
@@ -133,11 +133,7 @@ func (n *Node) peerConfig() peer.Config {
 		dial = n.testing.dialPeer()
 	}
 	return n.membership.PeerHooks(peer.Config{
-		Self: func() peer.Hello {
-			h := n.membership.Hello(wire.ProtocolMin, wire.ProtocolMax)
-			h.ClockMS = n.now().WallMS
-			return h
-		},
+		Self:    func() peer.Hello { return n.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) },
 		Deliver: n.router.deliver,
 		Control: n.control,
 		Down: func(sid hashring.SID) {
@@ -145,10 +141,11 @@ func (n *Node) peerConfig() peer.Config {
 			n.clock.meet()
 			n.router.tell(core.Event{Down: sid})
 		},
-		Up: func(h peer.Hello) {
-			n.ready.settle(h.SID)
+		Up:     func(h peer.Hello) { n.router.tell(core.Event{Up: h.SID}) },
+		Clocks: n.readClocks,
+		Clocked: func(sid hashring.SID) {
+			n.ready.settle(sid)
 			n.clock.meet()
-			n.router.tell(core.Event{Up: h.SID})
 		},
 		Foreign: n.metAsPeer,
 		Dial:    dial,

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi"
@@ -58,8 +59,8 @@ func (n *Node) stopRedis(ctx context.Context) error {
 	return n.redis.Shutdown(ctx)
 }
 
-// ClusterMS implements resp.Backend.
-func (b backend) ClusterMS() int64 { return b.n.now().ClusterMS }
+// ClusterTime implements resp.Backend.
+func (b backend) ClusterTime() clustertime.Time { return b.n.now().Cluster }
 
 type redisMetrics struct {
 	requests *prometheus.CounterVec

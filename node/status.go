@@ -39,7 +39,7 @@ func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (a
 	case methodStatus:
 		answer, err = n.reportJSON()
 	case methodHints:
-		answer, err = json.Marshal(n.hintsReport(ask.Partition, n.now().ClusterMS))
+		answer, err = json.Marshal(n.hintsReport(ask.Partition, n.now().Cluster.BestMS()))
 	case methodRepair:
 		answer, err = json.Marshal(n.repairReport(ctx))
 	case methodStartRepair:
@@ -164,7 +164,7 @@ func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, o *core.Partition
 // Hints collects the hint statistics of all live nodes.
 func (b backend) Hints(ctx context.Context, partition int) []httpapi.NodeHints {
 	var out []httpapi.NodeHints
-	for _, a := range askAll(ctx, b.n, methodHints, partitionAsk{partition}, func(context.Context) httpapi.NodeHints { return b.n.hintsReport(partition, b.n.now().ClusterMS) }) {
+	for _, a := range askAll(ctx, b.n, methodHints, partitionAsk{partition}, func(context.Context) httpapi.NodeHints { return b.n.hintsReport(partition, b.n.now().Cluster.BestMS()) }) {
 		a.v.Node, a.v.Answered = a.node, a.ok
 		out = append(out, a.v)
 	}

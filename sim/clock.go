@@ -3,6 +3,8 @@ package sim
 import (
 	"math"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/clustertime"
 )
 
 // epochMS is the wall clock at virtual time 0, in unix milliseconds.
@@ -44,10 +46,21 @@ func (c *clock) bootTime(now time.Duration) time.Duration {
 	return at
 }
 
-func (c *clock) wallMS(now time.Duration) int64 {
-	wall := epochMS + (c.mono(now) - c.boot).Milliseconds() + c.offMS
-	c.aheadMS = max(c.aheadMS, wall-epochMS-now.Milliseconds())
-	return wall
+func (c *clock) wallMS(now time.Duration) int64 { return c.read(now).Wall.Milliseconds() }
+
+// read returns the monotonic and the wall clock.
+func (c *clock) read(now time.Duration) clustertime.Reading {
+	mono := c.mono(now)
+	wall := time.Duration(epochMS+c.offMS)*time.Millisecond + mono - c.boot
+	c.aheadMS = max(c.aheadMS, wall.Milliseconds()-epochMS-now.Milliseconds())
+	return clustertime.Reading{Mono: mono, Wall: wall}
+}
+
+// readBack returns what the clocks showed at the earlier time then, if they ran as they do now.
+func (c *clock) readBack(now, then time.Duration) clustertime.Reading {
+	r := c.read(now)
+	since := r.Mono - c.mono(then)
+	return clustertime.Reading{Mono: r.Mono - since, Wall: r.Wall - since}
 }
 
 // when returns the virtual time at which the monotonic clock reaches mono.

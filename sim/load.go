@@ -254,6 +254,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			op.HasContext, op.Context = true, c.token.values
 		}
 		op.HasContext = req.HasContext
+		a.after = kt.ackedStamp
 		for _, acked := range w.truth.acked {
 			a.clock = append(a.clock, acked...)
 		}

@@ -23,6 +23,7 @@ type node struct {
 	original *engine
 	clock    clock
 	far      []farClock // peers' clocks, by node index
+	clocks   knownClocks
 	shards   []*shard
 
 	inc        uint32                      // incarnation; changes when a process starts or exits
@@ -70,7 +71,7 @@ func (w *World) newNode(i int) *node {
 func (n *node) running() bool { return n.up && n.paused == 0 }
 
 func (n *node) time() core.Now {
-	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), ClusterMS: n.clusterMS(), Boot: n.clock.bootTime(n.w.now)}
+	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now)}
 }
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }
@@ -90,7 +91,8 @@ func (n *node) start() {
 		n.nonce = w.ctlRand.Uint64() | 1
 	}
 	n.eng.starts = append(n.eng.starts, n.nonce)
-	n.seen, n.far = map[hashring.SID]introduced{}, make([]farClock, len(w.nodes))
+	n.seen = map[hashring.SID]introduced{}
+	n.forgetClocks()
 	n.up, n.confirmed, n.registered, n.busy, n.woke, n.born = true, false, false, w.now, w.now, w.now
 	n.shards = n.shards[:0]
 	n.view, n.cacheable = viewOf{}, map[*keyTruth]*cacheable{}

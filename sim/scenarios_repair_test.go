@@ -87,7 +87,7 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 }
 
 // scripted lists all scripted scenarios.
-var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, strongReads, hotPrimaries, strongLogs, driftScenarios, overloadScenarios, lossScenarios, counterScenarios, atomicScenarios, moveScenarios, hotReads, watchScenarios)
+var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries, strongLogs, driftScenarios, overloadScenarios, lossScenarios, counterScenarios, atomicScenarios, moveScenarios, hotReads, watchScenarios)
 
 var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",
@@ -246,7 +246,7 @@ var repairScenarios = []scenario{
 		}},
 	{name: "F57 a stamp far ahead", about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)", bugs: []plant.Bug{plant.SkewTaken}, steps: func(s *script) {
 		s.cut(s.a, s.c, s.x, s.y)
-		clear(s.a.far) // as after a restart: it knows two clocks, and goes by its own
+		s.a.forgetClocks() // as after a restart: it knows two clocks, and goes by its own
 		s.a.clock.offMS += 3_600_000
 		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
 	}},

@@ -94,7 +94,7 @@ func (w *World) divergent(ring *hashring.Ring) []string {
 				one = o
 			}
 			same = same && version.Same(one, o)
-			dead, waits = dead || o != nil && isTombstone(o), waits || o.IsLive(n.clusterMS())
+			dead, waits = dead || o != nil && isTombstone(o), waits || o.IsLive(n.clusterTime().EarliestMS)
 		}
 		dead = dead && !waits
 		if !same || dead && purges {

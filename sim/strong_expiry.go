@@ -73,9 +73,26 @@ func (t *strongTruth) expiry(p uint32, sp *strongPart, e *strong.Entry, try *str
 	case expires && writer != nil:
 		t.w.probe.hit(pStrongExpired)
 		op := &t.w.load.history[writer.op]
+		t.lastedItsTTL(p, e, op.Call, writer.ttl)
 		if op.TTL = max(op.TTL-t.w.clockDrift, 1); sp.alone || t.w.clocksWrong >= op.Call || t.w.secondFastest() > clockRight.Milliseconds() {
 			op.TTL = 1 // too many clocks were wrong to promise any duration (Y5)
 		}
+	}
+}
+
+// lastedItsTTL checks the expiry e of a value that was first asked for at the time asked (Y5). The entry was made
+// before it committed, so its own time is checked too.
+func (t *strongTruth) lastedItsTTL(p uint32, e *strong.Entry, asked, ttl time.Duration) {
+	w := t.w
+	if !w.clocksExact() {
+		return
+	}
+	lasted := min(w.now, time.Duration(e.TimeMS-epochMS)*time.Millisecond) - asked
+	if lasted < ttl-time.Millisecond {
+		t.wrong(p, "Y5", "%v ends a ttl of %v after %v, although all clocks are exact", e, ttl, lasted)
+	}
+	if e.TimeMS > w.trueTime().Milliseconds() {
+		t.wrong(p, "Y5", "%v is stamped in the future, although all clocks are exact", e)
 	}
 }
 

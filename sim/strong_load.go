@@ -22,7 +22,8 @@ type strongTry struct {
 	partition uint32
 	op        int // index in the history
 	read      bool
-	renews    bool // it changes only the ttl
+	renews    bool          // it changes only the ttl
+	ttl       time.Duration // as asked for
 	level     core.Level
 	epoch     uint64 // the active epoch when it began; 0: none
 	id        strong.RequestID
@@ -78,6 +79,7 @@ func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *ha
 		}
 	case core.OpPut, core.OpDelete, core.OpExpire:
 		s.name = valueName(req.Value)
+		s.ttl = req.TTL
 		if s.renews = req.Op == core.OpExpire; s.renews {
 			s.name = fmt.Sprint(renewalName, s.op)
 		}

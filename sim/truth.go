@@ -33,19 +33,20 @@ type truthKey struct {
 // keyTruth is the ground truth for one key.
 type keyTruth struct {
 	truthKey
-	name      string // bucket name
-	conflict  hashring.Conflict
-	partition uint32
-	attempts  []*attempt
-	mints     map[version.Dot]*mint
-	open      []*mint        // versions whose replication is still tracked
-	degraded  []*mint        // versions that a machine has lost and not regained
-	fixed     map[*mint]bool // versions below the purge clock that were already checked
-	expires   bool
-	strict    bool // all reads and writes so far were strict
-	ackedSeen version.Vector
-	readSeen  version.Vector
-	hintHeld  map[*node]time.Duration // when each fallback last held a hint for the key
+	name       string // bucket name
+	conflict   hashring.Conflict
+	partition  uint32
+	attempts   []*attempt
+	mints      map[version.Dot]*mint
+	open       []*mint        // versions whose replication is still tracked
+	degraded   []*mint        // versions that a machine has lost and not regained
+	fixed      map[*mint]bool // versions below the purge clock that were already checked
+	expires    bool
+	strict     bool // all reads and writes so far were strict
+	ackedSeen  version.Vector
+	readSeen   version.Vector
+	ackedStamp version.HLC             // the greatest
+	hintHeld   map[*node]time.Duration // when each fallback last held a hint for the key
 }
 
 // attempt is one client write, including its retries.
@@ -74,6 +75,7 @@ type attempt struct {
 	unsure   bool          // an earlier copy may have been applied
 	seen     version.Vector
 	clock    []version.HLC // truth.acked when it was sent, flattened
+	after    version.HLC   // its key's ackedStamp when it was sent
 }
 
 // mint is one version (dot) minted for an attempt.
@@ -282,7 +284,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v, which no client wrote", n.name, sib.Dot)})
 		a = &attempt{key: kt, op: -1}
 	}
-	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterMS() > core.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
+	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterTime().LatestMS > core.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
 	// Exclude versions that arrived later in the same step: the object does not cover them.
 	held := slices.DeleteFunc(t.holding(n, kt, owner), func(old *mint) bool { return !o.Context.Covers(old.dot) })
 	if kt.conflict == hashring.LWW && owner {
@@ -314,6 +316,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, but had acked one with %d before this one was sent", n.name, sib.HLC, was).by(a.op))
 		}
 	}
+	t.stampedInOrder(n, kt, m)
 	if sib.ExpiryMS != 0 && w.logging() {
 		w.note("%s: %v expires at %d", n.name, sib.Dot, sib.ExpiryMS)
 	}

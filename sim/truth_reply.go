@@ -159,6 +159,7 @@ func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
 	if !best.copied && !best.ahead && best.at.store == best.store { // clones and earlier stores have their own clocks
 		t.acked[i][s] = max(t.acked[i][s], best.hlc)
 	}
+	kt.ackedStamp = max(kt.ackedStamp, best.hlc)
 	if len(a.mints) == 1 {
 		kt.ackedSeen = kt.ackedSeen.With(best.dot)
 	}

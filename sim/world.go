@@ -22,11 +22,14 @@ type World struct {
 	now   time.Duration
 	queue queue
 	trace uint64
-	// clocksWrong is the last time that a node did not see a majority of accurate clocks.
-	clockDrift  time.Duration // the most that drift has added to any clock
-	clocksWrong time.Duration
-	eventLog    io.Writer
-	steps       int
+
+	clockDrift       time.Duration // the most that drift has added to any clock
+	clocksWrong      time.Duration // the last time that a node did not see a majority of accurate clocks
+	clocksInexact    bool          // some clock has been wrong, by any amount
+	stampsAheadUntil time.Duration // a restarted node may have stamped writes ahead, up to this time
+
+	eventLog io.Writer
+	steps    int
 
 	nodes    []*node
 	bySID    map[hashring.SID]*node // includes lost stores; see holder

@@ -64,6 +64,8 @@ const (
 	CorruptIsAbsent     Bug = "corrupt-is-absent"     // D4: a record that fails its checksum reads as absent
 	ExpiredShown        Bug = "expired-shown"         // E8: reads show expired values
 	ExpiredDropped      Bug = "expired-dropped"       // E8: a replica forgets expired siblings on its own
+	DelayIsOffset       Bug = "delay-is-offset"       // E8: a peer's clock is read as if its ping took no time
+	StampFromMiddle     Bug = "stamp-from-middle"     // E9: timestamps come from the middle of the cluster time's interval
 	ExpiryByOneClock    Bug = "expiry-by-one-clock"   // E8: values expire by the local clock
 	DeadlineForgotten   Bug = "deadline-forgotten"    // a read that lacks replies is never answered
 	CountersDrift       Bug = "counters-drift"        // D5: the counters miss what a tombstone replaced
@@ -109,7 +111,8 @@ func eventual() []Bug {
 		UnconfirmedSelf, OldEpoch, RingRegresses, ActorSurvivesCrash, ActorAfterLostHint, FallbackKeepsActor, OneActor, ContextTooWide,
 		EmptyContext, StaleContextWins, JoinDropsConcurrent, JoinKeepsCovered, MergeReplaces, TombstoneDropped, SiblingDropped, LWWByDot,
 		ClockForgetsBound, StampBeforeBound, FallbackAbsence, SessionIgnored, NoWriteBack, NotAppliedForgets, ResentContext,
-		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock, DeadlineForgotten, CountersDrift, BuildingCounts,
+		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock,
+		DelayIsOffset, StampFromMiddle, DeadlineForgotten, CountersDrift, BuildingCounts,
 		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven, SkewTaken, DroppedUnmarked, SweptUnheld}
 }
 

@@ -75,7 +75,7 @@ func TestWhatABatchLoadsIsLimited(t *testing.T) {
 	steps := onKeys(5, Request{Op: OpGet})
 	w.atomic(Request{Op: OpPut, Key: steps[3].Key})
 	steps[4].Op = OpDelete
-	first := Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.ClusterMS, Nonce: [16]byte{1}}}
+	first := Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.Cluster.BestMS(), Nonce: [16]byte{1}}}
 	first.Atomic(steps)
 	w.expect("small values", fmt.Sprint(w.do(w.node("c"), new(first)).Strong.Values[3].Live()), "true")
 	for _, put := range onKeys(3, Request{Op: OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {

@@ -76,7 +76,7 @@ func (k *kernel) stamp(seen version.HLC) version.HLC {
 	if k.aheadMS(seen) > MaxSkew.Milliseconds() {
 		near = 0
 	}
-	h, reserve := k.clock.Next(k.now.ClusterMS, near)
+	h, reserve := k.clock.Next(version.HLCAt(k.now.Cluster.Best), near)
 	if reserve {
 		batch := k.openBatch()
 		batch.HLCBound, k.boundSeq = k.clock.Bound(), batch.Seq
@@ -192,8 +192,8 @@ func (k *kernel) closeBatch() {
 	k.ready.Batch, k.batch = k.batch, nil
 }
 
-// aheadMS returns how many milliseconds a stamp is ahead of the cluster time.
-func (k *kernel) aheadMS(h version.HLC) int64 { return h.MS() - k.now.ClusterMS }
+// aheadMS returns how many milliseconds a stamp is certainly ahead of the cluster time.
+func (k *kernel) aheadMS(h version.HLC) int64 { return h.MS() - k.now.Cluster.LatestMS }
 
 // generation returns a number that this store has never used for a hint. A clock stamp serves, because the
 // clock's bound is durable.

@@ -142,7 +142,7 @@ func (c *requests) scanned(q *poll, l *Loaded) (keys []changedKey, end Position)
 	clock := c.purgeClock(q.partition)
 	for i := range l.Rows {
 		row := &l.Rows[i]
-		live := end.Scan&ScanLive != 0 && row.Object.IsLive(c.now.ClusterMS)
+		live := end.Scan&ScanLive != 0 && row.Object.IsLive(c.now.Cluster.EarliestMS)
 		if changed := end.Scan&ScanChanged != 0 && !clock.Dominates(row.Object.Context); (live || changed) && q.wants(q.bucket, row.Key) {
 			keys = append(keys, changedKey{row.Key, end})
 		}

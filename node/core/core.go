@@ -3,7 +3,9 @@ package core
 import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/plant"
+	"time"
 )
 
 // Core is one shard. It wires the components together and passes each event to them in a fixed order.
@@ -46,8 +48,8 @@ func New(cfg Config, eng Engine) *Core {
 // Step processes events and returns the work for the driver. The Ready is valid until the next Step; its
 // Batch stays valid.
 func (c *Core) Step(now Now, events []Event) *Ready {
-	if now.ClusterMS == 0 || plant.Is(plant.ExpiryByOneClock) {
-		now.ClusterMS = now.WallMS
+	if now.Cluster.Best == 0 || plant.Is(plant.ExpiryByOneClock) {
+		now.Cluster = clustertime.Alone(time.Duration(now.WallMS) * time.Millisecond)
 	}
 	c.now = now
 	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Reports: c.ready.Reports[:0]}

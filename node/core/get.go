@@ -402,7 +402,7 @@ func (g *getOp) repairOne(s hashring.SID, id uint64) {
 }
 
 func (g *getOp) finish(code Code) {
-	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(g.c.now.ClusterMS) {
+	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(g.c.now.Cluster.EarliestMS) {
 		code = QuorumUnavailable // the absent store may still hold the key
 	}
 	delete(g.c.ops, g.id)
@@ -437,7 +437,7 @@ func (g *getOp) reply(code Code) *Reply {
 // readReply builds the reply for object o at the current time.
 func (c *requests) readReply(pl *plan, o *version.Object) *Reply {
 	r := &Reply{Code: OK, Object: o, Partition: pl.partition}
-	if !o.IsLive(c.now.ClusterMS) {
+	if !o.IsLive(c.now.Cluster.EarliestMS) {
 		r.Code, r.Detail = KeyNotFound, "the key does not exist"
 	}
 	r.Context = seenOf(pl, o)
@@ -476,7 +476,7 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 				reply.Code = QuorumUnavailable
 			}
 			c.answer(to, reply)
-		case r.Restore == nil && g.object == nil, r.Restore != nil && g.object.IsLive(c.now.ClusterMS):
+		case r.Restore == nil && g.object == nil, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
 			reply := g.reply(OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
 			c.answer(to, reply)

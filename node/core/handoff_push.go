@@ -49,7 +49,7 @@ func (c *handoff) sweep() {
 	if c.walk != nil || c.now.Mono < max(c.walkAfter, c.sweepAfter) || c.ring == nil || !c.ring.HasRing() {
 		return
 	}
-	s, ok := c.hintIndex.Sweep(c.now.ClusterMS, func(p uint32, target hashring.SID) bool {
+	s, ok := c.hintIndex.Sweep(c.now.Cluster.BestMS(), func(p uint32, target hashring.SID) bool {
 		to := c.keepers(p, target)
 		return len(to) > 0 && c.allReachable(to) || plant.Is(plant.SweptUnheld)
 	})

@@ -57,7 +57,7 @@ func (s *readSharer) cache(o *readRound, r *Reply) {
 	c := &cachedRead{cacheBasis: o.basis, kind: o.kind, reply: *r, maxAge: bucket.Cache, expiryMS: math.MaxInt64}
 	if r.Object != nil {
 		for i := range r.Object.Siblings {
-			if at := r.Object.Siblings[i].ExpiryMS; at > s.now.ClusterMS {
+			if at := r.Object.Siblings[i].ExpiryMS; at > s.now.Cluster.EarliestMS {
 				c.expiryMS = min(c.expiryMS, at)
 			}
 		}
@@ -93,7 +93,7 @@ func (s *readSharer) answerFromCache(to origin, kind readKind) bool {
 		return false
 	}
 	age := s.now.Mono - c.began
-	if age > c.maxAge || c.ring != s.ring.Version || s.now.ClusterMS >= c.expiryMS {
+	if age > c.maxAge || c.ring != s.ring.Version || s.now.Cluster.EarliestMS >= c.expiryMS {
 		kind.key.cached = nil
 		return false
 	}

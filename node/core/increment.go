@@ -25,7 +25,7 @@ func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Co
 	case r.Op == OpDelete && exists && state.Stripes > r.Stripes:
 		return Conflict, stripedDetail
 	case r.Op != OpIncrement || c.claims.counted(pl, r) != nil:
-	case !exists && local.IsLive(c.now.ClusterMS):
+	case !exists && local.IsLive(c.now.Cluster.EarliestMS):
 		return Conflict, notCounterDetail
 	case !exists && pl.bucket.TTL != 0 && !IsStripe(r.Key): // a stripe belongs to a counter that exists
 		return NotSupported, "counters do not expire, so a bucket with a ttl cannot hold them"
@@ -46,7 +46,7 @@ func (c *requests) forged(state, local *version.Counter) bool {
 		local = new(version.Counter)
 	}
 	return len(state.Shares) > max(2*MaxShares, len(local.Shares)) ||
-		state.Claims[0].UpToMS > max(c.now.ClusterMS+counterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
+		state.Claims[0].UpToMS > max(c.now.Cluster.LatestMS+counterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
 }
 
 // nextDot returns the dot that mint will give to a write that has seen all of local, or the zero Dot if

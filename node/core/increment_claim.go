@@ -143,7 +143,7 @@ func (c *requests) countOnce(to origin, r *Request, pl plan) {
 		c.coordinateWrite(to, r, pl, true)
 	case stamp <= local.Counter().ClaimedByOthers(m.holder):
 		c.cannotCount(to, r, pl)
-	case stamp > c.now.ClusterMS+idAhead.Milliseconds():
+	case stamp > c.now.Cluster.LatestMS+idAhead.Milliseconds():
 		c.refuse(to, r, pl.partition, InvalidArgument, "the request id's time is more than "+idAhead.String()+" in the future")
 	default:
 		c.awaitClaim(to, r, pl, local)

@@ -144,7 +144,7 @@ func (c *requests) onScan(m *Message) {
 			reply.Cursor = l.Rows[n-1].Key
 		}
 		for _, row := range l.Rows {
-			if row.Object.IsLive(c.now.ClusterMS) {
+			if row.Object.IsLive(c.now.Cluster.EarliestMS) {
 				reply.Rows = append(reply.Rows, row)
 			}
 		}

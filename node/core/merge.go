@@ -50,7 +50,7 @@ func (k *kernel) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in
 		merged = in
 	}
 	if plant.Is(plant.ExpiredDropped) {
-		merged = &version.Object{Context: merged.Context, Siblings: slices.DeleteFunc(slices.Clone(merged.Siblings), func(s version.Sibling) bool { return s.ExpiryMS != 0 && s.ExpiryMS <= k.now.ClusterMS })}
+		merged = &version.Object{Context: merged.Context, Siblings: slices.DeleteFunc(slices.Clone(merged.Siblings), func(s version.Sibling) bool { return s.ExpiryMS != 0 && s.ExpiryMS <= k.now.Cluster.EarliestMS })}
 	}
 	if b.Conflict == hashring.LWW {
 		merged = k.reduce(merged)

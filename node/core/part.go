@@ -49,7 +49,7 @@ func (k *kernel) part(id uint32) *part {
 		p.counters, p.written = counters, counters
 		for _, l := range counters.Hints {
 			if l.Hints > 0 && l.OldestMS == 0 { // written by an older build
-				l.OldestMS = k.now.ClusterMS
+				l.OldestMS = k.now.Cluster.BestMS()
 			}
 			k.hintIndex.Restore(id, l)
 		}

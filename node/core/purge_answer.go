@@ -39,7 +39,7 @@ func (c *purger) onRoundAsk(m *Message) {
 func (c *purger) report(m *Message) {
 	p := c.partition(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
-		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.ClusterMS}
+		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.Cluster.EarliestMS}
 	if rep.Hints, rep.Marks = c.hintIndex.Pending(p.id); plant.Is(plant.PurgeSkipsHints) {
 		rep.Hints, rep.Marks = 0, 0
 	}
@@ -102,7 +102,7 @@ func (c *purger) beginSurvey(p *purgePart, s *survey) {
 }
 
 func (s *survey) read() {
-	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: s.c.now.ClusterMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
+	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: s.c.now.Cluster.EarliestMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
 	s.c.loadSlice(l, func(l *Loaded) {
 		if s.part.survey == s { // otherwise a newer survey replaced it
 			s.loaded(l)

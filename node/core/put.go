@@ -170,7 +170,7 @@ func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*vers
 	if r.Op == OpPut {
 		s.Value, s.ContentType, s.Sum = r.Value, r.ContentType, r.Sum
 		if ttl := ttlOf(pl.bucket, r); ttl > 0 {
-			s.ExpiryMS = c.now.ClusterMS + ttl.Milliseconds()
+			s.ExpiryMS = c.now.Cluster.LatestMS + ttl.Milliseconds()
 		}
 	}
 	s.Dot = c.mint(c.part(pl.partition), local, seen)

@@ -4,18 +4,18 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// Now is the time of a step. Mono is monotonic within a process and drives deadlines. WallMS is this
-// machine's clock in unix milliseconds. ClusterMS is the median of the members' clocks; timestamps and
-// expiry use it so that one wrong clock has no effect (E8, E9). It is 0, meaning WallMS, while fewer than
-// three clocks are known.
+// Now is the time of a step.
 type Now struct {
-	Mono      time.Duration
-	WallMS    int64
-	ClusterMS int64
-	Boot      time.Duration // for leases: keeps running during suspend; 0 without leases
+	Mono   time.Duration // monotonic within a process; it drives deadlines
+	WallMS int64         // this machine's clock, in Unix milliseconds
+	// Cluster is the time by most members' clocks. Timestamps and expiry use it, so that one wrong clock has
+	// no effect (E8, E9). The zero value stands for WallMS.
+	Cluster clustertime.Time
+	Boot    time.Duration // for leases: keeps running during suspend; 0 without leases
 }
 
 // Event is one input to a step. Exactly one field is set.

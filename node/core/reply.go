@@ -66,7 +66,8 @@ func (k *kernel) answer(to origin, r *Reply) {
 	}
 	k.dequeue(to.queued)
 	if to.from.IsZero() {
-		r.AtMS = k.now.ClusterMS
+		r.AtMS = k.now.Cluster.EarliestMS
+		r.LatestMS = k.now.Cluster.LatestMS
 		k.endTurn(&to, r)
 		if to.round != nil {
 			to.round.answered(r)

@@ -233,9 +233,11 @@ type Reply struct {
 	Partition   uint32
 	ServedBy    hashring.SID // store that coordinated
 	RetryAfter  time.Duration
-	// AtMS is the cluster time of the reply in unix milliseconds. Values that expired by then are hidden.
+	// AtMS is the early end of the reply's cluster time, in Unix milliseconds. Values that expired by then are hidden.
 	// It does not leave the node.
 	AtMS int64
+	// LatestMS is the late end, from which a remaining ttl is counted.
+	LatestMS int64
 
 	Inspect []InspectRow
 	List    *ListPage

@@ -23,7 +23,7 @@ type Restore struct {
 // owner that has missed a write or a delete must not decide alone whether the key exists.
 func (c *requests) beginRestore(to origin, r *Request, pl plan) {
 	switch {
-	case !r.Restore.Values.IsLive(c.now.ClusterMS):
+	case !r.Restore.Values.IsLive(c.now.Cluster.EarliestMS):
 		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Partition: pl.partition})
 	case r.Restore.Merge && !r.HasContext:
 		c.readThenWrite(to, r, pl)
@@ -39,7 +39,7 @@ func (c *requests) mintRestored(pl *plan, r *Request, local *version.Object) (*v
 	if r.Restore.Merge {
 		object = version.Join(local, &version.Object{Context: r.Context.Seen})
 	}
-	if local != nil && (!r.Restore.Merge || object.IsLive(c.now.ClusterMS)) {
+	if local != nil && (!r.Restore.Merge || object.IsLive(c.now.Cluster.EarliestMS)) {
 		return local, version.Context{}, OK
 	}
 	replaced, deleted := seenOf(pl, object).Seen, local.Counter().Join(r.Context.Counter).Deletion()

@@ -62,7 +62,7 @@ func (s sliceRead) compare(l *Loaded) *Slice {
 	for i := range l.Rows {
 		row := &l.Rows[i]
 		out.End, cost = row.Key, cost+scanRowCost
-		if !row.Strong.Live() && !row.Object.IsLive(s.k.now.ClusterMS) {
+		if !row.Strong.Live() && !row.Object.IsLive(s.k.now.Cluster.EarliestMS) {
 			continue
 		}
 		f := row.Fingerprint()

@@ -206,7 +206,7 @@ func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
 	if o.req.Op == OpAtomic {
 		return out
 	}
-	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: Remaining(r.Value, o.c.now.ClusterMS)}
+	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: Remaining(r.Value.Expiry(), o.c.now.Cluster.LatestMS)}
 	if !r.Value.Live() {
 		out.Code, out.Detail = KeyNotFound, "the key has no value"
 	}

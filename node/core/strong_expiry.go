@@ -19,15 +19,17 @@ func (r *Request) asksExpiry() bool {
 // mayBeOverdue reports whether a read that bypassed the primary must go there after all, because only the
 // primary can expire the value (Y3). The clock decides who answers, not what.
 func (o *strongOp) mayBeOverdue(r *strong.Reply) bool {
-	return (o.level == LevelReplica || o.level == LevelQuorum) && r.Value.Overdue(o.c.now.ClusterMS) && !plant.Is(plant.StrongOverdueServed)
+	bypassed := o.level == LevelReplica || o.level == LevelQuorum
+	return bypassed && r.Value.Overdue(o.c.now.Cluster.LatestMS) && !plant.Is(plant.StrongOverdueServed)
 }
 
-// Remaining returns StrongReply.TTL for a value that was read at cluster time nowMS.
-func Remaining(v *strong.Value, nowMS int64) time.Duration {
-	if v.Expiry() == 0 {
+// Remaining returns how long a live value certainly lasts: at least 1 ms, or 0 if expiryMS is 0, which means
+// never. latestMS is the late end of the cluster time, because a lock's holder relies on the answer.
+func Remaining(expiryMS, latestMS int64) time.Duration {
+	if expiryMS == 0 {
 		return 0
 	}
-	return time.Duration(min(max(v.ExpiryMS-nowMS, 1), Forever.Milliseconds())) * time.Millisecond
+	return time.Duration(min(max(expiryMS-latestMS, 1), Forever.Milliseconds())) * time.Millisecond
 }
 
 const (

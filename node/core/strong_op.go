@@ -76,7 +76,7 @@ func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
 		c.refuse(to, r, p, InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
 	case c.ring.Feature < hashring.FeatureExpiry && r.asksExpiry():
 		c.refuse(to, r, p, NotSupported, "a ttl in a strong bucket is not supported until all nodes are upgraded")
-	case r.Restore.expiryMS() != 0 && r.Restore.expiryMS() <= c.now.ClusterMS:
+	case r.Restore.expiryMS() != 0 && r.Restore.expiryMS() <= c.now.Cluster.EarliestMS:
 		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
 		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no strong configuration yet")

@@ -92,7 +92,7 @@ func (b *batchRun) showStep(i int, step *core.Request, rep *core.Reply) {
 	case s.Again && s.Values[i] == nil:
 		b.fail(res, api.Refuse(api.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
 	default:
-		b.showStrong(res, step, &core.Reply{Strong: &core.StrongReply{Value: s.Values[i], TTL: core.Remaining(s.Values[i], rep.AtMS)}})
+		b.showStrong(res, step, &core.Reply{Strong: &core.StrongReply{Value: s.Values[i], TTL: core.Remaining(s.Values[i].Expiry(), rep.LatestMS)}})
 	}
 	if res.Problem != nil {
 		res.Problem.Outcome = "" // the batch has been applied

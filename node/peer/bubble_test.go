@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/framing"
 )
 
@@ -188,7 +189,7 @@ func TestSlowPeerIsGivenUp(t *testing.T) {
 				if _, err := c.Read(buf); err != nil {
 					return
 				}
-				_, _ = c.Write(pingFrame(0))
+				_, _ = c.Write(pingFrame(clustertime.Ping{}))
 			}
 		}()
 		for i := uint64(0); len(a.downs) == 0; i++ {

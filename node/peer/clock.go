@@ -2,70 +2,105 @@ package peer
 
 import (
 	"encoding/binary"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 )
 
-// Hellos and pings carry the sender's wall clock. The receiver keeps its offset from the local monotonic
-// clock, because the local wall clock may be wrong. Delay only makes the sender's clock look slow, so the
-// best estimate is the largest of the last few offsets. If a peer's clock is set back, the estimate
-// follows after that many pings.
+// Pings measure the peer's clock (E8). Both ends ping as soon as they are connected, and answer the first ping
+// at once, so each knows the other's clock after one round trip.
 
-const (
-	clockSamples = 4
-	// clockTicks is the longest gap between pings, even on a busy connection.
-	clockTicks = 4
-)
+// clockTicks is the longest gap between pings, even on a busy connection.
+const clockTicks = 4
 
-// peerClock estimates a peer's wall clock.
-type peerClock struct {
-	mu      sync.Mutex
-	samples [clockSamples]int64 // milliseconds ahead of the transport's monotonic clock
-	n       int
+// pingSize is the length of a ping's payload: the sender's monotonic clock, its wall clock and the echo, each
+// in eight bytes of nanoseconds, and one byte that is 1 if the echo is valid.
+const pingSize = 3*8 + 1
+
+// connClock is one connection's measurement, which its reader and its writer share. It belongs to the
+// connection because a peer's monotonic clock starts anew with its process.
+type connClock struct {
+	mu   sync.Mutex
+	link clustertime.Link
 }
 
-// observe records a reading of the peer's clock. Older builds send none, and wallMS is 0.
-func (f *peerClock) observe(wallMS int64, since time.Duration) {
-	if wallMS <= 0 {
-		return
-	}
-	f.mu.Lock()
-	f.samples[f.n%clockSamples] = wallMS - since.Milliseconds()
-	f.n++
-	f.mu.Unlock()
-}
-
-func (f *peerClock) now(since time.Duration) (wallMS int64, known bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.n == 0 {
-		return 0, false
-	}
-	return slices.Max(f.samples[:min(f.n, clockSamples)]) + since.Milliseconds(), true
-}
-
-// ClockMS estimates a store's current wall clock in Unix milliseconds. It returns false if the store has
-// never sent its clock. The estimate keeps advancing while the peer is down.
-func (t *Transport) ClockMS(sid hashring.SID) (int64, bool) {
+// Clock returns the bounds of a store's wall clock, relative to the monotonic clock of Config.Clocks. It
+// returns false if no round trip to the store has been completed. The bounds outlast the connection.
+func (t *Transport) Clock(sid hashring.SID) (clustertime.Interval, bool) {
 	p := (*t.peers.Load())[sid]
 	if p == nil {
-		return 0, false
+		return clustertime.Interval{}, false
 	}
-	return p.clock.now(time.Since(t.began))
+	clock := p.clock.Load()
+	if clock == nil {
+		return clustertime.Interval{}, false
+	}
+	return *clock, true
 }
 
-// pingFrame returns a ping that carries this node's clock. Older builds omit and ignore the payload.
-func pingFrame(wallMS int64) []byte {
-	b := binary.BigEndian.AppendUint64(codec.Begin(make([]byte, 0, codec.HeaderSize()+8), 0), uint64(wallMS))
+// systemClocks is the default of Config.Clocks.
+func systemClocks() func() clustertime.Reading {
+	began := time.Now()
+	return func() clustertime.Reading {
+		now := time.Now()
+		return clustertime.Reading{Mono: now.Sub(began), Wall: time.Duration(now.UnixNano())}
+	}
+}
+
+// nextPing returns the ping to send now.
+func (c *conn) nextPing() clustertime.Ping {
+	c.clock.mu.Lock()
+	defer c.clock.mu.Unlock()
+	return c.clock.link.Ping(c.link.p.t.cfg.Clocks())
+}
+
+// pinged handles the payload of a ping.
+func (c *conn) pinged(payload []byte) {
+	ping, ok := parsePing(payload)
+	if !ok || c.link.kind != kindMessages { // large messages would hold up the pings of the other link
+		return
+	}
+	p := c.link.p
+	c.clock.mu.Lock()
+	first := !c.clock.link.Heard()
+	clock, measured := c.clock.link.Receive(ping, p.t.cfg.Clocks().Mono)
+	c.clock.mu.Unlock()
+	if first {
+		c.pingDue.Store(true)
+		c.link.wakeUp()
+	}
+	if !measured {
+		return
+	}
+	before := p.clock.Swap(&clock)
+	if before == nil && p.t.cfg.Clocked != nil {
+		p.t.cfg.Clocked(p.sid)
+	}
+}
+
+func pingFrame(p clustertime.Ping) []byte {
+	b := codec.Begin(make([]byte, 0, codec.HeaderSize()+pingSize), 0)
+	b = binary.BigEndian.AppendUint64(b, uint64(p.Sent.Mono))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.Sent.Wall))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.Echo))
+	echoes := byte(0)
+	if p.Echoes {
+		echoes = 1
+	}
+	b = append(b, echoes)
 	codec.Seal(b, framePing, nil)
 	return b
 }
 
-func (c *conn) pinged(payload []byte) {
-	if len(payload) >= 8 {
-		c.link.p.clock.observe(int64(binary.BigEndian.Uint64(payload)), time.Since(c.link.p.t.began))
+func parsePing(payload []byte) (p clustertime.Ping, ok bool) {
+	if len(payload) < pingSize {
+		return p, false
 	}
+	p.Sent.Mono = time.Duration(binary.BigEndian.Uint64(payload))
+	p.Sent.Wall = time.Duration(binary.BigEndian.Uint64(payload[8:]))
+	p.Echo = time.Duration(binary.BigEndian.Uint64(payload[16:]))
+	p.Echoes = payload[24] == 1
+	return p, true
 }

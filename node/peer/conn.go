@@ -34,6 +34,7 @@ type conn struct {
 	pingDue atomic.Bool
 	drains  atomic.Bool // see link.drain
 	watch   watch
+	clock   connClock
 	pace    intake.Pace // progress of the incoming large message
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	framePing    byte = 1 // the sender's wall clock, see pingFrame
+	framePing    byte = 1 // the sender's clocks, see pingFrame
 	frameMessage byte = 2 // one whole message
 	frameFirst   byte = 3 // total length and first bytes of a large message
 	frameNext    byte = 4 // its next bytes

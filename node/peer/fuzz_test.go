@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
@@ -50,7 +51,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(frame)
 	first := append(chunkHeader(frameFirst, []byte{0, 0, 0, 3}, []byte("ab")), "ab"...)
 	f.Add(append(append(first, chunkHeader(frameNext, nil, []byte("c"))...), 'c'))
-	f.Add(pingFrame(1))
+	f.Add(pingFrame(clustertime.Ping{}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
 		chunks := assembly{open: unbounded}

@@ -60,7 +60,6 @@ type Hello struct {
 	Node     string // at most 255 bytes
 	Boot     uint64
 	Min, Max uint16 // protocol versions spoken
-	ClockMS  int64  // wall clock in Unix milliseconds; 0 from older builds
 	// Verified means that the certificate names Node, and that the ring gives SID to no other node. It is
 	// not sent: the receiver sets it.
 	Verified bool
@@ -89,7 +88,6 @@ func (p *preface) append(dst []byte) []byte {
 	node, reason := h.Node[:min(len(h.Node), maxNode)], p.reason[:min(len(p.reason), maxReason)]
 	dst = append(append(dst, byte(len(node))), node...)
 	dst = append(binary.BigEndian.AppendUint16(dst, uint16(len(reason))), reason...)
-	dst = binary.BigEndian.AppendUint64(dst, uint64(h.ClockMS))
 	binary.BigEndian.PutUint16(dst[at+6:], uint16(len(dst)-at-prefaceHead))
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[at:], castagnoli))
 }
@@ -136,8 +134,5 @@ func parsePreface(whole []byte) (p preface, err error) {
 		return p, errGarbage
 	}
 	p.reason = string(b[2 : 2+n])
-	if b = b[2+n:]; len(b) >= 8 {
-		p.hello.ClockMS = int64(binary.BigEndian.Uint64(b))
-	}
 	return p, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/wire"
@@ -50,7 +51,7 @@ func pingOn(c net.Conn) <-chan time.Time {
 	gone := make(chan time.Time, 1)
 	go func() {
 		for {
-			if _, err := c.Write(pingFrame(0)); err != nil {
+			if _, err := c.Write(pingFrame(clustertime.Ping{})); err != nil {
 				gone <- time.Now()
 				return
 			}

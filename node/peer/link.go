@@ -232,7 +232,7 @@ func (l *link) ping() {
 	l.mu.Unlock()
 	for _, c := range both {
 		if c != nil && c.pingDue.Swap(false) {
-			c.write(pingFrame(l.p.t.cfg.Self().ClockMS))
+			c.write(pingFrame(c.nextPing()))
 		}
 	}
 }

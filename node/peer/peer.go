@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
@@ -28,7 +30,7 @@ type peer struct {
 	// isSmaller: the peer's store id is below this store's.
 	isSmaller bool
 	born      time.Time
-	clock     peerClock
+	clock     atomic.Pointer[clustertime.Interval] // nil until it is measured
 
 	mu      sync.Mutex // acquired before link.mu; never held while blocking
 	addr    string     // empty: not dialled
@@ -119,7 +121,7 @@ func (p *peer) add(c *conn) bool {
 		old = append(old, prev)
 	}
 	if c.link.kind == kindMessages {
-		p.clock.observe(c.hello.ClockMS, time.Since(p.t.began))
+		c.pingDue.Store(true)
 		p.down = false
 		if c.isDialled { // an inbound connection proves nothing, because the dialler checks the hello last
 			p.refusal = ""

@@ -37,6 +37,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/socket"
@@ -83,6 +84,10 @@ type Config struct {
 	// makes these calls, in order.
 	Down func(hashring.SID)
 	Up   func(Hello)
+	// Clocks reads this node's clocks, which pings carry. If nil, they are the system's.
+	Clocks func() clustertime.Reading
+	// Clocked, if set, is called when Transport.Clock first knows a store's clock. It must not block.
+	Clocked func(hashring.SID)
 	// Foreign, if set, is called on contact with a node of another cluster. It must not block.
 	Foreign func(h Hello, addr string)
 	// Voter returns the store id that inbound Raft streams must name; by default that of Self. A node with
@@ -109,7 +114,6 @@ type Transport struct {
 	notes notifier
 	count counters
 	self  hashring.SID // a store's id never changes
-	began time.Time    // origin of the monotonic clock used for peers' clocks
 
 	callID atomic.Uint64
 
@@ -141,7 +145,10 @@ func New(ln net.Listener, cfg Config) *Transport {
 	if cfg.Unfinished == nil {
 		cfg.Unfinished = intake.New(defaultUnfinished, nil)
 	}
-	t := &Transport{cfg: cfg, ln: ln, log: limitlog.New(cfg.Log), control: make(chan struct{}, maxCalls), self: cfg.Self().SID, began: time.Now()}
+	if cfg.Clocks == nil {
+		cfg.Clocks = systemClocks()
+	}
+	t := &Transport{cfg: cfg, ln: ln, log: limitlog.New(cfg.Log), control: make(chan struct{}, maxCalls), self: cfg.Self().SID}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	t.peers.Store(&map[hashring.SID]*peer{})
 	t.raft = newLayer(t)

@@ -32,7 +32,7 @@ func (c *call) parseTTL(arg []byte, unit timeUnit) (time.Duration, *failure) {
 	}
 	now := int64(0)
 	if unit.absolute {
-		now = c.s.Backend.ClusterMS()
+		now = c.s.Backend.ClusterTime().EarliestMS // the key must not go before its time
 	}
 	switch {
 	case n >= (now+core.Forever.Milliseconds())/unit.ms:

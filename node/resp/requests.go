@@ -48,7 +48,7 @@ func (c *call) do(req *core.Request) *core.Reply {
 	binary.NativeEndian.PutUint64(req.ID[:8], rand.Uint64())
 	binary.NativeEndian.PutUint64(req.ID[8:], rand.Uint64())
 	if c.strong() && req.IsWrite() {
-		req.StrongID = strong.RequestID{StampMS: c.s.Backend.ClusterMS(), Nonce: req.ID}
+		req.StrongID = strong.RequestID{StampMS: c.s.Backend.ClusterTime().BestMS(), Nonce: req.ID}
 	}
 	return c.s.Backend.Do(c.ctx, req)
 }
@@ -66,9 +66,7 @@ func (c *call) read(key []byte) (v value, _ *failure) {
 		var r api.View
 		if r, f = api.Present(rep, rep.AtMS, "", true, new(api.Scratch)); f == nil {
 			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: core.ListRow{Object: rep.Object}.Stripes()}
-			if at := r.Value.ExpiryMS; at != 0 {
-				v.ttl = time.Duration(at-rep.AtMS) * time.Millisecond
-			}
+			v.ttl = core.Remaining(r.Value.ExpiryMS, rep.LatestMS)
 		}
 	}
 	if f != nil && f.Code != api.KeyNotFound {

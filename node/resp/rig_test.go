@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -65,7 +66,9 @@ func (r *rig) Ring() *hashring.Ring {
 }
 
 func (r *rig) RefreshRing(context.Context) {}
-func (r *rig) ClusterMS() int64            { return time.Now().UnixMilli() }
+func (r *rig) ClusterTime() clustertime.Time {
+	return clustertime.Alone(time.Duration(time.Now().UnixNano()))
+}
 
 func (r *rig) Do(_ context.Context, req *core.Request) *core.Reply {
 	r.mu.Lock()

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/api"
@@ -38,8 +39,8 @@ type Backend interface {
 	Ring() *hashring.Ring
 	// RefreshRing fetches the latest ring state.
 	RefreshRing(ctx context.Context)
-	// ClusterMS returns the cluster time in Unix milliseconds.
-	ClusterMS() int64
+	// ClusterTime returns the current cluster time (E8).
+	ClusterTime() clustertime.Time
 }
 
 // Served is one answered command, for metrics.

@@ -32,7 +32,8 @@ func (v *Value) Expiry() int64 {
 }
 
 // expiryOf returns the expiry of the value that op writes over old, or 0 for none. A TTL counts from the
-// cluster time, because the log's time stands still until a new primary knows the members' clocks (Y1).
+// late end of the cluster time. The log's time lags by the delay of the members' acks, and stands still until a
+// new primary knows their clocks (Y1).
 func (r *Replica) expiryOf(op *Op, old *Value) int64 {
 	ttl := op.TTL
 	switch {
@@ -50,7 +51,7 @@ func (r *Replica) expiryOf(op *Op, old *Value) int64 {
 	}
 	from := r.logTime()
 	if !plant.Is(plant.StrongTTLFromLog) {
-		from = max(from, r.now.ClusterMS)
+		from = max(from, r.now.LatestMS)
 	}
 	return from + (ttl + time.Millisecond - 1).Milliseconds()
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // The log's time decides which request ids are still remembered (3.5) and which keys are overdue (3.8). It
@@ -16,7 +16,8 @@ import (
 // the lower median of the members' clocks: the primary's, and those from the followers' last acks,
 // advanced by the primary's monotonic clock. In a majority with one wrong clock, the lower median is never
 // ahead of all correct ones. Until the clocks of a majority of every set are known, the log's time stands
-// still and nothing expires.
+// still and nothing expires. A delayed ack makes a clock look slow, never fast, so delay only keeps values and
+// request ids for longer.
 
 // logTime returns the timestamp for the next entry.
 func (r *Replica) logTime() int64 {
@@ -34,7 +35,7 @@ func (r *Replica) logTime() int64 {
 	if !enough {
 		return t
 	}
-	return max(t, version.Median(clocks.all()))
+	return max(t, clustertime.Median(clocks.all()))
 }
 
 // latest returns the maximum of the members' known clocks and the log's time.

@@ -10,13 +10,13 @@ import (
 
 // Now is the time of a step. Mono is monotonic within a process and drives deadlines and retries. WallMS
 // is Unix milliseconds and only stamps log entries. Boot keeps running during a suspend and is read after
-// all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off. ClusterMS is
-// the cluster time (E8), from which a TTL counts.
+// all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off. LatestMS is
+// the late end of the cluster time (E8), from which a TTL counts.
 type Now struct {
-	Mono      time.Duration
-	WallMS    int64
-	Boot      time.Duration
-	ClusterMS int64
+	Mono     time.Duration
+	WallMS   int64
+	Boot     time.Duration
+	LatestMS int64
 }
 
 // Position identifies a log entry. Logs are compared by their last position, never by length alone (3.2).

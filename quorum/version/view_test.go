@@ -59,7 +59,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 			if rapid.Bool().Draw(t, "hasSeen") {
 				seen = last + HLC(rapid.Uint64Range(0, 1<<26).Draw(t, "seen"))
 			}
-			h, reserve := c.Next(rapid.Int64Range(0, 5000).Draw(t, "wall"), seen)
+			h, reserve := c.Next(HLCFromMS(rapid.Int64Range(0, 5000).Draw(t, "wall")), seen)
 			if reserve {
 				durable = c.Bound()
 			}
@@ -77,7 +77,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 func TestClockReservesSeldom(t *testing.T) {
 	c, reserved := NewClock(0), 0
 	for i := range int64(1000) { // one stamp a millisecond, for a second
-		if _, reserve := c.Next(1_000_000+i, 0); reserve {
+		if _, reserve := c.Next(HLCFromMS(1_000_000+i), 0); reserve {
 			reserved++
 		}
 	}
