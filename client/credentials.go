@@ -47,7 +47,8 @@ func (c *Client) reloadTrust() {
 	}
 }
 
-// SetToken replaces Config.Token for all requests that are sent from now on. Revoke the old token once the
+// SetToken replaces Config.Token for all requests that are sent from now on. A running Watch changes to it within
+// a few seconds. Revoke the old token once the
 // calls that were running have returned. It fails if secret is malformed or the endpoints are not https.
 func (c *Client) SetToken(secret string) error {
 	switch {

@@ -1,16 +1,17 @@
 package client
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"iter"
-	"net/url"
-	"strconv"
+	"slices"
 	"time"
+
+	"github.com/quoratedb/quorate/node/api"
 )
 
 // WatchOptions selects what Watch reports. The zero value reports the whole bucket's changes from now on.
@@ -36,7 +37,7 @@ const (
 	EventSynced EventKind = "synced"
 	// EventReset means that changes were missed. Forget all keys: the watch begins anew.
 	EventReset EventKind = "reset"
-	// EventProgress only updates Cursor and Unavailable. It comes at least every few seconds.
+	// EventProgress only updates Cursor, Unavailable and Disconnected. It comes at least every few seconds.
 	EventProgress EventKind = "progress"
 )
 
@@ -49,131 +50,199 @@ type Event struct {
 	// Cursor lets another Watch continue without missing what follows this event. It lags by up to a second, so
 	// that watch may repeat events. It is empty in an EventReset.
 	Cursor string
-	// Unavailable counts the partitions whose changes are held up, in an EventProgress.
+	// Unavailable counts the partitions whose changes are held up, in an EventProgress or EventSynced. While it is
+	// above 0, what the watch has reported may be out of date.
 	Unavailable int
+	// Disconnected is set in an EventProgress while the watch has no connection, and says why. Unavailable is then above 0.
+	Disconnected error
 }
-
-const (
-	// watchSilence is how long a stream may be silent: three of the node's progress events.
-	watchSilence = 15 * time.Second
-	// eventMax bounds an event. It fits the largest object that replicas can merge, in base64.
-	eventMax = 48 << 20
-)
 
 // Watch iterates over the changes of a bucket's keys, at least once and in order for each key. A strong bucket
 // reports every write. An eventual one reports a key's newest state, and may skip those in between.
 //
-// If the first connection fails, Watch ends with that error. Later it reconnects to any node for as long as it
-// takes. It ends with an error when ctx ends, the client is closed, the bucket is deleted or the credentials are
-// refused. A loop that falls too far behind gets an EventReset.
+// Watch connects to any node, and tries again for as long as it takes; an EventProgress reports each failure. It leaves
+// a node that is silent, or that reaches fewer partitions than another one. After SetToken it continues with the new
+// token. It ends with an error when ctx ends, the client is closed, the bucket is deleted, or the options or the
+// credentials are refused. A loop that falls too far behind gets an EventReset.
 func (b *Bucket) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := &watch{b: b, o: o, yield: yield, seen: map[uint32]uint64{}}
-		for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-			began := time.Now()
-			f := w.follow(ctx)
-			if f == nil {
-				return
-			}
-			if time.Since(began) > maxBackoff {
-				pause = minBackoff
-			}
-			again := w.connected && (f.Retryable || decide(opMulti, false, f).again)
-			if again {
-				b.c.pause(ctx, max(jitter(pause), f.RetryAfter/2))
-			}
-			switch {
-			case ctx.Err() != nil:
-				yield(Event{}, ctx.Err())
-			case !again:
-				yield(Event{}, f)
-			default:
-				continue
-			}
-			return
+		if err := w.run(ctx); !w.stopped {
+			yield(Event{}, err)
 		}
 	}
 }
 
 // watch is the state of one Watch across its connections.
 type watch struct {
-	b                 *Bucket
-	o                 WatchOptions // Cursor is the newest
-	yield             func(Event, error) bool
-	connected, synced bool
+	b         *Bucket
+	o         WatchOptions // Cursor is the newest
+	yield     func(Event, error) bool
+	stopped   bool // the caller has left its loop
+	connected bool // at some time
+	synced    bool
+
+	prefer   *node   // for the next connection; may be nil
+	left     *node   // the node of the last connection, if that has failed
+	refusers []*node // those that have refused the watch since then, with an error that does not pass
+
 	// seen is the newest log index reported for each partition of a strong bucket. A new connection begins at
 	// the cursor, and would report older versions again.
 	seen map[uint32]uint64
 }
 
-// follow reports the events of one connection. It returns nil if the caller has stopped the iteration.
-func (w *watch) follow(ctx context.Context) *Error {
-	body, stop, f := w.connect(ctx)
-	if f != nil {
-		return f
-	}
-	defer stop()
-	defer body.Close()
-	defer context.AfterFunc(w.b.c.ctx, stop)()
-	w.connected = true
-	events := bufio.NewScanner(silenceLimit{body, stop})
-	events.Buffer(nil, eventMax)
-	events.Split(splitEvents)
-	for events.Scan() {
-		e, f := w.event(events.Bytes())
-		if f != nil {
-			f.Op, f.Bucket = "watch", w.b.name
+// run follows the watch from connection to connection. It returns the error that ends it, or nil if the caller has.
+func (w *watch) run(ctx context.Context) error {
+	c := w.b.c
+	for pause := minBackoff; !w.stopped; pause = min(2*pause, maxBackoff) {
+		began := time.Now()
+		f, again := w.connectAndFollow(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case c.ctx.Err() != nil:
+			return &Error{Op: "watch", Bucket: w.b.name, Code: codeClosed, Err: ErrClosed}
+		case f == nil:
+			continue
+		case !again:
 			return f
 		}
-		if e.Kind != "" && !w.yield(e, nil) {
+		if time.Since(began) > maxBackoff {
+			pause = minBackoff
+		}
+		if f.Code != api.Draining.String() { // another node takes over at once
+			w.reportFailure(f)
+		}
+		if !w.stopped {
+			c.pause(ctx, max(jitter(pause), f.RetryAfter/2))
+		}
+	}
+	return nil
+}
+
+// report passes an event to the caller.
+func (w *watch) report(e Event) {
+	w.stopped = w.stopped || !w.yield(e, nil)
+}
+
+// reportFailure tells the caller that no partition is being followed for now.
+func (w *watch) reportFailure(f *Error) {
+	partitions := 1
+	if v := w.b.c.ring.Load(); v != nil {
+		partitions = max(partitions, len(v.owners))
+	}
+	w.report(Event{Kind: EventProgress, Cursor: w.o.Cursor, Unavailable: partitions, Disconnected: f})
+}
+
+// connectAndFollow makes one connection and reports its events. It returns why that has failed, or nil if the watch has
+// left it of its own accord. again says whether another connection may help.
+func (w *watch) connectAndFollow(ctx context.Context) (f *Error, again bool) {
+	s, f := w.b.openStream(ctx, w.o, w.prefer, append(slices.Clip(w.refusers), w.left)...)
+	w.prefer = nil
+	switch {
+	case f != nil && w.mayPass(f):
+		return f, true
+	case f != nil:
+		w.refusers = append(w.refusers, s.node)
+		return f, w.connected && len(w.refusers) < watchRefusals
+	}
+	w.connected = true
+	w.refusers = nil
+	w.left = nil
+	if f = w.follow(ctx, s); f == nil {
+		return nil, true
+	}
+	w.left = s.node
+	f.Op = "watch"
+	f.Bucket = w.b.name
+	// The stream's token or certificate has ended, but the client may have a new one by now.
+	return f, w.mayPass(f) || f.Is(ErrUnauthenticated)
+}
+
+// follow reports the events of a stream, and closes it. It returns nil if the caller has stopped the iteration, or
+// the watch is to continue with another token or at a better node.
+func (w *watch) follow(ctx context.Context, s *stream) *Error {
+	c := w.b.c
+	defer s.close()
+	defer context.AfterFunc(c.ctx, s.stop)()
+	look := &lookout{b: w.b, options: w.o, current: s}
+	looking, cancel := context.WithCancel(ctx)
+	stopLooking := func() {
+		cancel()
+		look.running.Wait()
+	}
+	defer stopLooking()
+
+	for s.events.Scan() {
+		e, f := w.event(parseEvent(s.events.Bytes()))
+		if f != nil {
+			return f
+		}
+		if e.Kind != "" {
+			w.report(e)
+		}
+		if w.stopped {
 			return nil
 		}
-	}
-	return &Error{Code: codeUnreachable, Retryable: true, Err: events.Err()}
-}
-
-// connect opens a stream at any node. It lasts until stop is called or ctx ends.
-func (w *watch) connect(ctx context.Context) (body io.ReadCloser, stop context.CancelFunc, f *Error) {
-	c := w.b.c
-	q := url.Values{"prefix": {w.o.Prefix}, "initial": {strconv.FormatBool(w.o.Initial)}, "values": {strconv.FormatBool(!w.o.KeysOnly)}}
-	req := &webRequest{method: "GET", path: string(appendEscaped([]byte("/v1/watch/"), w.b.name)) + "?" + q.Encode(), limit: listMax, stream: &body}
-	if w.o.Cursor != "" {
-		req.header = map[string]string{"Last-Event-ID": w.o.Cursor}
-	}
-	exchange := c.web.exchange(req, nil)
-	k := &call{req: request{op: opMulti, bucket: w.b.name}, noHedge: true}
-	k.exchange = func(attempt context.Context, to *target, r *request, p *response) error {
-		stream, cancel := context.WithCancel(ctx)
-		defer context.AfterFunc(attempt, cancel)() // the attempt limits only the wait for the headers
-		err := exchange(stream, to, r, p)
-		if stop = cancel; err != nil || p.fault != nil {
-			cancel()
+		if e.Kind != EventProgress && e.Kind != EventSynced {
+			continue
 		}
-		return err
+		if c.cfg.creds.bearer() != s.token { // at these events the cursor is up to date, so nothing is repeated
+			w.prefer = s.node
+			return nil
+		}
+		look.note(looking, &e)
 	}
-	within, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
-	defer cancel()
-	if f = c.run(within, k); f != nil {
-		f.Op = "watch"
+
+	stopLooking()
+	switch {
+	case look.better != nil:
+		w.prefer = look.better
+		return nil
+	case !s.silent.Load():
+		return &Error{Code: codeUnreachable, Retryable: true, Err: cmp.Or(s.events.Err(), io.ErrUnexpectedEOF)}
+	case s.node != nil:
+		c.failed(s.node)
 	}
-	return body, stop, f
+	return &Error{Code: codeUnreachable, Retryable: true, Err: errSilent}
 }
 
-// event decodes one server-sent event. Its Kind is empty if it is not to be reported.
-func (w *watch) event(text []byte) (Event, *Error) {
-	var e Event
-	var data []byte
+// eventEnd is the last event of a stream. Its data is a problem document.
+const eventEnd EventKind = "end"
+
+// rawEvent is a server-sent event.
+type rawEvent struct {
+	name  EventKind
+	id    string
+	hasID bool
+	data  []byte
+}
+
+// progressJSON is the data of a progress or synced event.
+type progressJSON struct{ Unavailable int }
+
+func parseEvent(text []byte) (raw rawEvent) {
 	for line := range bytes.Lines(text) {
-		name, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(":"))
-		switch value = bytes.TrimPrefix(value, []byte(" ")); string(name) {
+		field, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(":"))
+		value = bytes.TrimPrefix(value, []byte(" "))
+		switch string(field) {
 		case "event":
-			e.Kind = EventKind(value)
+			raw.name = EventKind(value)
 		case "id":
-			w.o.Cursor = string(value)
+			raw.id, raw.hasID = string(value), true
 		case "data":
-			data = value
+			raw.data = value
 		}
 	}
+	return raw
+}
+
+// event decodes an event. Its Kind is empty if it is not to be reported.
+func (w *watch) event(raw rawEvent) (Event, *Error) {
+	if raw.hasID {
+		w.o.Cursor = raw.id
+	}
+	e, data := Event{Kind: raw.name}, raw.data
 	e.Cursor = w.o.Cursor
 	var err error
 	switch e.Kind {
@@ -183,13 +252,13 @@ func (w *watch) event(text []byte) (Event, *Error) {
 		w.synced = false
 		clear(w.seen)
 	case EventSynced, EventProgress:
-		var v struct{ Unavailable int }
+		var v progressJSON
 		err = json.Unmarshal(data, &v)
 		if e.Unavailable = v.Unavailable; w.synced {
 			e.Kind = EventProgress
 		}
 		w.synced = w.synced || e.Kind == EventSynced
-	case "end":
+	case eventEnd:
 		var v struct{ Status int }
 		if err = json.Unmarshal(data, &v); err == nil {
 			return e, parseProblem(v.Status, data)
@@ -235,15 +304,4 @@ func splitEvents(data []byte, _ bool) (advance int, event []byte, err error) {
 		return i + 2, data[:i+1], nil
 	}
 	return 0, nil, nil
-}
-
-// silenceLimit stops a stream if one read takes longer than watchSilence.
-type silenceLimit struct {
-	r    io.Reader
-	stop func()
-}
-
-func (s silenceLimit) Read(p []byte) (int, error) {
-	defer time.AfterFunc(watchSilence, s.stop).Stop()
-	return s.r.Read(p)
 }

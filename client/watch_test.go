@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/quoratedb/quorate/internal/access"
 )
 
 // A new connection begins at the last cursor. The loop sees neither the older versions that this repeats, nor an
@@ -29,7 +31,12 @@ func TestWatchContinuesAtItsCursor(t *testing.T) {
 		if r.URL.Path != "/v1/watch/b" {
 			return
 		}
-		c := connections[min(int(n.Add(1)), len(connections))-1]
+		i := int(n.Add(1)) - 1
+		if i >= len(connections) {
+			http.Error(w, `{"code":"unauthenticated"}`, http.StatusUnauthorized)
+			return
+		}
+		c := connections[i]
 		if got := r.Header.Get("Last-Event-ID"); got != c.cursor {
 			t.Errorf("cursor %q, want %q", got, c.cursor)
 		}
@@ -45,8 +52,81 @@ func TestWatchContinuesAtItsCursor(t *testing.T) {
 	for e, failed := range c.Bucket("b").Watch(t.Context(), WatchOptions{}) {
 		got, err = append(got, string(e.Kind)+string(e.ETag)), failed
 	}
-	want := []string{"synced", "put5", "put6", "put7", "put7", "put8", "progress", "reset", "put2", "synced", ""}
+	want := []string{"synced", "put5", "put6", "put7", "progress", "put7", "put8", "progress", "reset", "progress", "put2", "synced", "progress", "progress", "progress", ""}
 	if !slices.Equal(got, want) || !errors.Is(err, ErrUnauthenticated) {
 		t.Errorf("%v and %v, want %v", got, err, want)
+	}
+}
+
+// watchServer serves the nth request for a watch, counted from 1.
+func watchServer(t *testing.T, serve func(n int, w http.ResponseWriter, r *http.Request)) *Client {
+	var n atomic.Int32
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/watch/b" {
+			serve(int(n.Add(1)), w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	trusting := server.Client().Transport.(*http.Transport).TLSClientConfig
+	c, err := New(Config{Endpoints: []string{server.URL}, TLS: trusting, NoOwnerRouting: true, MaxAttempts: 1, Timeout: maxNodeTimeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func TestWatchOutlastsErrorsThatPass(t *testing.T) {
+	c := watchServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+		switch n {
+		case 1:
+			http.Error(w, `{"code":"quorum_unavailable","retryable":true}`, http.StatusServiceUnavailable)
+		case 2:
+			fmt.Fprint(w, "event: synced\nid: c1\ndata: {}\n\n")
+		case 3, 4, 5:
+			http.Error(w, "404 page not found", http.StatusNotFound) // from a proxy that restarts
+		case 6:
+			http.Error(w, `{"code":"bucket_not_found"}`, http.StatusNotFound) // from a node with an old ring
+		default:
+			fmt.Fprint(w, "event: put\ndata: {\"key\":\"k\"}\n\n")
+		}
+	})
+	failures := 0
+	for e, err := range c.Bucket("b").Watch(t.Context(), WatchOptions{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Disconnected != nil && e.Unavailable > 0 {
+			failures++
+		}
+		if e.Kind == EventPut {
+			break
+		}
+	}
+	if failures != 6 {
+		t.Errorf("%d failures were reported, want 6", failures)
+	}
+}
+
+// The old stream stays open and valid, so only the client can make the change.
+func TestWatchChangesToANewToken(t *testing.T) {
+	secret := access.NewSecret([32]byte{1})
+	c := watchServer(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") == "Bearer "+secret && r.Header.Get("Last-Event-ID") == "c1" {
+			fmt.Fprint(w, "event: put\ndata: {\"key\":\"new\"}\n\n")
+			return
+		}
+		fmt.Fprint(w, "event: synced\nid: c1\ndata: {}\n\nevent: put\ndata: {\"key\":\"old\"}\n\n")
+	})
+	for e, err := range c.Bucket("b").Watch(t.Context(), WatchOptions{}) {
+		if err != nil || e.Kind != EventSynced {
+			if e.Key != "new" {
+				t.Errorf("got %+v and %v, want the event for the new token", e, err)
+			}
+			break
+		}
+		if err := c.SetToken(secret); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

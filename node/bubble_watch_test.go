@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	_ "testing/synctest" // sleeps are virtual
 	"time"
@@ -233,4 +234,39 @@ func TestBubbleBlockedWatcherDoesNotDelayAStop(t *testing.T) {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 	})
+}
+
+// The client knows all nodes, but can reach only the first until its watch has begun there.
+func TestBubbleWatchLeavesANodeThatIsCutOff(t *testing.T) {
+	for _, mode := range []string{`"mode":"strong"`, `"conflict":"lww"`} {
+		inBubble(t, 3, func(b *bubble) {
+			b.startAll()
+			first := b.nodes[0]
+			if status, body := first.ask("POST", "/v1/buckets", `{"name":"w",`+mode+`}`); status != 201 {
+				t.Fatalf("%d %s", status, body)
+			}
+			var begun atomic.Bool
+			dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr != first.addr(7400) && !begun.Load() {
+					return nil, errors.New("not yet")
+				}
+				return b.client.Transport.(*http.Transport).DialContext(ctx, network, addr)
+			}
+			c, err := client.New(client.Config{Endpoints: []string{first.addr(7400), b.nodes[1].addr(7400), b.nodes[2].addr(7400)}, Dial: dial})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			m := &mirror{keys: map[string]int{}, newest: map[string]int{}, written: map[int]bool{}, kinds: map[client.EventKind]int{}}
+			go m.follow(b.t.Context(), t, c.Bucket("w"))
+			b.within(20*time.Second, "synced", m.is(func() bool { return m.kinds[client.EventSynced] > 0 }))
+			begun.Store(true)
+			b.split(first)
+			b.within(20*time.Second, "the majority takes a write", func() bool {
+				status, _ := b.nodes[1].ask("PUT", "/v1/kv/w/in/k", "1")
+				return status == 204
+			})
+			b.within(30*time.Second, "the watcher has the write", m.is(func() bool { return m.keys["in/k"] == 1 }))
+		})
+	}
 }

@@ -42,8 +42,9 @@ type pair struct {
 	up      bool
 	dialing bool
 	epoch   uint32
-	since   uint32 // incremented when the link changes, to cancel pending silence timers
-	cut     [2]int // number of faults that block each direction
+	since   uint32           // incremented when the link changes, to cancel pending silence timers
+	cut     [2]int           // number of faults that block each direction
+	cutAt   [2]time.Duration // since when they have done so
 	tries   int
 	delay   [2]time.Duration // added to each direction by faults and scenarios; see oneWay
 	last    [2]time.Duration // latest arrival time, to keep messages in order
@@ -263,6 +264,9 @@ func (w *World) cutLink(a, b *node, by int) {
 		return
 	}
 	p := w.link(a, b)
+	if p.cut[p.dir(a)] == 0 {
+		p.cutAt[p.dir(a)] = w.now
+	}
 	p.cut[p.dir(a)] += by
 	w.changed(p)
 }

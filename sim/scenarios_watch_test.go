@@ -42,6 +42,34 @@ func (s *script) sees(x *watcher, value string, resets int) {
 	}
 }
 
+// counts waits until the watcher is told of that many unavailable partitions.
+func (s *script) counts(x *watcher, unavailable int) {
+	if !s.until(10*time.Second, func() bool { return x.unavailable == unavailable }) {
+		s.fail("the watcher counts %d unavailable partitions, want %d", x.unavailable, unavailable)
+	}
+}
+
+// cutOffWatch cuts off a node with a watcher, and expects the watcher to be told, on its old connection and on a new one.
+func (s *script) cutOffWatch(n *node, bucket string, write func()) {
+	x := s.watching(n, bucket)
+	s.cutOff(n)
+	s.counts(x, 1)
+	write()
+	s.run(heldBound + pullGap)
+	x.connect(n)
+	s.run(pullGap)
+	s.rejoin(n)
+	s.counts(x, 0)
+	s.sees(x, "v1", 0)
+}
+
+// distantly spreads many partitions over nodes that are as far apart as they may be.
+func distantly(d *Draw) {
+	strongly(d)
+	d.Partitions = 256
+	d.RoundTrip = 300 * time.Millisecond
+}
+
 // floods writes n other keys at once.
 func (s *script) floods(at *node, bucket string, n int) {
 	for i := range n {
@@ -56,6 +84,86 @@ func (s *script) floods(at *node, bucket string, n int) {
 func (s *script) primaryLog() strong.Hard { return s.lead().eng.parts[0].strong.hard }
 
 var watchScenarios = []scenario{
+	{name: "W19 a watch at an owner that is cut off", about: "it counts the partition as unavailable, also when it resumes there",
+		bugs: []plant.Bug{plant.WatchSourceAlone}, steps: func(s *script) {
+			s.cutOffWatch(s.a, "strict", func() { s.acked(s.b, "strict", "v1") })
+		}},
+	{name: "W19 a watch at a primary that is cut off", about: "it counts the partition as unavailable, although the primary still leads",
+		draw: strongly, bugs: []plant.Bug{plant.WatchPrimaryAlone}, steps: func(s *script) {
+			old := s.lead()
+			s.cutOffWatch(old, strongBucket, func() {
+				s.failsOver(old, 20*time.Second)
+				s.made(s.lead(), "v1")
+			})
+		}},
+	{name: "W19 a watch resumes at a node that was just cut off", about: "its first reply counts the partition as unavailable",
+		bugs: []plant.Bug{plant.WatchTrustsCursor}, steps: func(s *script) {
+			x := s.watching(s.x, "strict")
+			s.cutOff(s.a)
+			x.connect(s.a)
+			s.counts(x, 1)
+			s.rejoin(s.a)
+		}},
+	{name: "W19 a source that hears no other owner", about: "the watcher, which it still reaches, changes to another owner", steps: func(s *script) {
+		x := s.watching(s.x, "strict")
+		s.w.cutLink(s.b, s.a, 1)
+		s.w.cutLink(s.c, s.a, 1)
+		s.acked(s.b, "strict", "v1")
+		s.sees(x, "v1", 0)
+		s.sees(s.watching(s.y, "strict"), "v1", 0)
+	}},
+	{name: "W19 a source without space", about: "it misses writes, so the watcher changes to another owner", steps: func(s *script) {
+		x := s.watching(s.x, "strict")
+		s.a.space(+1)
+		s.acked(s.b, "strict", "v1")
+		s.sees(x, "v1", 0)
+		s.a.space(-1)
+	}},
+	{name: "W19 a watch at a distance", about: "at 300 ms of round trip it opens and resumes within a second, and scans within a few",
+		draw: distantly, steps: func(s *script) {
+			s.run(10 * time.Second)
+			for _, bucket := range []string{"strict", strongBucket} {
+				s.floods(s.a, bucket, 100)
+				x := s.w.newWatcher(stream(1, forWatchers), bucket, "")
+				x.req.Initial = true
+				x.connect(s.x)
+				if !s.until(time.Second, func() bool { return x.cursor != nil }) {
+					s.fail("the watch of %s does not open", bucket)
+				}
+				if !s.until(3*time.Second, func() bool { return x.synced }) || len(x.view) != 100 {
+					s.fail("the scan of %s has found %d keys, want 100", bucket, len(x.view))
+				}
+				x.synced = false
+				x.connect(s.y)
+				if !s.until(time.Second, func() bool { return x.synced }) {
+					s.fail("the watch of %s does not resume", bucket)
+				}
+			}
+		}},
+	{name: "W19 an old cursor and new credentials", about: "the watch continues over a value that is still current, and is reset at one that is not",
+		draw: strongly, steps: func(s *script) {
+			x := s.watching(s.away(), strongBucket)
+			old := x.cursor
+			resumeWithNewToken := func() {
+				s.run(time.Second)
+				x.leave()
+				x.forget()
+				x.cursor = old
+				x.req.SinceMS = epochMS + s.w.now.Milliseconds()
+				s.resumes(x, s.away())
+			}
+			s.made(s.lead(), "secret")
+			resumeWithNewToken()
+			s.sees(x, "secret", 0)
+			s.del(s.lead(), strongBucket)
+			s.sees(x, "", 0)
+			before := x.events
+			resumeWithNewToken()
+			s.sees(x, "", 1)
+			if x.events != before {
+				s.fail("%d events from before the token were shown", x.events-before)
+			}
+		}},
 	{name: "W19 a watch and an uncommitted write", about: "it never shows the write, and continues at the next primary", draw: strongly, steps: func(s *script) {
 		old, x := s.lead(), s.watching(s.lead(), strongBucket)
 		s.made(old, "v1")

@@ -13,7 +13,7 @@ import (
 
 // Watchers (W19) follow buckets while the other clients write. Each is a front end together with its client: it
 // reads slowly at times, loses its connection, and continues at any node from a cursor that may be old.
-// watchers_truth.go has the checks.
+// watchers_truth.go and watchers_contact.go have the checks.
 
 var watchWorkload = workload{"watch", "W19", "watch the other workloads' buckets, reconnecting with old cursors", nil}
 
@@ -28,6 +28,11 @@ type watcher struct {
 	node     *node
 	pull     *watchPull // outstanding; nil: none
 	stopped  bool
+
+	connected   period
+	reading     []period // periods in which it has pulled without a pause, oldest first
+	repliedAt   time.Duration
+	unavailable int // in the last reply
 
 	cursor []byte // the client's; nil: none yet
 	synced bool
@@ -86,6 +91,8 @@ func (x *watcher) reconnect() { x.connect(x.w.nodes[x.rand.IntN(len(x.w.nodes))]
 
 func (x *watcher) connect(n *node) {
 	x.node, x.req.ID, x.req.From, x.stopped = n, x.rand.Uint64(), nil, false
+	x.connected = x.w.periodFromNow()
+	x.reading = nil
 	if x.cursor != nil {
 		var err error
 		if x.req.From, err = wire.DecodePositions(x.cursor); err != nil {
@@ -126,6 +133,7 @@ func (p *watchPull) replied(r *core.Reply) {
 		return
 	}
 	if r.Code == core.OK {
+		x.checkHeld(r.Changes)
 		x.take(r.Changes)
 	}
 	pause, next := time.Millisecond, x.next
@@ -169,6 +177,7 @@ func (x *watcher) take(ch *core.Changes) {
 		*at = u.To
 	}
 	x.synced = x.synced || ch.Synced
+	x.unavailable = ch.Unavailable
 	if ch.Open && (x.cursor == nil || x.restless == 0 || x.rand.IntN(4) == 0) {
 		x.save()
 	}
@@ -186,7 +195,7 @@ func formatChanges(ch *core.Changes) (s string) {
 	if ch == nil {
 		return ""
 	}
-	s = fmt.Sprintf("reset %v, synced %v", ch.Reset, ch.Synced)
+	s = fmt.Sprintf("reset %v, synced %v, unavailable %d", ch.Reset, ch.Synced, ch.Unavailable)
 	for _, u := range ch.Updates {
 		s += fmt.Sprintf("; p%d to %d of %s, generation %d, scan %d:", u.Partition, u.To.Index, u.To.Store.Short(), u.To.Purged, u.To.Scan)
 		for i := range u.Rows {

@@ -15,10 +15,13 @@ import (
 
 // watching prints the events of a watch.
 type watching struct {
-	a           *app
-	bucket      string
-	options     client.WatchOptions
-	unavailable int
+	a       *app
+	bucket  string
+	options client.WatchOptions
+
+	// What was last said about the watch's health.
+	unavailable  int
+	disconnected bool
 }
 
 // watchLine is an event as JSON.
@@ -39,7 +42,8 @@ func newWatch(a *app) *cobra.Command {
 	w := watching{a: a}
 	c := &cobra.Command{Use: "watch", Short: "Print changes as they happen", Args: cobra.NoArgs,
 		Long: `Print the changes of a bucket's keys until interrupted, one per line. The command continues at
-another node if one fails. "reset" means that changes were missed. JSON output has one object per
+another node if one fails or is cut off, and waits if none can serve it. It says on standard error
+when changes are held up. "reset" means that changes were missed. JSON output has one object per
 line, and includes the cursors from which --cursor continues.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := interruptible(c.Context())
@@ -89,12 +93,30 @@ func watchError(err error) error {
 	return err
 }
 
+// printHealth says on standard error if an event changes the watch's health, and reports whether it does.
+func (w *watching) printHealth(e *client.Event) bool {
+	disconnected := e.Disconnected != nil
+	tellsHealth := e.Kind == client.EventProgress || e.Kind == client.EventSynced
+	if !tellsHealth || e.Unavailable == w.unavailable && disconnected == w.disconnected {
+		return false
+	}
+	w.unavailable = e.Unavailable
+	w.disconnected = disconnected
+	switch {
+	case disconnected:
+		fmt.Fprintf(w.a.stderr, "not connected, trying again: %s\n", printable(e.Disconnected.Error()))
+	case e.Unavailable > 0:
+		fmt.Fprintf(w.a.stderr, "%d partitions are unavailable\n", e.Unavailable)
+	default:
+		fmt.Fprintln(w.a.stderr, "all partitions are available again")
+	}
+	return true
+}
+
 func (w *watching) print(e *client.Event) error {
 	a, line := w.a, w.line(e)
-	if e.Kind == client.EventProgress && e.Unavailable != w.unavailable {
-		w.unavailable = e.Unavailable
-		fmt.Fprintf(a.stderr, "%d partitions are unavailable\n", e.Unavailable)
-	} else if e.Kind == client.EventProgress && line.Cursor == "" {
+	healthChanged := w.printHealth(e)
+	if e.Kind == client.EventProgress && line.Cursor == "" && !healthChanged {
 		return nil
 	}
 	if a.output == asJSON || a.output == asNDJSON {

@@ -7,8 +7,12 @@ const (
 	WatchSkipsGap       Bug = "watch-skips-gap"       // N4: a new source continues without a scan
 	WatchMissesPurge    Bug = "watch-misses-purge"    // N5: a scan closes a gap although tombstones were purged
 	WatchMissesRecovery Bug = "watch-misses-recovery" // N5: a watch continues across a forced recovery
+	WatchSourceAlone    Bug = "watch-source-alone"    // N7: an eventual source that is cut off goes on serving polls
+	WatchPrimaryAlone   Bug = "watch-primary-alone"   // N7: a primary that is cut off lets polls wait
+	WatchTrustsCursor   Bug = "watch-trusts-cursor"   // N7: a resumed watch counts a partition as served before it has answered
 )
 
 func watches() []Bug {
-	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery}
+	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery,
+		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor}
 }

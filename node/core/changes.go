@@ -17,6 +17,9 @@ const (
 	pollReads = 64
 	// pollScanRows limits the keys that one poll of a scan examines.
 	pollScanRows = 256
+	// scanReadBytes is the least that a key of a scan takes of its poll's limit. It makes a watch's window limit the reads
+	// that its scans cause at a time, to about 4,000.
+	scanReadBytes = 512
 )
 
 // changedKey is a key to report, with the position of an answer that ends before it.
@@ -27,6 +30,9 @@ type changedKey struct {
 
 // servePoll answers a poll or lets it wait. reads holds those begun since the last record was staged.
 func (c *requests) servePoll(q *poll, reads changeReads) {
+	if bucket := c.sourceOf(q.bucket, q.partition); bucket != nil && !c.confirmSource(q, bucket) {
+		return
+	}
 	bucket, here := c.continuePoll(q)
 	switch {
 	case bucket == nil:
@@ -167,7 +173,11 @@ func (c *requests) readChanged(q *poll, bucket *hashring.Bucket, keys []changedK
 			c.answerChanged(q, keys, mine, end)
 		}
 	}
-	for _, k := range keys[:min(len(keys), pollReads)] {
+	most := pollReads
+	if q.kind == PollScan {
+		most = min(most, q.limit/scanReadBytes)
+	}
+	for _, k := range keys[:min(len(keys), most)] {
 		local, _, _ := c.summary(q.partition, q.bucket, k.key) // if it is damaged, its repair is another change
 		if size += len(k.key) + local.Size(); !q.fits(len(mine), size) {
 			break

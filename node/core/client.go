@@ -12,8 +12,9 @@ type requests struct {
 	route      func(origin, *Request) // restarts a request, whose bucket may have another mode by now
 	overBudget func()                 // called when the hints exceed their budget
 
-	fallbackOrder  *hashring.FallbackCache // derived from the ring
-	echoes         map[hashring.SID]Echo   // the last clock reading from each store
+	fallbackOrder  *hashring.FallbackCache  // derived from the ring
+	echoes         map[hashring.SID]Echo    // the last clock reading from each store
+	contacts       map[hashring.SID]contact // with the other owners of watched partitions
 	hedger         hedger
 	held           []*sharedPut // their messages are not sent yet
 	claims         claims

@@ -33,6 +33,7 @@ func New(cfg Config, eng Engine) *Core {
 	c := &Core{kernel: newKernel(cfg, eng)}
 	k := &c.kernel
 	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger(), claims: newClaims()}
+	c.requests.contacts = map[hashring.SID]contact{}
 	c.strong = newStrongDriver(k)
 	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
 	c.watches = watchers{kernel: k, byID: map[uint64]*watchOp{}}
@@ -239,6 +240,8 @@ func (c *Core) tick() {
 	c.purge.tick()
 	c.reclaim.tick()
 	c.feeds.tick(c.now.Mono)
+	c.requests.checkContacts()
+	c.strong.checkContacts()
 	c.handoff.sweep()
 	c.handoff.checkCatchUps()
 }

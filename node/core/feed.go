@@ -13,10 +13,10 @@ import (
 // both modes share at the source. changes.go and strong_changes.go answer a poll, and watch.go sends them.
 
 const (
-	// pollBytes is the size at which the answer to a poll ends. It has at least one change.
+	// pollBytes is the largest limit of a poll. An answer to such a poll has at least one change, whatever its size.
 	pollBytes = LoadSliceBytes
-	// waitBytes replaces it for a PollWait, with no minimum: all partitions may answer one at once.
-	waitBytes = 8 << 10
+	// briefBytes is the smallest limit, and that of every PollWait: all partitions may answer such a poll at once.
+	briefBytes = 8 << 10
 	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
 	// watcher's position stays within what sources keep.
 	pollSkips = 256
@@ -26,6 +26,9 @@ const (
 	maxWaitingBytes = 128 << 20
 	// feedFor is how long a partition counts as watched after a poll.
 	feedFor = 2 * time.Minute
+	// contactFor is how long a source goes on serving polls without word from a majority (N7). It covers a tick between
+	// pings or heartbeats, and a round trip of more than a second.
+	contactFor = 3 * time.Second
 )
 
 // Position is how far a watch has followed one partition. Only sources change it.
@@ -61,6 +64,11 @@ const (
 	PollWait                   // the same, once there are any or Timeout has passed
 	PollScan                   // the next slice of Position.Scan
 	PollRetain                 // from a primary to its members: the log is watched. It is not answered
+
+	// Between the owners of a watched eventual partition (changes_contact.go). The answers repeat ID and Gen.
+	PollPing
+	PollPong
+	PollPongLowSpace // from a store that refuses writes
 )
 
 // poll is a MsgPoll at its source.
@@ -71,8 +79,11 @@ type poll struct {
 	kind      PollKind
 	bucket    hashring.BucketID
 	prefix    []byte
-	at        Position      // it advances while the poll waits
-	asked     uint64        // the index in the message
+	at        Position // it advances while the poll waits
+	asked     uint64   // the index in the message
+	limit     int      // of the answer, in bytes
+	sinceMS   int64    // see WatchRequest.SinceMS
+	arrived   time.Duration
 	until     time.Duration // PollWait
 }
 
@@ -86,10 +97,7 @@ func (q *poll) wants(b hashring.BucketID, key []byte) bool {
 
 // fits reports whether an answer that has n changes, of size bytes with the next one, has room for that one.
 func (q *poll) fits(n, size int) bool {
-	if q.kind == PollWait {
-		return size <= waitBytes
-	}
-	return n == 0 || size <= pollBytes
+	return size <= q.limit || n == 0 && q.limit == pollBytes
 }
 
 // feed is the state of a partition that is being watched at this store.
@@ -103,15 +111,22 @@ type feed struct {
 
 // feeds is empty unless something is watched.
 type feeds struct {
-	of      map[uint32]*feed
-	due     []*poll // to be served at the end of the step
-	waiting int     // the size of the waiting polls
+	of  map[uint32]*feed
+	due []*poll // to be served at the end of the step
+	// confirming holds the polls that wait for the answers to pings.
+	confirming []*poll
+	waiting    int // the size of those, and of the polls that wait for a change
 }
 
 // onPoll queues a poll for the end of the step.
 func (k *kernel) onPoll(m *Message) {
-	q := &poll{from: m.From, id: m.ID, seq: m.Gen, partition: m.Partition, kind: m.Poll, bucket: m.Bucket, prefix: bytes.Clone(m.Prefix), at: *m.Position,
-		asked: m.Position.Index, until: k.now.Mono + min(m.Timeout, maxPollWait)}
+	q := &poll{
+		from: m.From, id: m.ID, seq: m.Gen,
+		partition: m.Partition, kind: m.Poll, bucket: m.Bucket, prefix: bytes.Clone(m.Prefix),
+		at: *m.Position, asked: m.Position.Index,
+		limit: int(min(max(m.Limit, briefBytes), pollBytes)), sinceMS: m.SinceMS,
+		arrived: k.now.Mono, until: k.now.Mono + min(m.Timeout, maxPollWait),
+	}
 	k.feeds.due = append(k.feeds.due, q)
 }
 
@@ -141,6 +156,14 @@ func (fs *feeds) wake(f *feed) {
 	}
 	clear(f.waiting)
 	f.waiting = f.waiting[:0]
+}
+
+// wakeConfirming makes the polls due that wait for the answers to pings.
+func (fs *feeds) wakeConfirming() {
+	for _, q := range fs.confirming {
+		fs.release(q)
+	}
+	fs.confirming = nil
 }
 
 // release makes a waiting poll due.

@@ -37,7 +37,7 @@ const (
 	MsgBeats       Kind = 20 // heartbeats of strong partitions, and answers to them: Strong
 	MsgSlice       Kind = 21 // one slice of a partition, for a backup: Scan, Values
 	MsgSliceReply  Kind = 22 // Slice, nil if the strong log is gone; or Reason
-	MsgPoll        Kind = 23 // the changes of a partition, for a watch: Poll, Position, Prefix, Gen
+	MsgPoll        Kind = 23 // the changes of a partition, for a watch: Poll, Position, Prefix, Gen, Limit, SinceMS
 	MsgPollReply   Kind = 24 // Gen, Rows, More and Position, which is nil for a reset; or Reason
 	KindCount      Kind = 25
 )
@@ -97,7 +97,7 @@ type Message struct {
 
 	Prefix []byte // scan, poll
 	Cursor []byte // scan, hint pull: exclusive start, empty: from the beginning; scan reply: last key looked at
-	Limit  uint32 // scan, hint pull: maximum rows
+	Limit  uint32 // scan, hint pull: maximum rows; poll: maximum bytes
 	Values bool   // scan
 	Rows   []Row  // scan reply, hint page, hint done (without objects)
 	More   bool   // scan reply, hint page; hint notice: unused
@@ -110,6 +110,7 @@ type Message struct {
 
 	Poll     PollKind  // poll
 	Position *Position // poll and its reply
+	SinceMS  int64     // poll: see WatchRequest.SinceMS
 
 	Exchange *antientropy.Message // exchange
 	N        uint8                // exchange: selects the tree by its buckets' n

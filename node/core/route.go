@@ -112,6 +112,18 @@ func (c *Core) onMessage(m *Message) {
 	c.dispatch(m)
 }
 
+// routePoll separates the pings between owners from the polls of watches.
+func (c *Core) routePoll(m *Message) {
+	switch m.Poll {
+	case PollPing:
+		c.requests.onPing(m)
+	case PollPong, PollPongLowSpace:
+		c.requests.onPong(m)
+	default:
+		c.onPoll(m)
+	}
+}
+
 // servePolls passes the polls that are due to the component for their bucket's mode, and reports whether there
 // were any.
 func (c *Core) servePolls() bool {
@@ -154,7 +166,7 @@ func (c *Core) dispatch(m *Message) {
 			c.requests.onSlice(m)
 		}
 	case MsgPoll:
-		c.onPoll(m)
+		c.routePoll(m)
 	case MsgHintNotice:
 		c.handoff.onHintNotice(m)
 	case MsgHintPull:

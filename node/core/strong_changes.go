@@ -37,10 +37,28 @@ func (c *strongDriver) servePoll(q *poll) {
 	case !s.begin():
 	case q.kind != PollWait:
 		s.r.Read(&strong.Read{Level: strong.Leader, Bucket: q.bucket, Key: []byte{0}, Deadline: c.now.Mono + DefaultDeadline, Waiter: s})
+	case !inContact(s.r, c.now.Mono):
+		c.refusePoll(q, quorum.ReasonUnreachable)
 	case s.ahead(): // only a confirmed primary can tell why
 		c.answerPoll(q, nil, q.at, true)
 	default:
 		s.follow()
+	}
+}
+
+// inContact reports whether a primary has lately heard from a majority. One that has not goes on leading, but may have
+// been replaced, so its silence says nothing (N7).
+func inContact(r *strong.Replica, now time.Duration) bool {
+	return r.HeardMajority(now-contactFor) || plant.Is(plant.WatchPrimaryAlone)
+}
+
+// checkContacts runs at each tick. It ends the wait of the polls at primaries that have lost contact.
+func (c *strongDriver) checkContacts() {
+	for _, p := range sortedKeys(c.feeds.of) {
+		f, sp := c.feeds.of[p], c.partitions[p]
+		if len(f.waiting) > 0 && sp != nil && sp.r != nil && sp.r.Leads() && !inContact(sp.r, c.now.Mono) {
+			c.feeds.wake(f)
+		}
 	}
 }
 
@@ -98,9 +116,15 @@ func (s strongPoll) follow() {
 	for _, e := range entries {
 		n := len(rows)
 		for c := range e.Changes {
-			if s.wants(e.Bucket, c.Key) {
-				rows, size = append(rows, Row{Key: c.Key, Gen: e.Index, Strong: c.Value}), size+len(c.Key)+c.Value.Size()
+			if !s.wants(e.Bucket, c.Key) {
+				continue
 			}
+			if s.hidden(e, c) {
+				s.c.resetPoll(s.poll)
+				return
+			}
+			rows = append(rows, Row{Key: c.Key, Gen: e.Index, Strong: c.Value})
+			size += len(c.Key) + c.Value.Size()
 		}
 		if len(rows) > MaxListLimit || !s.fits(n, size) {
 			rows = rows[:n]
@@ -115,6 +139,13 @@ func (s strongPoll) follow() {
 	s.c.nothingNew(s.poll, to)
 }
 
+// hidden reports whether a change has a value that the watcher's credentials may never have been able to read: it was
+// written before they existed, and its key no longer has it (N8).
+func (s strongPoll) hidden(e *strong.Entry, c strong.Change) bool {
+	predates := s.sinceMS != 0 && e.TimeMS <= s.sinceMS
+	return predates && c.Value.Live() && !s.r.IsCurrent(e.Bucket, c.Key, c.Value.Version)
+}
+
 // scan reports the next live keys. It omits those written after the poll's position: the log has them, and may
 // have older versions first.
 func (s strongPoll) scan() {
@@ -123,7 +154,7 @@ func (s strongPoll) scan() {
 		c.refusePoll(s.poll, quorum.ReasonOverloaded)
 		return
 	}
-	l := Load{Kind: LoadStrongLive, Partition: s.partition, Bucket: s.bucket, Generation: generation, Prefix: s.prefix, After: s.at.After, MaxRows: MaxListLimit, MaxBytes: pollBytes}
+	l := Load{Kind: LoadStrongLive, Partition: s.partition, Bucket: s.bucket, Generation: generation, Prefix: s.prefix, After: s.at.After, MaxRows: MaxListLimit, MaxBytes: s.limit}
 	s.sp.flush() // slices come from disk
 	c.whenDurable(c.lastSeq, func() {
 		c.load(l, func(l *Loaded) {
@@ -140,11 +171,18 @@ func (s strongPoll) scan() {
 
 func (s strongPoll) scanned(l *Loaded) {
 	var rows []Row
-	to := s.at
+	to, size := s.at, 0
 	for _, row := range l.Rows {
-		if to.After = row.Key; s.wants(s.bucket, row.Key) && (row.Strong.Version.Index <= to.Index || plant.Is(plant.WatchScansAhead)) {
+		inLog := row.Strong.Version.Index > to.Index && !plant.Is(plant.WatchScansAhead)
+		if s.wants(s.bucket, row.Key) && !inLog {
+			size += len(row.Key) + row.Strong.Size()
+			if !s.fits(len(rows), size) {
+				s.c.answerPoll(s.poll, rows, to, true)
+				return
+			}
 			rows = append(rows, Row{Key: row.Key, Strong: row.Strong})
 		}
+		to.After = row.Key
 	}
 	if !l.More {
 		to.Scan, to.After = 0, nil

@@ -24,7 +24,7 @@ const (
 )
 
 // WatchRequest pulls the next changes of a watch. If the shard does not have the watch, it begins it. The reply
-// comes once there is something to tell, or else at the request's deadline.
+// comes once there is something to tell and every partition has been tried, or else at the request's deadline.
 type WatchRequest struct {
 	ID      uint64 // chosen by the front end, which pulls one at a time
 	Bucket  hashring.BucketID
@@ -32,7 +32,10 @@ type WatchRequest struct {
 	Values  bool       // only the caller's rules depend on it: rows always have their values
 	Initial bool       // a watch without From, and any watch after a reset, first reports the keys that exist
 	From    []Position // by partition; nil: from now on
-	Close   bool       // end the watch
+	// SinceMS is when the caller's credentials were made, in Unix milliseconds, or 0. Instead of showing a value that
+	// was written before then and is no longer current, the watch is reset (N8).
+	SinceMS int64
+	Close   bool // end the watch
 }
 
 // Changes answers a WatchRequest.
@@ -44,7 +47,7 @@ type Changes struct {
 	Open bool
 	// Synced means that every partition has caught up at some time since the watch began or was reset.
 	Synced bool
-	// Unavailable counts the partitions that have not been served for switchAfter.
+	// Unavailable counts the partitions that have not been served yet, or not for heldAfter (N7).
 	Unavailable int
 }
 
@@ -109,6 +112,7 @@ func (c *watchers) onPull(to origin, r *Request) {
 	default:
 		o = &watchOp{c: c, req: *r.Watch, strong: bucket.Mode == hashring.Strong}
 		o.id, o.req.From, c.byID[o.req.ID] = c.addOp(o), nil, o
+		o.parts = make([]watchPart, len(c.ring.Partitions))
 		o.begin(r.Watch.From)
 	}
 	o.pull, o.pullEnd = &to, c.deadlineOf(r)
@@ -117,22 +121,31 @@ func (c *watchers) onPull(to origin, r *Request) {
 
 // begin starts all partitions at their positions in from, or anew if it is nil.
 func (o *watchOp) begin(from []Position) {
-	o.parts, o.out = make([]watchPart, len(o.c.ring.Partitions)), Changes{}
+	o.out = Changes{}
 	o.charge(-o.bytes)
 	for i := range o.parts {
 		p := &o.parts[i]
-		if p.behind = true; from != nil && from[i].Open {
+		*p = watchPart{
+			behind:    true,
+			served:    p.served, // a reset does not change which partitions are available
+			following: pollTrack{limit: briefBytes, held: p.following.held},
+			scanning:  pollTrack{limit: briefBytes},
+		}
+		if from != nil && from[i].Open {
 			p.at = from[i]
 		} else if o.req.Initial {
 			p.at.Scan = ScanLive
 		}
+	}
+	if from == nil { // it will be shown nothing that is older than itself, except current values
+		o.req.SinceMS = 0
 	}
 }
 
 // reset begins the watch anew. Answers to earlier polls no longer match.
 func (o *watchOp) reset() {
 	o.begin(nil)
-	o.out.Reset, o.news = true, true
+	o.out.Reset = true
 }
 
 // add queues an update for the next pull.
@@ -173,9 +186,14 @@ func (o *watchOp) advance() {
 		return
 	}
 	s := o.survey()
-	o.news = o.news || s.open && !o.out.Open || s.synced && !o.out.Synced
-	o.out.Open, o.out.Synced, o.out.Unavailable = s.open, s.synced, s.unavailable
-	if o.pull != nil && (o.news || now >= o.pullEnd) {
+	availabilityChanged := (s.unavailable == 0) != (o.out.Unavailable == 0)
+	o.news = o.news || s.open && !o.out.Open || s.synced && !o.out.Synced || availabilityChanged
+	o.out.Open = s.open
+	o.out.Synced = s.synced
+	o.out.Unavailable = s.unavailable
+	// Until every partition has been tried, the count of the unavailable ones means little.
+	urgent := o.out.Reset || o.news && s.open && s.tried
+	if o.pull != nil && (urgent || now >= o.pullEnd) {
 		out := o.out
 		o.c.answer(*o.pull, &Reply{Changes: &out})
 		o.pull, o.pullEnd, o.out.Reset, o.out.Updates, o.news = nil, now+watchIdle, false, nil, false

@@ -5,20 +5,32 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
 
 // How a watch polls its partitions. Each has one poll at a time, which keeps the changes of a key in order (N1).
+//
+// A watch limits the bytes that it asks for, not the number of its polls (N6). With a fixed number, it would take
+// hundreds of round trips to visit all partitions, although most of them have little or nothing to say. So every
+// partition is first asked for a brief answer, and only one that has more is asked for larger ones.
 
 const (
-	// watchWidth limits a watch's outstanding polls that do not wait. Their answers may be large.
-	watchWidth = 8
-	// watchScans limits the partitions that a watch scans at a time. A cursor records only finished scans.
-	watchScans = 4
+	// watchWindow limits the sum of the limits of a watch's outstanding polls. It leaves out the brief polls for
+	// changes, of which every partition may have one.
+	watchWindow = 2 << 20
+	// limitGrowth is the factor by which a partition's limit grows, from briefBytes to pollBytes, while it has more.
+	limitGrowth = 4
 	// pollTimeout is how long an answer may take, beyond the time that the poll waits for a change.
 	pollTimeout = DefaultDeadline + 2*tickEvery
-	// pollPause is the delay after a poll has failed.
-	pollPause = 200 * time.Millisecond
+	// largePollTimeout replaces it for a poll that may bring the largest value. A distant connection needs many
+	// round trips to reach its speed.
+	largePollTimeout = 3 * pollTimeout
+	// pollPause is the delay after a poll has failed. It grows with each further failure, up to maxPollPause.
+	pollPause    = 200 * time.Millisecond
+	maxPollPause = time.Second
+	// heldAfter is how long a partition may go unserved before it counts as unavailable.
+	heldAfter = 2 * time.Second
 	// switchAfter is how long the polls of an eventual partition may fail before another owner is asked. That
 	// costs a scan.
 	switchAfter = 2 * time.Second
@@ -26,67 +38,136 @@ const (
 
 // watchPart is a watch's state in one partition.
 type watchPart struct {
-	at      Position
-	to      hashring.SID  // the store being polled
-	seq     uint64        // of the outstanding poll; 0: there is none
-	due     time.Duration // when that poll times out, or the next one may be sent
-	failing time.Duration // since when polls have failed; 0: the last one did not
-	tries   int           // rotates the choice of another source
-	kind    PollKind      // of the last poll
-	behind  bool          // the next poll must not wait
-	scans   bool          // it has one of the watchScans turns
+	at   Position
+	to   hashring.SID  // the store being polled
+	seq  uint64        // of the outstanding poll; 0: there is none
+	due  time.Duration // when that poll times out, or the next one may be sent
+	kind PollKind      // of the last poll
+
+	// Following the changes and scanning succeed or fail on their own, so that one cannot hide the other's trouble.
+	following pollTrack
+	scanning  pollTrack
+	tries     int // failed polls since the last answer; rotates the choice of another source
+
+	tried   bool // a poll has been answered, or has failed
+	served  bool // a poll has been answered
+	behind  bool // the next poll must not wait
+	hasTurn bool // its scan is among those that fit the window
 	synced  bool
+}
+
+// pollTrack is the recent history of one kind of poll in a partition.
+type pollTrack struct {
+	limit   int           // of the next answer, in bytes
+	held    time.Duration // since when polls have brought nothing, for any reason; 0: the last one was answered
+	failing time.Duration // the same, but not counting refusals for overload
+}
+
+// lasted reports whether a state that began at since has lasted for d. 0 means that it has not begun.
+func lasted(since, d, now time.Duration) bool { return since != 0 && now >= since+d }
+
+// track returns the history that polls of a kind belong to.
+func (p *watchPart) track(kind PollKind) *pollTrack {
+	if kind == PollScan {
+		return &p.scanning
+	}
+	return &p.following
+}
+
+// windowShare returns how much of watchWindow a poll of this kind takes.
+func (p *watchPart) windowShare(kind PollKind) int {
+	limit := p.track(kind).limit
+	if kind != PollScan && limit == briefBytes {
+		return 0
+	}
+	return limit
+}
+
+// unavailable reports whether the partition's changes are held up. One that has never answered is not known to be
+// served, so it counts too (N7).
+func (p *watchPart) unavailable(now time.Duration) bool {
+	if !p.served && !plant.Is(plant.WatchTrustsCursor) {
+		return true
+	}
+	return lasted(p.following.held, heldAfter, now) || lasted(p.scanning.held, heldAfter, now)
+}
+
+// stuck reports whether it is time to ask another source.
+func (p *watchPart) stuck(now time.Duration) bool {
+	return lasted(p.following.failing, switchAfter, now) || lasted(p.scanning.failing, switchAfter, now)
 }
 
 // watchSurvey sums up a watch's partitions.
 type watchSurvey struct {
-	open, synced             bool
-	busy, scans, unavailable int
+	open        bool // all have a position
+	tried       bool // all have answered or failed
+	synced      bool
+	asked       int // bytes of watchWindow that are taken
+	unavailable int
 }
 
 // survey fails the polls that have timed out, and sums up the partitions.
 func (o *watchOp) survey() watchSurvey {
-	s, now := watchSurvey{open: true, synced: true}, o.c.now.Mono
+	now := o.c.now.Mono
+	s := watchSurvey{open: true, tried: true, synced: true}
 	for i := range o.parts {
 		p := &o.parts[i]
 		if p.seq != 0 && now >= p.due {
 			o.fail(p)
 		}
-		s.open, s.synced = s.open && p.at.Open, s.synced && p.synced
-		if p.seq != 0 && p.kind != PollWait {
-			s.busy++
+		s.open = s.open && p.at.Open
+		s.tried = s.tried && p.tried
+		s.synced = s.synced && p.synced
+		if p.seq != 0 {
+			s.asked += p.windowShare(p.kind)
 		}
-		if p.scans {
-			s.scans++
-		}
-		if p.stuck(now) {
+		if p.unavailable(now) {
 			s.unavailable++
 		}
 	}
 	return s
 }
 
-// stuck reports whether the partition's polls have failed for switchAfter.
-func (p *watchPart) stuck(now time.Duration) bool {
-	return p.failing != 0 && now >= p.failing+switchAfter
+// assignTurns lets the first unfinished scans proceed, as many as fit the window. As their slices grow, later ones
+// lose their turn. A few partitions are therefore finished before the others, which matters because a cursor
+// records only finished scans.
+func (o *watchOp) assignTurns() {
+	room := watchWindow
+	for i := range o.parts {
+		p := &o.parts[i]
+		p.hasTurn = p.at.Scan != 0 && room > 0 && p.following.failing == 0
+		if !p.hasTurn {
+			continue
+		}
+		room -= p.scanning.limit
+		if p.seq != 0 && p.kind == PollWait { // its answer will no longer match
+			p.seq = 0
+			p.due = 0
+		}
+	}
 }
 
 // pollDue sends the polls that are due and fit the limits. It returns when the next is due or times out, or 0.
 func (o *watchOp) pollDue(s watchSurvey) (wake time.Duration) {
+	if s.open {
+		o.assignTurns()
+	}
 	now, first := o.c.now.Mono, o.next
 	for n := range o.parts {
 		i := (first + n) % len(o.parts)
 		p := &o.parts[i]
-		if s.open && p.at.Scan != 0 && !p.scans && s.scans < watchScans && p.failing == 0 {
-			if p.scans, s.scans = true, s.scans+1; p.seq != 0 && p.kind == PollWait {
-				p.seq, p.due = 0, 0
-			}
-		}
-		if p.seq == 0 && now >= p.due && o.bytes < watchBytes && (s.open || !p.at.Open) {
-			if kind := p.nextKind(); kind == PollWait {
+		idle := p.seq == 0 && now >= p.due
+		// An opening poll brings no changes, so it needs no room. All others wait until the watch is open (N1).
+		allowed := !p.at.Open || s.open && o.bytes < watchBytes
+		if idle && allowed {
+			kind := p.nextKind()
+			switch share := p.windowShare(kind); {
+			case share == 0:
 				o.poll(uint32(i), kind)
-			} else if s.busy < watchWidth && o.poll(uint32(i), kind) {
-				s.busy, o.next = s.busy+1, i+1
+			case s.asked < watchWindow:
+				o.poll(uint32(i), kind)
+				s.asked += share
+				o.next = i + 1
 			}
 		}
 		if p.due > now {
@@ -100,30 +181,41 @@ func (o *watchOp) pollDue(s watchSurvey) (wake time.Duration) {
 // neither starves the other.
 func (p *watchPart) nextKind() PollKind {
 	switch {
-	case p.scans && p.kind != PollScan:
+	case p.hasTurn && p.served && p.kind != PollScan:
 		return PollScan
-	case p.scans, p.behind:
+	case p.hasTurn, p.behind:
 		return PollNow
 	}
 	return PollWait
 }
 
-// poll polls a partition's source, and reports whether there is one.
-func (o *watchOp) poll(i uint32, kind PollKind) bool {
+// poll polls a partition's source. It fails at once if there is none.
+func (o *watchOp) poll(i uint32, kind PollKind) {
 	p := &o.parts[i]
-	if p.to = o.pick(i); p.to.IsZero() {
+	p.kind = kind
+	p.to = o.pick(i)
+	if p.to.IsZero() {
 		o.fail(p)
-		return false
+		return
 	}
-	var wait time.Duration
-	if kind == PollWait { // at random, so that the polls of many watches do not end together
-		wait = maxPollWait/2 + time.Duration(o.c.cfg.Rand.Int64N(int64(maxPollWait/2)))
+	at, limit := p.at, p.track(kind).limit
+	m := &Message{Kind: MsgPoll, To: p.to, ID: o.id, Partition: i, Bucket: o.req.Bucket, Prefix: o.req.Prefix,
+		Poll: kind, Position: &at, Limit: uint32(limit)}
+	if !p.synced { // afterwards, every change is newer than the watch, and so than its credentials
+		m.SinceMS = o.req.SinceMS
+	}
+	timeout := pollTimeout
+	switch {
+	case kind == PollWait: // at random, so that the polls of many watches do not end together
+		m.Timeout = maxPollWait/2 + time.Duration(o.c.cfg.Rand.Int64N(int64(maxPollWait/2)))
+	case limit == pollBytes:
+		timeout = largePollTimeout
 	}
 	o.polls++
-	p.seq, p.kind, p.due = o.polls, kind, o.c.now.Mono+wait+pollTimeout
-	at := p.at
-	o.c.send(&Message{Kind: MsgPoll, To: p.to, ID: o.id, Gen: p.seq, Partition: i, Bucket: o.req.Bucket, Prefix: o.req.Prefix, Poll: kind, Position: &at, Timeout: wait})
-	return true
+	m.Gen = o.polls
+	p.seq = o.polls
+	p.due = o.c.now.Mono + m.Timeout + timeout
+	o.c.send(m)
 }
 
 // sources returns the stores that can serve a partition's polls.
@@ -150,13 +242,28 @@ func (o *watchOp) pick(i uint32) hashring.SID {
 	return hashring.SID{}
 }
 
-// fail ends a partition's poll without a result.
-func (o *watchOp) fail(p *watchPart) {
-	if p.failing == 0 {
-		p.failing = max(o.c.now.Mono, 1)
+// postpone ends a partition's poll without a result, and delays the next one. That one does not wait for a change,
+// so its answer shows soon that the partition is served again.
+func (o *watchOp) postpone(p *watchPart, pause time.Duration) {
+	track := p.track(p.kind)
+	if track.held == 0 {
+		track.held = max(o.c.now.Mono, 1)
 	}
-	p.seq, p.due, p.behind, p.scans = 0, o.c.now.Mono+pollPause, true, false
+	p.seq = 0
+	p.due = o.c.now.Mono + pause
+	p.tried = true
+	p.behind = true
+}
+
+// fail postpones a partition whose source is in trouble.
+func (o *watchOp) fail(p *watchPart) {
 	p.tries++
+	o.postpone(p, min(time.Duration(p.tries)*pollPause, maxPollPause))
+	track := p.track(p.kind)
+	if track.failing == 0 {
+		track.failing = max(o.c.now.Mono, 1)
+	}
+	p.following.limit = briefBytes // a source that stays silent must not occupy the window
 }
 
 // giveUp fails the outstanding polls for whose partition and store lost returns true.
@@ -180,7 +287,7 @@ func (o *watchOp) onMessage(m *Message) {
 	o.touch()
 	switch {
 	case m.Reason == quorum.ReasonOverloaded: // a scan at another owner would only add to the load
-		p.seq, p.due = 0, o.c.now.Mono+retryAfter
+		o.postpone(p, retryAfter)
 	case m.Reason != quorum.ReasonNone:
 		o.fail(p)
 	case m.Position == nil:
@@ -193,8 +300,30 @@ func (o *watchOp) onMessage(m *Message) {
 
 // answered takes the position that a source has returned.
 func (p *watchPart) answered(m *Message) {
-	p.at, p.seq, p.due, p.failing, p.tries = *m.Position, 0, 0, 0, 0
+	hasMore := m.More
+	if p.kind == PollScan {
+		hasMore = m.Position.Scan != 0
+	}
+	track := p.track(p.kind)
+	limit := briefBytes
+	switch {
+	case m.More && len(m.Rows) == 0: // the next value does not fit
+		limit = pollBytes
+	case hasMore:
+		limit = min(track.limit*limitGrowth, pollBytes)
+	}
+	*track = pollTrack{limit: limit}
+	if m.Position.Store != p.at.Store { // the scan begins again, at a source that has not failed yet
+		p.scanning = pollTrack{limit: briefBytes}
+	}
+	if p.scanning.failing == 0 {
+		p.tries = 0
+	}
+	p.at = *m.Position
+	p.seq = 0
+	p.due = 0
+	p.tried = true
+	p.served = true
 	p.behind = m.More || p.kind == PollScan // the log has what a scan omits
-	p.scans = p.scans && p.at.Scan != 0
 	p.synced = p.synced || !p.behind && p.at.Scan == 0
 }

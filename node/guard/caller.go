@@ -32,6 +32,12 @@ func (g *Guard) newCaller(who string, t access.Token) *Caller {
 // Rules returns what the caller may do.
 func (c *Caller) Rules() access.Rules { return c.token.Rules }
 
+// CreatedMS returns when the caller's token was made, in Unix milliseconds, or 0 if it has none.
+func (c *Caller) CreatedMS() int64 { return c.token.CreatedMS }
+
+// CountUse counts a request in the metrics, but not against the limits. A stream calls it from time to time.
+func (c *Caller) CountUse() { c.served.Add(1) }
+
 // Anonymous reports whether the caller has shown no credentials, which the trust mode accept allows.
 func (c *Caller) Anonymous() bool { return c == c.g.anonymous }
 

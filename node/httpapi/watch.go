@@ -16,6 +16,9 @@ const (
 	DefaultMaxWatches = 1024
 	// progressEvery is the longest silence of a stream, so that clients and proxies can tell it from a dead one.
 	progressEvery = 5 * time.Second
+	// openWithin is the default deadline for a watch to begin. It leaves time to ask a second owner of a partition
+	// whose first one turns out to be cut off.
+	openWithin = 5 * time.Second
 	// A cursor follows events after cursorEvery, or after cursorBytes of them. It is too large to send with each.
 	cursorEvery = time.Second
 	cursorBytes = 256 << 10
@@ -30,6 +33,7 @@ type watcher struct {
 	req    core.WatchRequest // From is where the events written so far end
 	open   bool              // the client has been sent positions for all partitions
 	synced bool              // and that it has caught up
+	held   bool              // and that some partitions are unavailable
 	nowMS  int64             // the cluster time of the last pull
 
 	cursor string    // the last one sent
@@ -99,7 +103,10 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 	if from.cluster == clusterTag(ring.Cluster) && from.bucket == w.bucket.ID {
 		w.req.From = from.at
 	}
-	return w, cmp.Or(common.Timeout, core.DefaultDeadline), from.at != nil && w.req.From == nil, nil
+	if c.who != nil && w.req.Values {
+		w.req.SinceMS = c.who.CreatedMS()
+	}
+	return w, cmp.Or(common.Timeout, openWithin), from.at != nil && w.req.From == nil, nil
 }
 
 // parse reads the parameters and returns the cursor, which is zero if there is none.

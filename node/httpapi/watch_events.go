@@ -60,7 +60,7 @@ func (w *watcher) write(ch *core.Changes) (gone bool, f *api.Fault) {
 	case ch.Synced && !w.synced:
 		w.open, w.synced = true, true
 		w.progress(&b, "synced", progress)
-	case ch.Open && !w.open, w.cursorDue() <= 0:
+	case ch.Open && !w.open, ch.Open && w.held != (ch.Unavailable > 0), w.cursorDue() <= 0:
 		w.open = w.open || ch.Open
 		w.progress(&b, "progress", progress)
 	}
@@ -133,8 +133,19 @@ func (w *watcher) progress(b *eventBuffer, name string, data any) {
 			w.cursor, id = cursor, &cursor
 		}
 	}
+	if p, ok := data.(progressEvent); ok {
+		w.held = p.Unavailable > 0
+		w.countUse()
+	}
 	w.unsent, w.sentAt = 0, w.c.a.Now()
 	b.add(name, id, data)
+}
+
+// countUse shows in the metrics that the watch's token is still in use, so that nobody revokes it for being idle.
+func (w *watcher) countUse() {
+	if w.c.who != nil {
+		w.c.who.CountUse()
+	}
 }
 
 // end writes the last event of a stream, which says why it ends and where.

@@ -136,3 +136,26 @@ func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
 		t.Errorf("status %d", a.StatusCode)
 	}
 }
+
+func TestAWatchKnowsTheAgeOfItsToken(t *testing.T) {
+	g := newGuarded(t)
+	g.b.pulls(func(int) {}, core.Changes{Open: true, Updates: g.b.opening()})
+	must(g.try(g.tls, g.token(access.Token{CreatedMS: 1234}, "read,list:*"), "GET /v1/watch/fixed", ""))
+	if got := g.b.requests()[0].Watch.SinceMS; got != 1234 {
+		t.Errorf("SinceMS is %d, want 1234", got)
+	}
+}
+
+// The clock stands still, so no progress event is due otherwise.
+func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
+	g := newGuarded(t)
+	g.b.pulls(func(int) {}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Open: true, Unavailable: 2}, core.Changes{Open: true})
+	a := must(g.try(g.tls, g.token(access.Token{Name: "watcher"}, "read,list:*"), "GET /v1/watch/fixed", ""))
+	got := regexp.MustCompile(`"unavailable":\d`).FindAllString(string(a.body), -1)
+	if want := []string{`"unavailable":0`, `"unavailable":2`, `"unavailable":0`}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if uses := g.api.Guard.Stats().Served["token:watcher"]; uses != 4 {
+		t.Errorf("the token counts %d requests, want one and one for each progress event", uses)
+	}
+}

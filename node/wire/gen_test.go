@@ -216,7 +216,8 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[core.Cut]().Draw(t, "since")}
 	case core.MsgPoll:
 		m.Bucket, m.Gen, m.Prefix = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Uint64().Draw(t, "gen"), bytesOf(t, "prefix", 0, 20)
-		m.Poll, m.Position = core.PollKind(rapid.ByteMax(byte(core.PollRetain)).Draw(t, "poll")), genWatchPosition(t)
+		m.Poll, m.Position = core.PollKind(rapid.ByteMax(byte(core.PollPongLowSpace)).Draw(t, "poll")), genWatchPosition(t)
+		m.Limit, m.SinceMS = rapid.Uint32().Draw(t, "limit"), rapid.Int64().Draw(t, "since")
 		m.Timeout = time.Duration(rapid.Int64().Draw(t, "wait"))
 	case core.MsgPollReply:
 		m.Gen, m.More = rapid.Uint64().Draw(t, "gen"), rapid.Bool().Draw(t, "more")

@@ -82,6 +82,7 @@ func goldenMessages() (all []core.Message) {
 		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
 		m.Round = &core.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
 		m.Strong = goldenStrong()
+		m.SinceMS = 1_700_000_000_000
 		m.Poll, m.Position = core.PollScan, &core.Position{Open: true, Era: 2, Index: 300, Store: sid(5), Boot: 7, Purged: 3, Scan: core.ScanChanged, After: []byte("after")}
 		m.Scan = &core.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: core.Cut{Incarnation: 2, Index: 300}}
 		m.Slice = &core.Slice{Rows: m.Rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: m.Scan.Since, Behind: true,

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -18,11 +19,14 @@ const (
 
 func appendPoll(dst []byte, m *core.Message) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(m.Poll)), m.Gen), uint64(m.Bucket))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Limit)), uint64(m.SinceMS))
 	return appendPosition(appendBytes(appendDuration(dst, m.Timeout), m.Prefix), m.Position)
 }
 
 func (d *decoder) poll(m *core.Message) {
-	m.Poll, m.Gen, m.Bucket = core.PollKind(d.upTo(byte(core.PollRetain))), d.uvarint(), hashring.BucketID(d.uvarint())
+	m.Poll, m.Gen, m.Bucket = core.PollKind(d.upTo(byte(core.PollPongLowSpace))), d.uvarint(), hashring.BucketID(d.uvarint())
+	m.Limit = uint32(d.uvarintTo(math.MaxUint32))
+	m.SinceMS = int64(d.uvarint())
 	m.Timeout, m.Prefix, m.Position = d.duration(), d.bytes(core.MaxKey), d.position()
 }
 

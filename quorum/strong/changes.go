@@ -1,6 +1,10 @@
 package strong
 
-import "time"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
 
 // A backup reads the values in slices while entries are applied, and replays those entries afterwards, as
 // the receiver of a snapshot does (R2).
@@ -30,6 +34,16 @@ const (
 	// RetainFor is the age up to which it keeps them. They are gone at twice that age.
 	RetainFor = time.Minute
 )
+
+// HeardMajority reports whether this store leads, and has heard from a majority of every set at since or later, by
+// Now.Mono.
+func (r *Replica) HeardMajority(since time.Duration) bool { return r.Leads() && r.hears(since) }
+
+// IsCurrent reports whether a key's applied value has version v and is not overdue. It is false if the value cannot be read.
+func (r *Replica) IsCurrent(b hashring.BucketID, key []byte, v Version) bool {
+	value, err := r.store.Value(r.hard.Generation, b, key)
+	return err == nil && value.Live() && value.Version == v && !r.overdue(value)
+}
 
 // retention holds back the cutting of a watched log.
 type retention struct {
