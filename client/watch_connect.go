@@ -22,6 +22,8 @@ const (
 	watchSilence = 15 * time.Second
 	// eventMax bounds an event. It fits the largest object that replicas can merge, in base64.
 	eventMax = 48 << 20
+	// usualHeaderMax is about the longest header that proxies accept by default.
+	usualHeaderMax = 8000
 	// watchRefusals is how many nodes must refuse a watch that has worked before it ends. A node that is cut off may
 	// not know a new token or bucket.
 	watchRefusals = 3
@@ -96,12 +98,23 @@ func (b *Bucket) openStream(ctx context.Context, o WatchOptions, prefer *node, a
 	defer cancel()
 	if f := c.run(within, k); f != nil {
 		f.Op = "watch"
+		explainLongCursor(f, o.Cursor)
 		return s, f
 	}
 	s.events = bufio.NewScanner(s)
 	s.events.Buffer(nil, eventMax)
 	s.events.Split(splitEvents)
 	return s, nil
+}
+
+// explainLongCursor names the likely cause if a request with a long cursor is refused as malformed. The proxy's own
+// answer does not reach the caller, and the same watch has worked before.
+func explainLongCursor(f *Error, cursor string) {
+	refused := f.Status == http.StatusBadRequest || f.Status == http.StatusRequestHeaderFieldsTooLarge
+	if refused && f.RequestID == "" && len(cursor) > usualHeaderMax {
+		f.Detail = "a proxy seems to refuse the cursor, a header of " + strconv.Itoa(len(cursor)) +
+			" bytes; raise its limit (nginx: large_client_header_buffers 4 64k)"
+	}
 }
 
 // triedAt returns the node that a target belongs to, or nil if the call does not remember it.

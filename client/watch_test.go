@@ -130,3 +130,14 @@ func TestWatchChangesToANewToken(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchExplainsAProxysRefusalOfItsCursor(t *testing.T) {
+	c := watchServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<html>Request Header Or Cookie Too Large</html>", http.StatusBadRequest)
+	})
+	for _, err := range c.Bucket("b").Watch(t.Context(), WatchOptions{Cursor: strings.Repeat("c", 9000)}) {
+		if err == nil || !strings.Contains(err.Error(), "large_client_header_buffers") {
+			t.Fatalf("got %v, want an error that names the setting", err)
+		}
+	}
+}

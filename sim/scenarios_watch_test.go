@@ -63,11 +63,15 @@ func (s *script) cutOffWatch(n *node, bucket string, write func()) {
 	s.sees(x, "v1", 0)
 }
 
-// distantly spreads many partitions over nodes that are as far apart as they may be.
-func distantly(d *Draw) {
-	strongly(d)
-	d.Partitions = 256
-	d.RoundTrip = 300 * time.Millisecond
+// delayAll adds a delay to each direction of every link.
+func (s *script) delayAll(by time.Duration) {
+	for _, from := range s.w.nodes {
+		for _, to := range s.w.nodes {
+			if from != to {
+				s.w.delayLink(from, to, by)
+			}
+		}
+	}
 }
 
 // floods writes n other keys at once.
@@ -120,10 +124,12 @@ var watchScenarios = []scenario{
 		s.a.space(-1)
 	}},
 	{name: "W19 a watch at a distance", about: "at 300 ms of round trip it opens and resumes within a second, and scans within a few",
-		draw: distantly, steps: func(s *script) {
-			s.run(10 * time.Second)
+		draw: func(d *Draw) { d.Strong.On, d.Partitions = true, 64 }, steps: func(s *script) {
+			s.floods(s.a, "strict", 100)
+			s.floods(s.a, strongBucket, 100)
+			s.delayAll(150 * time.Millisecond)
+			defer s.delayAll(-150 * time.Millisecond)
 			for _, bucket := range []string{"strict", strongBucket} {
-				s.floods(s.a, bucket, 100)
 				x := s.w.newWatcher(stream(1, forWatchers), bucket, "")
 				x.req.Initial = true
 				x.connect(s.x)

@@ -71,8 +71,9 @@ func (x *watcher) cutOffPartitions(during period) (count int) {
 	for p := range uint32(x.w.draw.Partitions) {
 		cut := true
 		for v := during.ring; v <= newest && cut; v++ {
-			ring := x.w.auth.ringAt(v)
-			cut = ring != nil && ring.HasRing() && !x.mayHaveSource(ring, p, during.since)
+			if ring := x.w.auth.ringAt(v); ring != nil { // otherwise no node has had that version
+				cut = ring.HasRing() && !x.mayHaveSource(ring, p, during.since)
+			}
 		}
 		if cut {
 			count++

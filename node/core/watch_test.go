@@ -80,6 +80,5 @@ func TestAWatchThatIsDroppedForMemoryMissesNothing(t *testing.T) {
 		t.Errorf("%d watches are left, with %d bytes", len(all.byID), all.bytes-maxUnpulled)
 	}
 	all.bytes -= maxUnpulled
-	w.pull() // it has begun again
-	w.expectKey("k")
+	w.expectKey("k") // the pull begins it again
 }

@@ -1619,11 +1619,12 @@ paths:
 
         - `put` has the members of a ListRow, `partition` and, from a strong bucket's log, `index`. `delete` has no value.
         - `synced` says that the watch has caught up, and `progress` comes at least every 5 s. Both have `unavailable`, the
-          number of partitions whose changes are held up.
+          number of partitions whose changes are held up. If it stays above 0, resume at another node.
         - `reset` says that changes were missed. Forget all keys: the watch begins anew.
         - `end` is the last event. Its data is a Problem.
 
-        The last event id is a cursor, from which any node continues the watch.
+        The last event id is a cursor, from which any node continues the watch. With 1,024 partitions or more it can exceed
+        the 8 KiB that proxies allow a header. An event holds a whole value, so raise the limit of 64 KiB that some SSE libraries have.
       parameters:
         - {$ref: '#/components/parameters/prefix'}
         - {name: initial, in: query, description: 'First report the keys that exist, without a cursor and after a reset.', allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
