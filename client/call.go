@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/api"
 )
 
@@ -55,9 +56,9 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 	c.retries.earn()
 	var has bool
 	if k.deadline, has = ctx.Deadline(); !has {
-		k.deadline = time.Now().Add(c.cfg.Timeout)
+		k.deadline = time.Now().Add(c.timeout())
 		if k.req.op == opAdmin {
-			k.deadline = time.Now().Add(max(c.cfg.Timeout, adminTimeout))
+			k.deadline = time.Now().Add(max(c.timeout(), c.trips.longest().Stretch(adminTimeout, adminTrips)))
 		}
 	}
 	if k.exchange != nil {
@@ -136,7 +137,7 @@ const (
 	// keyTimeout bounds a single-key attempt at normal latencies. It is longer than a slow sync, and
 	// longer than the nodes need to detect a dead peer.
 	keyTimeout = time.Second
-	// maxHop bounds the part of an attempt reserved for the network round trip, so that the node's own
+	// maxHop bounds the part of an attempt reserved for the network in one room, so that the node's own
 	// timeout response arrives in time.
 	maxHop = 50 * time.Millisecond
 	// maxNodeTimeout is the longest timeout a node accepts.
@@ -156,7 +157,8 @@ func (c *Client) share(left time.Duration, k *call) time.Duration {
 		return left
 	}
 	if k.keyed && !k.atomic {
-		return min(left/2, max(keyTimeout, 4*c.slow[k.req.op].get()))
+		usual := c.trips.longest().Stretch(keyTimeout, keyTrips)
+		return min(left/2, max(usual, 4*c.slow[k.req.op].get()))
 	}
 	return left / 2
 }
@@ -167,7 +169,7 @@ func (c *Client) attempt(ctx context.Context, k *call, n *node) *Error {
 	share := c.share(k.deadline.Sub(now), k)
 	k.attempts++
 	k.try(n)
-	k.req.timeout = nodeTimeout(share)
+	k.req.timeout = nodeTimeout(share, c.trips.longest())
 	reqCtx, cancel := context.WithDeadline(ctx, now.Add(share))
 	defer cancel()
 	if wait := c.hedgeAfter(k, share); wait > 0 {
@@ -177,8 +179,9 @@ func (c *Client) attempt(ctx context.Context, k *call, n *node) *Error {
 }
 
 // nodeTimeout returns the timeout to send to the node for an attempt of the given length.
-func nodeTimeout(share time.Duration) time.Duration {
-	return min(max(share-min(share/8, maxHop), time.Millisecond), maxNodeTimeout)
+func nodeTimeout(share time.Duration, trip distance.RoundTrip) time.Duration {
+	hop := min(share/8, trip.Stretch(maxHop, 2))
+	return min(max(share-hop, time.Millisecond), maxNodeTimeout)
 }
 
 // send makes one request to one node. ctx is the caller's context, reqCtx the request's. If observe is

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+
+	"github.com/quoratedb/quorate/internal/distance"
 )
 
 // Transport selects the protocol for single-key requests.
@@ -29,7 +31,7 @@ const (
 
 const (
 	// DefaultTimeout applies to calls whose context has no deadline. It is over twice the server's
-	// default, so that a call survives one silent node.
+	// default, so that a call survives one silent node. Where round trips are long, it is 40 of them.
 	DefaultTimeout = 5 * time.Second
 	// DefaultMaxAttempts is the default limit on attempts per call.
 	DefaultMaxAttempts = 4
@@ -78,11 +80,13 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	Log  *slog.Logger // nil disables logging; keys and values are never logged
 
-	creds *credentials
+	creds        *credentials
+	timeoutGiven bool // otherwise Timeout grows with the distance
 }
 
 func (c *Config) fill() {
 	c.creds = new(credentials)
+	c.timeoutGiven = c.Timeout > 0
 	setDefault(&c.Timeout, DefaultTimeout)
 	setDefault(&c.MaxAttempts, DefaultMaxAttempts)
 	c.MaxAttempts = min(c.MaxAttempts, triedMax)
@@ -110,6 +114,8 @@ func setDefault[T int | time.Duration](v *T, byDefault T) {
 const (
 	// dialTimeout is short because trying another node is better than waiting.
 	dialTimeout = time.Second
+	// openTimeout covers TCP, TLS and the frames handshake, at the longest round trip.
+	openTimeout = fetchTrips * distance.Limit
 	keepAlive   = 15 * time.Second
 )
 
@@ -133,6 +139,7 @@ type Client struct {
 	slow        [len(opNames)]quantile
 	stats       counters
 	hot         hotKeys
+	trips       roundTrips
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -145,6 +152,7 @@ type Client struct {
 func New(cfg Config) (*Client, error) {
 	cfg.fill()
 	c := &Client{cfg: cfg, log: cfg.Log, began: time.Now(), retries: newBudget(max(cfg.RetryShare, 0), retryBurst)}
+	c.cfg.Dial = c.trips.timing(cfg.Dial)
 	c.hedgeFactor.Store(1000)
 	if cfg.HedgeShare > 0 {
 		c.hedges = newBudget(cfg.HedgeShare, hedgeBurst)

@@ -166,7 +166,7 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 
 // redial makes one attempt to connect.
 func (t *framesTransport) redial(to *target, l *framesLink) {
-	ctx, cancel := context.WithTimeout(t.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 	dial := t.dial
 	if dial.Bearer = t.cfg.creds.bearer(); to.tls {
 		dial.TLS = tlsConfig(t.cfg.TLS, to.frames)

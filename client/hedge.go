@@ -79,7 +79,7 @@ func (c *Client) hedged(ctx, reqCtx context.Context, cancel1 context.CancelFunc,
 		return f
 	}
 	if f == nil || !f.Retryable && f.Code != codeCanceled {
-		time.AfterFunc(hedgeGrace, cancel2)
+		time.AfterFunc(c.trips.longest().Stretch(hedgeGrace, 4), cancel2)
 		c.adjustHedgeFactor(false)
 		return f // the first request wins
 	}
@@ -120,7 +120,7 @@ func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *n
 	d.node = n
 	d.mu.Unlock()
 	c.stats.hedges.Add(1)
-	q.timeout = nodeTimeout(share)
+	q.timeout = nodeTimeout(share, c.trips.longest())
 	f := c.send(ctx, reqCtx, k, n, q, &d.resp, false)
 	d.second <- f
 	cancel()

@@ -52,7 +52,7 @@ func (b *Bucket) getEach(ctx context.Context, out []Got, opts []GetOption) {
 	for i := range out {
 		at[i] = &out[i]
 	}
-	inParallel(at, singlesAtOnce, func(g *Got) { g.Value, g.Err = b.Get(ctx, g.Key, opts...) })
+	inParallel(at, b.c.trips.longest().Widen(singlesAtOnce, farSinglesAtOnce), func(g *Got) { g.Value, g.Err = b.Get(ctx, g.Key, opts...) })
 }
 
 // within applies the client's timeout if ctx has no deadline.
@@ -60,7 +60,7 @@ func (c *Client) within(ctx context.Context) (context.Context, context.CancelFun
 	if _, has := ctx.Deadline(); has {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.cfg.Timeout)
+	return context.WithTimeout(ctx, c.timeout())
 }
 
 // getChunk reads one chunk and returns the items to retry.

@@ -89,7 +89,7 @@ func (c *Client) probe(n *node) {
 		if !c.pause(c.ctx, jitter(wait)) {
 			return
 		}
-		ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, c.trips.longest().Stretch(probeTimeout, fetchTrips))
 		err := c.link.probe(ctx, &n.target)
 		cancel()
 		if err == nil {

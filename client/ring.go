@@ -53,6 +53,8 @@ type Ring struct {
 	Replicas   int             `json:"replicas"`
 	Partitions []RingPartition `json:"partitions"`
 	Nodes      []RingNode      `json:"nodes"`
+	// RoundTripMS is the time from the answering node to its farthest peer and back. It is 0 in one room.
+	RoundTripMS int64 `json:"round_trip_ms,omitempty"`
 }
 
 // RingPartition is a partition and its owners.
@@ -89,6 +91,11 @@ func (c *Client) noteRingVersion(n *node, version uint64) {
 	c.refreshSoon(n, version)
 }
 
+// ringTimeout allows for a new connection, and for the node fetching the ring from another one first.
+func (c *Client) ringTimeout() time.Duration {
+	return c.trips.longest().Stretch(ringTimeout, 2*fetchTrips)
+}
+
 // refreshSoon fetches the ring in the background, at most once per ringEvery.
 func (c *Client) refreshSoon(from *node, want uint64) {
 	now := c.clock()
@@ -97,7 +104,7 @@ func (c *Client) refreshSoon(from *node, want uint64) {
 		return
 	}
 	c.spawn(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, ringTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, c.ringTimeout())
 		defer cancel()
 		for range ringTries {
 			if err := c.refresh(ctx, from, want); err != nil {
@@ -117,7 +124,7 @@ func (c *Client) refresh(ctx context.Context, from *node, want uint64) error {
 	done := make(chan error, 1)
 	started := c.spawn(func() {
 		_, err, _ := c.flight.Do("ring", func() (any, error) {
-			ctx, cancel := context.WithTimeout(c.ctx, ringTimeout) // shared, so independent of the caller's context
+			ctx, cancel := context.WithTimeout(c.ctx, c.ringTimeout()) // shared, so independent of the caller's context
 			defer cancel()
 			return nil, c.fetchRing(ctx, from, want)
 		})
@@ -181,6 +188,7 @@ func (c *Client) askRing(ctx context.Context, from *node, want uint64) (*Ring, e
 	if err := json.Unmarshal(body, r); err != nil {
 		return nil, fmt.Errorf("invalid ring JSON: %w", err)
 	}
+	c.trips.amongNodes.Store(int64(msDuration(r.RoundTripMS)))
 	return r, nil
 }
 

@@ -16,6 +16,8 @@ const (
 	chunksAtOnce = 8
 	// singlesAtOnce bounds them when each key is a separate request.
 	singlesAtOnce = 32
+	// farSinglesAtOnce replaces it at the longest round trip.
+	farSinglesAtOnce = 512
 	// manyMax bounds a response: 32 MiB of values in base64, plus overhead.
 	manyMax = 64 << 20
 )

@@ -105,7 +105,7 @@ type nodeReport struct {
 
 const (
 	methodStatus  = "status"
-	statusTimeout = time.Second // a slower node is shown without statistics
+	statusTimeout = time.Second // in one room
 )
 
 func (n *Node) reportJSON() ([]byte, error) { return json.Marshal(n.report()) }

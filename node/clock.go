@@ -44,7 +44,7 @@ func (n *Node) readClocks() clustertime.Reading {
 // now returns the monotonic, local and cluster times for the core.
 func (n *Node) now() core.Now {
 	own := n.readClocks()
-	now := core.Now{Mono: own.Mono, WallMS: own.Wall.Milliseconds()}
+	now := core.Now{Mono: own.Mono, WallMS: own.Wall.Milliseconds(), RoundTrip: n.roundTrip()}
 	if bounds := n.clock.bounds.Load(); bounds != nil {
 		now.Cluster = bounds.At(own)
 	} else {

@@ -76,7 +76,7 @@ type probeResult struct {
 
 // probeAll concurrently probes all stores that are not retired, within statusTimeout.
 func (n *Node) probeAll(ctx context.Context, ring *hashring.State) map[hashring.SID]*probeResult {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.statusTimeout())
 	defer cancel()
 	view := n.view.Load()
 	out := map[hashring.SID]*probeResult{}

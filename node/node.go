@@ -36,13 +36,14 @@ type storeStats = store.Stats
 
 // Node is one running node.
 type Node struct {
-	cfg     Config
-	log     *slog.Logger
-	seams   seams
-	testing testSection
-	self    hashring.SID
-	began   time.Time
-	meter   httpapi.Meter
+	cfg      Config
+	log      *slog.Logger
+	seams    seams
+	testing  testSection
+	self     hashring.SID
+	began    time.Time
+	meter    httpapi.Meter
+	farthest farthestPeer
 
 	trust        *trust.Dir             // nil without --trust
 	plainAtStart bool                   // see acceptsPlain; applies until a ring is known
@@ -141,6 +142,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
+	n.router.striped.RoundTrip = n.roundTrip
 	time.Sleep(version.ResumeAfter(n.store.HLCBound(), n.readClocks().Wall)) // 250 ms at most
 	n.buildShards()
 	n.membership = membership.New(n.membershipConfig(ports))
@@ -235,7 +237,7 @@ func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
 	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
-		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter})
+		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, RoundTrip: n.roundTrip})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
 		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -270,6 +272,7 @@ func (n *Node) watch(ctx context.Context) {
 		case err := <-n.store.DamagedValues():
 			limited.Warn("damaged value", "a stored value fails its checksum: check the disk and memory", "err", err)
 		case <-n.clock.met:
+			n.measureDistance()
 			if n.compareClocks() {
 				n.tellRing()
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -30,10 +31,11 @@ const (
 //
 // All but read runs on the shard's goroutine.
 type prefetcher struct {
-	engine timedEngine
-	self   hashring.SID
-	out    outlet
-	ring   *hashring.Ring
+	engine    timedEngine
+	self      hashring.SID
+	out       outlet
+	ring      *hashring.Ring
+	roundTrip func() distance.RoundTrip // decides the default deadline
 
 	fetches     map[rowName]*fetch
 	held, bytes int // of the events in fetches
@@ -66,7 +68,8 @@ type heldEvent struct {
 // newPrefetcher makes a prefetcher that signals wake when a row has been read.
 func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{}) *prefetcher {
 	p := &prefetcher{engine: timedEngine{backing: s, began: time.Now(), generations: map[uint32]uint64{}}, self: self, out: out,
-		fetches: map[rowName]*fetch{}, todo: make(chan *fetch, maxHeld), done: newQueue[*fetch]()}
+		roundTrip: distance.None,
+		fetches:   map[rowName]*fetch{}, todo: make(chan *fetch, maxHeld), done: newQueue[*fetch]()}
 	p.done.signal = wake
 	return p
 }
@@ -158,7 +161,7 @@ func (p *prefetcher) release(f *fetch, now time.Time) {
 		p.held, p.bytes = p.held-1, p.bytes-e.size
 		if e.Request != nil {
 			r := *e.Request // copied because the front end may still read the original
-			r.Timeout = max(e.left(now), time.Millisecond)
+			r.Timeout = max(p.left(&e, now), time.Millisecond)
 			e.Request = &r
 		}
 		p.ready = append(p.ready, e.Event)
@@ -174,7 +177,7 @@ func (p *prefetcher) expire(now time.Time) {
 	p.expired = now
 	for _, f := range p.fetches {
 		f.events = slices.DeleteFunc(f.events, func(e heldEvent) bool {
-			if e.Request == nil || e.left(now) > 0 {
+			if e.Request == nil || p.left(&e, now) > 0 {
 				return false
 			}
 			p.held, p.bytes = p.held-1, p.bytes-e.size
@@ -191,10 +194,10 @@ func (p *prefetcher) refuse(r *core.Request, why string) {
 }
 
 // left returns the time until the request's deadline.
-func (e *heldEvent) left(now time.Time) time.Duration {
+func (p *prefetcher) left(e *heldEvent, now time.Time) time.Duration {
 	timeout := e.Request.Timeout
 	if timeout <= 0 {
-		timeout = core.DefaultDeadline
+		timeout = core.DeadlineAt(p.roundTrip())
 	}
 	return min(timeout, core.MaxDeadline) - now.Sub(e.since)
 }

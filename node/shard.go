@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -72,6 +73,7 @@ func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock f
 	want func(uint64, hashring.SID), propose func(core.Proposal), report func([]strong.Report)) *shard {
 	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
+	sh.prefetch.roundTrip = func() distance.RoundTrip { return clock().RoundTrip }
 	sh.core = core.New(cfg, &sh.prefetch.engine)
 	commit.serve(cfg.Shard, sh.mailbox)
 	return sh

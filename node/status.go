@@ -83,7 +83,7 @@ func askFrom[T any](ctx context.Context, n *Node, level uint16, method string, a
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.statusTimeout())
 	defer cancel()
 	var out []askedOf[T]
 	for _, name := range storeNodes(ring) {

@@ -316,6 +316,7 @@ func (n *node) gossip() {
 	if n.paused > 0 {
 		return // resume reschedules this
 	}
+	n.measureDistance()
 	v := &n.view
 	if v.heard == nil {
 		v.heard = map[*node]time.Duration{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 )
 
 // A message takes the random time of a local network (Draw.NetDelay) plus the delay of its link. That delay
@@ -64,6 +65,23 @@ func (w *World) toMajority(n *node) time.Duration {
 	slices.Sort(trips)
 	return trips[hashring.Majority(len(trips))-1]
 }
+
+// measureDistance updates the round trip to n's farthest peer. As on a real node, that happens once a second, so
+// timeouts lag behind a change of delay.
+func (n *node) measureDistance() {
+	var longest time.Duration
+	for _, other := range n.w.nodes {
+		if n.w.talks(n, other) {
+			longest = max(longest, n.w.roundTrip(n, other))
+		}
+	}
+	if trip := distance.Of(longest); trip != n.farthest {
+		n.farthest = trip
+		n.farthestSince = n.w.now
+	}
+}
+
+func (n *node) roundTrip() distance.RoundTrip { return n.farthest }
 
 // delayWhere adds a delay to the directed links that selects chooses, for the duration of f.
 func (w *World) delayWhere(f *Fault, by time.Duration, selects func(from, to *node) bool) {

@@ -57,7 +57,8 @@ func (a *authority) elect() {
 	}
 	for _, i := range w.ctlRand.Perm(len(w.nodes)) {
 		if n := w.nodes[i]; n.running() && n.confirmed && a.reachable(n) {
-			a.leaders.now = &leadership{n: n, inc: n.inc, controller: failover.New(failover.Options{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2)}), began: w.now}
+			opts := failover.Options{Window: max(2*time.Second, 3*w.draw.Strong.Silence/2), RoundTrip: n.roundTrip}
+			a.leaders.now = &leadership{n: n, inc: n.inc, controller: failover.New(opts), began: w.now}
 			w.note("%s becomes the Raft leader", n.name)
 			return
 		}

@@ -17,20 +17,21 @@ import (
 
 // load models the clients. It is open-loop: operations arrive at a rate independent of the replies.
 type load struct {
-	rand     *rand.Rand
-	clients  []*client
-	picks    []int // workload indexes, repeated by weight
-	history  []check.Op
-	open     map[*call]bool // calls that await a reply
-	idSeq    int
-	reqSeq   uint64
-	made     int // number of operations issued
-	valueSeq int
-	boost    float64 // rate multiplier
-	hasty    bool    // use short timeouts
-	stopped  bool
-	okOps    int
-	counts   outcomes
+	rand        *rand.Rand
+	clients     []*client
+	picks       []int // workload indexes, repeated by weight
+	history     []check.Op
+	open        map[*call]bool // calls that await a reply
+	idSeq       int
+	reqSeq      uint64
+	made        int // number of operations issued
+	valueSeq    int
+	boost       float64 // rate multiplier
+	hasty       bool    // use short timeouts
+	stopped     bool
+	mustSucceed bool // see checkSuccess
+	okOps       int
+	counts      outcomes
 
 	burstRand *rand.Rand
 
@@ -334,7 +335,7 @@ func (l *load) send(w *World, c *call) {
 	}
 	wait := c.req.Timeout
 	if wait == 0 {
-		wait = core.DefaultDeadline
+		wait = core.DeadlineAt(n.farthest)
 	}
 	w.after(wait+replyGrace, event{kind: evGiveUp, p: c})
 	if !n.up {
@@ -420,6 +421,7 @@ func (l *load) answered(w *World, c *call) {
 	}
 	c.done = true
 	delete(l.open, c)
+	l.checkSuccess(w, c)
 	r := c.reply
 	if c.strong != nil {
 		l.strongAnswered(w, c, r)
@@ -454,6 +456,9 @@ func (l *load) giveUp(w *World, c *call) {
 // overdue reports a missed deadline, unless the node was recently slow, paused or stalled.
 func (l *load) overdue(w *World, c *call) {
 	n := c.node
+	if c.req.Timeout == 0 && n.farthestSince >= c.began {
+		return // the default deadline has changed meanwhile
+	}
 	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+core.DefaultDeadline || n.disk.stalled > c.began {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 )
 
@@ -25,6 +26,9 @@ type node struct {
 	far      []farClock // peers' clocks, by node index
 	clocks   knownClocks
 	shards   []*shard
+
+	farthest      distance.RoundTrip // to its farthest peer, as last measured
+	farthestSince time.Duration      // when that changed
 
 	inc        uint32                      // incarnation; changes when a process starts or exits
 	gone       bool                        // the machine never returns
@@ -71,7 +75,7 @@ func (w *World) newNode(i int) *node {
 func (n *node) running() bool { return n.up && n.paused == 0 }
 
 func (n *node) time() core.Now {
-	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now)}
+	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now), RoundTrip: n.farthest}
 }
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }

@@ -201,7 +201,9 @@ func (r *Raft) config() *raft.Config {
 	c.LocalID = serverID(r.cfg.SID)
 	c.Logger = newLogger(r.log)
 	c.HeartbeatTimeout, c.ElectionTimeout = 650*time.Millisecond, 650*time.Millisecond
-	c.LeaderLeaseTimeout = 500 * time.Millisecond
+	// A heartbeat follows the answer to the last one within 130 ms, so at 300 ms of round trip the leader hears
+	// from a follower every 430 ms. The library allows no longer lease than the heartbeat timeout.
+	c.LeaderLeaseTimeout = c.HeartbeatTimeout
 	c.CommitTimeout = 100 * time.Millisecond
 	c.SnapshotInterval = time.Minute
 	c.SnapshotThreshold, c.TrailingLogs = snapshotEvery, trailingLogs

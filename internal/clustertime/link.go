@@ -13,7 +13,14 @@ type Ping struct {
 	// Echoes is set, which means that the sender has had a ping from the receiver.
 	Echo   time.Duration
 	Echoes bool
+	// Returned is the monotonic time in the receiver's last ping, plus the time for which the sender has had that
+	// ping. It is valid only if Echoes is set.
+	Returned time.Duration
 }
+
+// RoundTrip returns the time that this ping and the one before it, in the other direction, have travelled. mono
+// is the receiver's monotonic time. Unlike the width of an Interval, it follows a growing delay at once.
+func (p Ping) RoundTrip(mono time.Duration) (time.Duration, bool) { return mono - p.Returned, p.Echoes }
 
 // driftDivisor says how far two monotonic clocks are assumed to drift apart: by a thousandth of the time that
 // passes. NTP changes a clock's rate by half of that at most.
@@ -27,6 +34,7 @@ const driftDivisor = 1000
 type Link struct {
 	heard   bool
 	heardAt time.Duration // the local monotonic time of the last ping
+	sentAt  time.Duration // the peer's monotonic time in that ping
 	lead    time.Duration // the peer's monotonic clock is at least this far ahead of the local one
 }
 
@@ -38,7 +46,7 @@ func (l *Link) Ping(now Reading) Ping {
 	if !l.heard {
 		return Ping{Sent: now}
 	}
-	return Ping{Sent: now, Echo: now.Mono + l.leadAt(now.Mono), Echoes: true}
+	return Ping{Sent: now, Echo: now.Mono + l.leadAt(now.Mono), Echoes: true, Returned: l.sentAt + now.Mono - l.heardAt}
 }
 
 // leadAt returns what is still certain of the peer's lead at the local monotonic time mono.
@@ -57,7 +65,7 @@ func (l *Link) Receive(p Ping, mono time.Duration) (Interval, bool) {
 			least = max(least, earlier)
 		}
 	}
-	*l = Link{heard: true, heardAt: mono, lead: least}
+	*l = Link{heard: true, heardAt: mono, sentAt: p.Sent.Mono, lead: least}
 	if !p.Echoes {
 		return Interval{}, false
 	}

@@ -39,6 +39,7 @@ var table = []unit{
 	{dir: "internal/socket", level: 0, class: adapter},
 	{dir: "internal/atomicfile", level: 0, class: adapter},
 	{dir: "internal/clustertime", level: 1, class: pure},
+	{dir: "internal/distance", level: 0, class: pure},
 	{dir: "internal/topk", level: 0, class: pure},
 	{dir: "internal/trust", level: 1, class: adapter},
 	{dir: "internal/workload", level: 0, class: adapter},

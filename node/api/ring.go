@@ -14,6 +14,8 @@ type RingView struct {
 	Replicas    int             `json:"replicas"`
 	Partitions  []PartitionView `json:"partitions"`
 	Nodes       []RingNodeView  `json:"nodes"`
+	// RoundTripMS is the time from the answering node to its farthest peer and back. It is 0 in one room.
+	RoundTripMS int64 `json:"round_trip_ms,omitempty"`
 }
 
 // PartitionView is one partition of a RingView.

@@ -28,6 +28,8 @@ type forwardOp struct {
 	reply     *Reply         // an owner's reply, held until no copy is outstanding
 	unclaimed *Reply         // an owner's reply that it may not count the increment
 	deadline  time.Duration
+	// patientUntil is when the current owner has had enough time to answer.
+	patientUntil time.Duration
 	// maybeApplied is set if an earlier owner may have applied the write, which rules out not_applied.
 	maybeApplied bool
 	why          []quorum.Failure
@@ -77,7 +79,8 @@ func (o *forwardOp) send(f *forwardCopy) {
 	r := *o.req
 	r.Hops++
 	o.c.send(&Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo})
-	o.c.timers.add(o.c.now.Mono+forwardAfter, o.id, timerLate)
+	o.patientUntil = o.c.now.Mono + o.c.forwardAfter(o.req)
+	o.c.timers.add(o.patientUntil, o.id, timerLate)
 }
 
 // over reports whether no copy can still be minted.
@@ -227,7 +230,7 @@ func (o *forwardOp) onTimer(k timerKind) {
 		o.fail(WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.sentOnce() && o.c.now.Mono >= o.copyTo(o.to).sent+forwardAfter:
+	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.sentOnce() && o.c.now.Mono >= o.patientUntil:
 		o.maybeApplied = true
 		o.c.suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)

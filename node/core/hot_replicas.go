@@ -32,7 +32,9 @@ func (o *readRound) askReplica(first time.Duration) {
 	if r.Level = LevelReplica; plant.Is(plant.HotReplicaStale) {
 		r.Level = LevelStale
 	}
-	o.s.start(origin{round: o}, r, now+min(replicaPatience, (first-now)/4))
+	// One round trip to a member, one from there to the primary, two for the primary's confirmation, and one to spare.
+	patience := o.s.now.RoundTrip.Stretch(replicaPatience, 5)
+	o.s.start(origin{round: o}, r, now+min(patience, (first-now)/4))
 }
 
 // replicaAnswered reports whether r answers the round. If not, it asks the primary.

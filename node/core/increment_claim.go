@@ -193,7 +193,7 @@ func (c *requests) awaitClaim(to origin, r *Request, pl plan, local *version.Obj
 		return
 	}
 	run := &claimRun{c: c, plan: pl, waiting: []*claimWaiter{w}}
-	run.req = &Request{Op: opClaim, Bucket: r.Bucket, Key: r.Key, W: Count(pl.write), Sloppy: No, Timeout: max(r.Timeout, DefaultDeadline)}
+	run.req = &Request{Op: opClaim, Bucket: r.Bucket, Key: r.Key, W: Count(pl.write), Sloppy: No, Timeout: max(r.Timeout, c.defaultDeadline())}
 	run.req.StrongID.StampMS = max(r.StrongID.StampMS, to.claimUpTo)
 	c.claims.running[key] = run
 	c.coordinateWrite(origin{done: run.written}, run.req, pl, true)
@@ -225,9 +225,11 @@ func (run *claimRun) end(reply *Reply) {
 	default:
 		failed = true
 	}
+	// The next claim must outlast its own round trips, or a busy counter would never stop claiming.
+	ahead := c.now.RoundTrip.Stretch(claimAhead, 8)
 	var upTo int64
 	for _, w := range run.waiting {
-		upTo = max(upTo, w.req.StrongID.StampMS+claimAhead.Milliseconds())
+		upTo = max(upTo, w.req.StrongID.StampMS+ahead.Milliseconds())
 	}
 	for _, w := range run.waiting {
 		if c.ops[w.id] == nil {

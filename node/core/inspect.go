@@ -27,7 +27,7 @@ func (c *requests) startInspect(to origin, r *Request, pl plan) {
 		o.objects = append(o.objects, nil)
 		o.open = append(o.open, true)
 	}
-	c.timers.add(min(c.deadlineOf(r), c.now.Mono+inspectTimeout), o.id, timerDeadline)
+	c.timers.add(min(c.deadlineOf(r), c.now.Mono+c.now.RoundTrip.Stretch(inspectTimeout, 8)), o.id, timerDeadline)
 	for i, s := range stores {
 		switch {
 		case i < len(pl.roles) && pl.roles[i] == hashring.Out:

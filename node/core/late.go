@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
@@ -22,11 +23,14 @@ import (
 // gives up on it. The two clock rates must agree within 20%; offsets do not matter. Without a recent echo
 // the owner declines, and the retry carries the echo from that answer.
 //
+// An echo is a round trip old when it returns, so forwardFor must exceed the longest one. Owner and forwarder
+// must agree on both times, so they are constants and follow no measurement (G2).
+//
 // The alternative was to timestamp the forward and keep newer siblings. Any clock skew would then turn
 // sequential writes into siblings.
 const (
-	forwardFor  = 200 * time.Millisecond
-	forwardOver = 300 * time.Millisecond
+	forwardFor  = distance.Limit + 150*time.Millisecond
+	forwardOver = forwardFor * 4 / 3
 )
 
 // Echo is a reading of a process's monotonic clock that a peer sends back to it. Boot identifies the
@@ -38,8 +42,13 @@ type Echo struct {
 
 // late reports whether the sender of forward m may have given up on it.
 func (c *requests) late(m *Message) bool {
+	limit := min(forwardFor, m.Timeout*2/3)
+	if plant.Is(plant.ForwardsInOneRoom) {
+		limit = min(limit, distance.Limit*2/3)
+	}
 	age := c.now.Mono - m.Echo.At
-	return (m.Echo.Boot != c.cfg.Boot || age < 0 || age > forwardFor || age > m.Timeout*2/3) && !plant.Is(plant.LateForward)
+	recent := m.Echo.Boot == c.cfg.Boot && age >= 0 && age <= limit
+	return !recent && !plant.Is(plant.LateForward)
 }
 
 // forwardCopy is one copy of a forwarded write, sent to one owner.

@@ -2,9 +2,11 @@ package core
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
@@ -17,6 +19,13 @@ import (
 // scanTimeout is how long to wait for an owner before trying the next. The last owner has until just before
 // the deadline; then the page is returned without its partition.
 const scanTimeout = 700 * time.Millisecond
+
+const (
+	leastSlice = 8
+	// Each slice of a partition is sliceGrowth times as long as the one before. A partition that holds most of
+	// the page, or many tombstones, then takes only a few round trips (G3).
+	sliceGrowth = 4
+)
 
 // A page with values ends early once it has both ListPageRows and ListPageBytes. With values
 // at their hard cap it stays under 64 MiB.
@@ -36,7 +45,7 @@ type listOp struct {
 	rows     []ListRow
 	bytes    int // total size of rows
 	complete bool
-	slice    int
+	slice    int  // rows in each partition's first slice
 	held     bool // some partitions wait until others have answered
 	deadline time.Duration
 }
@@ -46,6 +55,7 @@ type listPart struct {
 	from   hashring.SID   // the owner being asked; zero: none
 	since  time.Duration
 	rows   []Row
+	slice  int // rows to ask for next
 	cursor []byte
 	more   bool
 }
@@ -58,10 +68,10 @@ func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
 	o := &listOp{c: c, origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
 	n := len(c.ring.Partitions)
 	o.parts = make([]listPart, n)
-	o.slice = max(8, 2*r.List.Limit/n+1)
+	o.slice = firstSlice(r.List.Limit, n, c.now.RoundTrip)
 	o.id = c.addOp(o)
 	c.timers.add(o.deadline, o.id, timerDeadline)
-	c.timers.add(c.now.Mono+scanTimeout, o.id, timerLate)
+	c.timers.add(c.now.Mono+c.scanTimeout(), o.id, timerLate)
 	for i := range o.parts {
 		p := &o.parts[i]
 		if bucket.Mode == hashring.Strong {
@@ -71,8 +81,19 @@ func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
 		}
 		o.complete = o.complete && len(c.ring.Missing(uint32(i), bucket)) == 0
 		p.cursor, p.more = r.List.After, true
+		p.slice = o.slice
 	}
 	o.settle()
+}
+
+// firstSlice returns how many rows to ask each of so many partitions for: twice its share of the page. Where round
+// trips are long it adds a margin, so that hardly any partition has more of the page's keys than that.
+func firstSlice(limit, partitions int, trip distance.RoundTrip) int {
+	rows := 2*limit/partitions + 1
+	if trip > 0 {
+		rows += leastSlice
+	}
+	return max(leastSlice, rows)
 }
 
 // listOrder returns owners with this store, if present, moved to the front.
@@ -107,7 +128,7 @@ func (o *listOp) ask(i int) {
 	p.from, p.since = p.owners[0], o.c.now.Mono
 	l := &o.req.List
 	m := &Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
-		End: l.End, Reverse: l.Reverse, Limit: uint32(o.slice), Values: l.Values}
+		End: l.End, Reverse: l.Reverse, Limit: uint32(p.slice), Values: l.Values}
 	switch {
 	case !l.Reverse:
 		m.Cursor = p.cursor
@@ -173,14 +194,21 @@ func (o *listOp) onMessage(m *Message) {
 	}
 	p.from = hashring.SID{}
 	o.open--
-	p.rows, p.more = m.Rows, m.More
-	for len(p.rows) > 0 && seen(p.rows[0].Key) {
-		p.rows = p.rows[1:]
+	rows := m.Rows
+	for len(rows) > 0 && seen(rows[0].Key) {
+		rows = rows[1:]
 	}
-	for i := range p.rows {
+	for i := range rows {
 		if o.req.List.Values {
-			o.c.turns.observe(p.rows[i].size())
+			o.c.turns.observe(rows[i].size())
 		}
+	}
+	if len(p.rows) > 0 {
+		rows = slices.Concat(p.rows, rows)
+	}
+	p.rows, p.more = rows, m.More
+	if !plant.Is(plant.ListSlicesStaySmall) {
+		p.slice = min(sliceGrowth*p.slice, MaxListLimit)
 	}
 	if len(m.Cursor) > 0 {
 		p.cursor = m.Cursor
@@ -222,11 +250,15 @@ func (o *listOp) askShort() (short bool) {
 	if o.req.List.Values {
 		width = o.c.turns.slices(o.slice)
 	}
+	enough := 1
+	if o.topsUp(width) {
+		enough = o.slice
+	}
 	o.held = false
 	for i := range o.parts {
 		p := &o.parts[i]
 		switch {
-		case len(p.rows) > 0 || !p.more || !p.from.IsZero():
+		case len(p.rows) >= enough || !p.more || !p.from.IsZero():
 		case o.open >= width:
 			o.held = true
 			return true
@@ -236,6 +268,15 @@ func (o *listOp) askShort() (short bool) {
 		}
 	}
 	return short
+}
+
+// topsUp reports whether the partitions that have only a few rows left are asked along with those that have
+// none. Otherwise each would soon cost a round trip of its own. In one room that is cheaper than the extra rows.
+func (o *listOp) topsUp(width int) bool {
+	if o.c.now.RoundTrip == 0 || width < len(o.parts) || o.open > 0 {
+		return false
+	}
+	return slices.ContainsFunc(o.parts, func(p listPart) bool { return len(p.rows) == 0 && p.more })
 }
 
 // merge moves the next keys to the page. It returns true when the page is finished, and false when a
@@ -292,15 +333,20 @@ func (o *listOp) onDown(s hashring.SID) {
 }
 
 func (o *listOp) onTimer(k timerKind) {
+	if k == timerDeadline && len(o.rows) > 0 { // a short page lets the listing go on
+		o.finish()
+		return
+	}
 	if k == timerDeadline {
 		delete(o.c.ops, o.id)
 		o.c.answer(o.origin, &Reply{Code: ReadTimeout, Detail: "not every partition had answered by the deadline"})
 		return
 	}
-	o.c.timers.add(o.c.now.Mono+scanTimeout, o.id, timerLate)
-	last := o.c.now.Mono+scanTimeout >= o.deadline || plant.Is(plant.LateIsGone)
+	patience := o.c.scanTimeout()
+	o.c.timers.add(o.c.now.Mono+patience, o.id, timerLate)
+	last := o.c.now.Mono+patience >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.parts {
-		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+scanTimeout && (last || o.c.pickStore(p.owners[1:]) >= 0) {
+		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+patience && (last || o.c.pickStore(p.owners[1:]) >= 0) {
 			o.retry(i)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -16,6 +17,8 @@ type Now struct {
 	// no effect (E8, E9). The zero value stands for WallMS.
 	Cluster clustertime.Time
 	Boot    time.Duration // for leases: keeps running during suspend; 0 without leases
+	// RoundTrip is the time to the farthest peer and back. Timeouts grow with it, and no safety rests on it (G1).
+	RoundTrip distance.RoundTrip
 }
 
 // Event is one input to a step. Exactly one field is set.

@@ -39,7 +39,7 @@ func (c *requests) stall(o replanner, id uint64, pl *plan) {
 // wait parks an op until the ring it needs arrives. Its deadline timer fires if that takes too long.
 func (c *requests) wait(s stalled) {
 	c.stalled = append(c.stalled, s)
-	c.timers.add(c.now.Mono+parkedFor, s.id, timerDeadline)
+	c.timers.add(c.now.Mono+c.parkedFor(), s.id, timerDeadline)
 }
 
 // outdated reports whether pl's partition has entered a new stage or its bucket was deleted.
@@ -110,7 +110,7 @@ func (o *putOp) replan() {
 	if o.local = o.local[:0]; leads {
 		o.local = append(o.local, localCopy{seq: seq})
 	}
-	o.c.timers.add(o.c.now.Mono+lateAfter, o.id, timerLate)
+	o.c.timers.add(o.c.now.Mono+o.c.lateAfter(), o.id, timerLate)
 	o.c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump()
 }

@@ -100,7 +100,7 @@ type Request struct {
 	R, W, PW  Count
 	Sloppy    Tri
 	TTL       time.Duration // 0: the bucket's default. An increment applies it only to a new counter
-	Timeout   time.Duration // deadline from arrival, 0: DefaultDeadline
+	Timeout   time.Duration // deadline from arrival, 0: DeadlineAt the present distance
 	OwnerOnly bool          // Quorate-Route: owner
 
 	// Strong buckets and counters only.

@@ -55,7 +55,7 @@ func (k *kernel) park(m *Message) {
 		k.stats.ParkedDropped++
 		return // the sender will time out
 	}
-	k.parked = append(k.parked, parkedMessage{m, k.now.Mono + parkedFor})
+	k.parked = append(k.parked, parkedMessage{m, k.now.Mono + k.parkedFor()})
 }
 
 func (k *kernel) expireParked() {

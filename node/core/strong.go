@@ -155,7 +155,7 @@ func (c *strongDriver) reportDamage(sp *strongPart, err error) {
 const strongBootShift = 40
 
 func (c *strongDriver) replicaNow() strong.Now {
-	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot, LatestMS: c.now.Cluster.LatestMS}
+	return strong.Now{Mono: c.now.Mono, WallMS: c.now.WallMS, Boot: c.now.Boot, LatestMS: c.now.Cluster.LatestMS, RoundTrip: c.now.RoundTrip}
 }
 
 // distrustAll tells all replicas that the ring marks this store as suspect, which is permanent (D2).

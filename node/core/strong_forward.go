@@ -22,10 +22,11 @@ func (o *strongOp) forward(to hashring.SID) {
 	}
 	left := o.deadline - o.c.now.Mono
 	id := o.c.addOp(o)
-	o.copies = append(o.copies, strongCopy{id, to, o.c.now.Mono})
-	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - min(left/8, strongMargin)})
+	resendAt := o.c.now.Mono + o.c.strongResendAfter()
+	o.copies = append(o.copies, strongCopy{id, to, resendAt})
+	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - o.c.strongMargin(left)})
 	if o.repeatable() {
-		o.c.timers.add(o.c.now.Mono+strongResendAfter, o.id, timerLate)
+		o.c.timers.add(resendAt, o.id, timerLate)
 	}
 }
 
@@ -37,7 +38,7 @@ func (o *strongOp) maySend() bool {
 	}
 	n := len(o.copies)
 	return o.repeatable() && !o.here && o.q == nil && n < strongCopies &&
-		(o.c.now.Mono >= o.copies[n-1].sent+strongResendAfter || o.needsPrimary() && o.missesPrimary())
+		(o.c.now.Mono >= o.copies[n-1].resendAt || o.needsPrimary() && o.missesPrimary())
 }
 
 // retryWaiting retries a partition's waiting requests after its configuration or this store's role changed.
@@ -80,7 +81,7 @@ func (o *strongOp) onPrimaryChanged() {
 		o.try()
 		return
 	}
-	o.c.timers.add(o.c.now.Mono+deposedGrace, o.id, timerOver)
+	o.c.timers.add(o.c.now.Mono+o.c.now.RoundTrip.Stretch(deposedGrace, 3), o.id, timerOver)
 }
 
 // deposedGrace is how long a deposed primary has to report a write's outcome.

@@ -45,7 +45,7 @@ func (c *strongDriver) startInspect(to origin, r *Request, sp *strongPart, bucke
 	o.answers = make([]*strong.Message, len(o.members))
 	cfg, _ := strong.ConfigOf(&c.ring.Partitions[sp.id])
 	o.epoch = cfg.Epoch
-	until := min(c.deadlineOf(r), c.now.Mono+inspectTimeout)
+	until := min(c.deadlineOf(r), c.now.Mono+c.now.RoundTrip.Stretch(inspectTimeout, 8))
 	c.timers.add(until-(until-c.now.Mono)/2, o.id, timerLate)
 	c.timers.add(until, o.id, timerDeadline)
 	o.ask()

@@ -55,9 +55,9 @@ type strongOp struct {
 
 // strongCopy is one forward. Each has its own id, so that a duplicate reply cannot match another copy.
 type strongCopy struct {
-	id   uint64
-	to   hashring.SID
-	sent time.Duration
+	id       uint64
+	to       hashring.SID
+	resendAt time.Duration // when its recipient counts as silent
 }
 
 // repeatable reports whether the request can safely be sent more than once.

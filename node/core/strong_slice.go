@@ -22,7 +22,7 @@ func (c *strongDriver) onSlice(m *Message) {
 	}
 	s.paced(func() {
 		if s.begin() {
-			s.r.Read(&strong.Read{Level: strong.Leader, Bucket: m.Bucket, Key: []byte{0}, Deadline: c.now.Mono + DefaultDeadline, Waiter: s})
+			s.r.Read(&strong.Read{Level: strong.Leader, Bucket: m.Bucket, Key: []byte{0}, Deadline: c.now.Mono + c.defaultDeadline(), Waiter: s})
 		}
 	})
 }

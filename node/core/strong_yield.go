@@ -51,7 +51,7 @@ func (c *strongDriver) shed() {
 	q := &c.queue
 	for q.count > c.cfg.WaitCount || q.bytes > c.cfg.WaitBytes {
 		o := q.oldest
-		if !o.waits() && c.now.Mono-o.started < yieldAfter {
+		if !o.waits() && c.now.Mono-o.started < c.now.RoundTrip.Stretch(yieldAfter, 8) {
 			return
 		}
 		r := o.timeoutReply()

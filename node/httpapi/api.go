@@ -16,6 +16,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -51,9 +52,14 @@ type Options struct {
 	Guard *guard.Guard
 	// Meter counts data requests, together with those of the node's other front ends.
 	Meter *Meter
+	// RoundTrip returns the distance to the farthest peer. Nil means one room.
+	RoundTrip func() distance.RoundTrip
 }
 
 func (o *Options) fill() {
+	if o.RoundTrip == nil {
+		o.RoundTrip = distance.None
+	}
 	if o.MaxValue <= 0 {
 		o.MaxValue = DefaultMaxValue
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -13,9 +14,16 @@ import (
 )
 
 const (
-	// batchWidth is how many operations of one request run concurrently: enough to share syncs, but too
-	// few to flood the node.
+	// batchWidth is how many operations of one request run concurrently in one room: enough to share syncs,
+	// but too few to flood the node.
 	batchWidth = 32
+	// farWidth replaces it at the greatest distance, where a batch has time for only a few round trips (G3).
+	farWidth = MaxBatch
+	// farReadWidth is farWidth for reads. It is lower because their values may all be larger than those so far.
+	farReadWidth = 256
+	// batchTrips is the round trips that a batch may take by default. A strong read takes up to three, and a full
+	// batch reads in five waves, the first of them to learn the size of the values.
+	batchTrips = 24
 	// batchPart limits the value bytes that a :get holds at once, including reads in progress. They are
 	// sent before more are read. A single value may exceed it.
 	batchPart = 8 << 20
@@ -29,6 +37,7 @@ type batchRun struct {
 	base     core.Request // everything except key and value
 	results  []batchResult
 	deadline time.Time  // excludes time spent waiting for the client
+	width    int        // operations in progress, at most
 	largest  int        // bytes of the largest value so far, 0: none has been read
 	values   int        // bytes of values in the answer
 	refused  *api.Fault // if set, the remaining operations fail with it
@@ -45,11 +54,12 @@ type maker func(i int) (*core.Request, *api.Fault)
 func (b *batchRun) begin(n int) {
 	b.results = make([]batchResult, n)
 	b.c.chargeKeys(n)
-	budget := b.base.Timeout
-	if budget == 0 {
-		budget = core.DefaultDeadline
+	trip := b.c.a.RoundTrip()
+	b.width = trip.Widen(batchWidth, farWidth)
+	if b.base.Op == core.OpGet {
+		b.width = trip.Widen(batchWidth, farReadWidth)
 	}
-	b.deadline = b.c.start.Add(budget)
+	b.deadline = b.c.start.Add(cmp.Or(b.base.Timeout, trip.Stretch(core.DefaultDeadline, batchTrips)))
 }
 
 // orderByKey makes operations on the same key run in request order, so that the last write wins.
@@ -76,7 +86,7 @@ func (b *batchRun) run(from int, build maker) (next, held int) {
 		i       int
 		refused *api.Fault
 	}
-	todo, done := make(chan task, batchWidth), make(chan int, batchWidth)
+	todo, done := make(chan task, b.width), make(chan int, b.width)
 	defer close(todo)
 	ctx, cancel := context.WithTimeout(b.c.ctx, b.deadline.Sub(b.c.a.Now())+time.Second) // let the core time out first
 	defer cancel()
@@ -119,7 +129,7 @@ func (b *batchRun) canStart(held, running int) bool {
 	if size == 0 {
 		size = batchGuess
 	}
-	return running < batchWidth && (held+running == 0 || held+(running+1)*size <= batchPart)
+	return running < b.width && (held+running == 0 || held+(running+1)*size <= batchPart)
 }
 
 // one executes operation i, or fails it if refused is set.

@@ -102,7 +102,7 @@ func olderThan(ring *hashring.Ring, level uint16) (names []string) {
 
 // controlContext returns a context with the deadline of a control request.
 func (c *call) controlContext() (context.Context, context.CancelFunc, *api.Fault) {
-	limit := controlTimeout
+	limit := c.a.RoundTrip().Stretch(controlTimeout, 60)
 	if v, given, f := one(c.h, hdrTimeout); f != nil {
 		return nil, nil, f
 	} else if given {

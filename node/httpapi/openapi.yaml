@@ -1670,7 +1670,7 @@ components:
     cursor: {name: cursor, in: query, description: 'The cursor of the previous page. Repeat its prefix, start, end and reverse.', schema: {type: string}}
     values: {name: values, in: query, description: Include values., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
     verbose: {name: verbose, in: query, description: List the checks., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
-    timeout: {name: Quorate-Timeout, in: header, description: 'Deadline, carried to the replicas: a duration such as 250ms, at most 60s; default 2s (10s for ring changes).', schema: {type: string, pattern: '^[0-9.]+(ns|us|µs|ms|s|m)'}}
+    timeout: {name: Quorate-Timeout, in: header, description: 'Deadline, carried to the replicas: a duration such as 250ms, at most 60s; default 2s (10s for ring changes), and longer between distant nodes.', schema: {type: string, pattern: '^[0-9.]+(ns|us|µs|ms|s|m)'}}
     clientRing: {name: Quorate-Ring, in: header, description: The newest ring version the client has seen., schema: {type: integer, minimum: 0}}
     route: {name: Quorate-Route, in: header, description: '`owner`: answer 421 rather than forward.', schema: {type: string, enum: [owner]}}
     context: {name: Quorate-Context, in: header, description: The context from an earlier response for this key., schema: {$ref: '#/components/schemas/Token'}}
@@ -1932,6 +1932,7 @@ components:
       type: object
       required: [ring_version, cluster, replicas, partitions, nodes]
       properties:
+        round_trip_ms: {type: integer, minimum: 1, description: The time from this node to its farthest peer and back; absent if all are near.}
         ring_version: {type: integer}
         cluster: {type: string}
         replicas: {type: integer}

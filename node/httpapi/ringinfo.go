@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
@@ -38,7 +39,9 @@ func (c *call) ring() {
 			return
 		}
 	}
-	c.json(http.StatusOK, c.a.self.Ring(r))
+	view := c.a.self.Ring(r)
+	view.RoundTripMS = time.Duration(c.a.RoundTrip()).Milliseconds()
+	c.json(http.StatusOK, view)
 }
 
 type locateJSON struct {

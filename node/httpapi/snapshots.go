@@ -16,7 +16,7 @@ import (
 
 // The routes of "quorate backup". Package snapshot has their logic.
 
-// snapshotWidth is how many requests of one call run concurrently.
+// snapshotWidth is how many requests of one call run concurrently in one room.
 const snapshotWidth = 64
 
 func (c *call) snapshotSource() {
@@ -83,7 +83,7 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	if f != nil {
 		return nil, f
 	}
-	deadline := c.a.Now().Add(cmp.Or(common.Timeout, core.DefaultDeadline))
+	deadline := c.a.Now().Add(cmp.Or(common.Timeout, core.DeadlineAt(c.a.RoundTrip())))
 	out, failed := snapshot.Serve(kind, b, m, func(reqs []*core.Request) ([]*core.Reply, *core.Reply) { return c.doAll(reqs, deadline) })
 	if failed != nil {
 		return nil, api.FromReply(failed)
@@ -103,7 +103,7 @@ func (c *call) doAll(reqs []*core.Request, deadline time.Time) ([]*core.Reply, *
 	var next atomic.Int64
 	var failed atomic.Pointer[core.Reply]
 	var wg sync.WaitGroup
-	for range min(len(reqs), snapshotWidth) {
+	for range min(len(reqs), c.a.RoundTrip().Widen(snapshotWidth, farWidth)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(reqs)) && failed.Load() == nil; i = next.Add(1) - 1 {
 				if reqs[i].Timeout = deadline.Sub(c.a.Now()); reqs[i].Timeout <= 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/peer"
 )
 
 // protocolChanges is the first protocol version that accepts incremental ring changes.
@@ -83,7 +84,7 @@ func (l *Lifecycle) update(r *hashring.Ring) *ringUpdate {
 
 // tell sends the ring to m and returns m's resulting ring version.
 func (n *ringUpdate) tell(ctx context.Context, m *gossip.Member) (version uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, n.l.cfg.Times.Push)
+	ctx, cancel := context.WithTimeout(ctx, n.l.cfg.RoundTrip().Stretch(n.l.cfg.Times.Push, 2*peer.CallTrips))
 	defer cancel()
 	if m.Feature >= protocolChanges {
 		if changes := n.l.changes.since(max(m.RingVersion, n.l.pusher.known(m.SID))); changes != nil {

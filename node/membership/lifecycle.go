@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/failover"
@@ -170,6 +171,8 @@ type Config struct {
 	Capacity     uint32 // see hashring.Store
 	// ClusterMS returns the cluster time (E8) in Unix milliseconds. If nil, the local clock is used.
 	ClusterMS func() int64
+	// RoundTrip returns the distance to the farthest peer. Nil means one room.
+	RoundTrip func() distance.RoundTrip
 	// Room returns how many more places fit on each store's disk, if that is known. It may be nil.
 	Room func(context.Context, *hashring.State) map[hashring.SID]int64
 	// Spare is reserved space that the Raft log may use on a full disk. It may be nil.
@@ -184,7 +187,7 @@ type Config struct {
 // Times holds the configurable intervals and timeouts.
 type Times struct {
 	Poll          time.Duration // interval between retries
-	RPC           time.Duration // timeout of a control call
+	RPC           time.Duration // timeout of a control call in one room
 	Push          time.Duration // timeout of pushing a ring state to a node
 	Quiet         time.Duration // the first ring is created once no new node has appeared for this long
 	QuietMax      time.Duration // or, at the latest, this long after the election
@@ -217,8 +220,11 @@ func New(cfg Config) *Lifecycle {
 	if cfg.ClusterMS == nil {
 		cfg.ClusterMS = func() int64 { return time.Now().UnixMilli() }
 	}
+	if cfg.RoundTrip == nil {
+		cfg.RoundTrip = distance.None
+	}
 	if cfg.newController == nil {
-		cfg.newController = func() controller { return failover.New(failover.Options{}) }
+		cfg.newController = func() controller { return failover.New(failover.Options{RoundTrip: cfg.RoundTrip}) }
 	}
 	id := cfg.Store.Identity()
 	l := &Lifecycle{cfg: cfg, log: cfg.Log, self: id.SID, boot: id.Boot, nonce: id.Nonce(), drew: id.Drew(), runID: randomSID(), began: time.Now(),

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/bootstrap"
+	"github.com/quoratedb/quorate/node/peer"
 )
 
 // Control calls. Payloads are versioned JSON. Unknown fields, unknown versions and trailing data are
@@ -154,7 +156,12 @@ func decodePayload(b []byte, v versioned) error {
 	return nil
 }
 
-// ask makes one control call with a timeout of Times.RPC.
+// callTimeout returns the timeout of a control call. Its handler may commit through Raft and then push the ring.
+func (l *Lifecycle) callTimeout() time.Duration {
+	return l.cfg.RoundTrip().Stretch(l.cfg.Times.RPC, 4*peer.CallTrips)
+}
+
+// ask makes one control call within callTimeout.
 func (l *Lifecycle) ask(ctx context.Context, addr, method string, in, out versioned) error {
 	parts := l.parts.Load()
 	if parts == nil {
@@ -164,7 +171,7 @@ func (l *Lifecycle) ask(ctx context.Context, addr, method string, in, out versio
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Times.RPC)
+	ctx, cancel := context.WithTimeout(ctx, l.callTimeout())
 	defer cancel()
 	b, from, err := parts.peer.Ask(ctx, addr, method, b)
 	if err != nil {

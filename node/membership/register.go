@@ -101,7 +101,7 @@ func (l *Lifecycle) registerOnce(ctx context.Context, reg *registration) (bool, 
 	if old.Boot >= l.boot || l.foreign(&old) {
 		return false, l.rolledBack(old.Boot)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*l.cfg.Times.RPC)
+	ctx, cancel := context.WithTimeout(ctx, 2*l.callTimeout())
 	defer cancel()
 	_, err := l.Propose(ctx, hashring.Command{Kind: hashring.KindRegister,
 		Register: &hashring.Register{Store: l.me(), Expects: old.Boot, ExpectsNonce: old.Nonce}})

@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// reportTimeout bounds one delivery of reports. A hung leader is deposed sooner, so the retry goes to its
-// successor.
+// reportTimeout bounds one delivery of reports in one room. A hung leader is deposed sooner, so the retry
+// goes to its successor.
 const reportTimeout = 700 * time.Millisecond
 
 // methodReports delivers reports on strong partitions to the Raft leader. The name "words", here and in
@@ -81,7 +81,8 @@ func (l *Lifecycle) deliver(ctx context.Context, held []queuedReport) error {
 	}
 	var known ringraft.NotLeaderError
 	known.Leader, known.Addr = parts.raft.Leader()
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	timeout := l.cfg.RoundTrip().Stretch(reportTimeout, 2*peer.CallTrips+2) // a call, and another after a redirect
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := errNoLeader
 	for _, addr := range l.leaderAddrs(parts, &known) {

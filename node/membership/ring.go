@@ -235,7 +235,7 @@ func (l *Lifecycle) everyLive(f func(gossip.Member)) {
 }
 
 // Refresh fetches the newest ring state that any live node has. The leader passes a Raft barrier before it
-// answers. Each call is bounded by ctx and Times.RPC.
+// answers. Each call is bounded by ctx and callTimeout.
 func (l *Lifecycle) Refresh(ctx context.Context) {
 	parts := l.parts.Load()
 	if parts == nil || l.cluster().IsZero() {

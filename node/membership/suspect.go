@@ -113,7 +113,7 @@ func voteSpared(self hashring.SID, voters []hashring.SID, r *hashring.Ring, aliv
 
 // markSuspect takes the store out of service in the whole cluster.
 func (l *Lifecycle) markSuspect(ctx context.Context, st *hashring.Store, feature uint16) {
-	ctx, cancel := context.WithTimeout(ctx, 2*l.cfg.Times.RPC)
+	ctx, cancel := context.WithTimeout(ctx, 2*l.callTimeout())
 	defer cancel()
 	c := &hashring.SetStoreState{SID: l.self, State: hashring.StoreSuspect}
 	if feature >= hashring.FeatureRefound {

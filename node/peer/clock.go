@@ -15,15 +15,16 @@ import (
 // clockTicks is the longest gap between pings, even on a busy connection.
 const clockTicks = 4
 
-// pingSize is the length of a ping's payload: the sender's monotonic clock, its wall clock and the echo, each
-// in eight bytes of nanoseconds, and one byte that is 1 if the echo is valid.
-const pingSize = 3*8 + 1
+// pingSize is the length of a ping's payload: the sender's monotonic clock, its wall clock, the echo and the
+// returned time, each in eight bytes of nanoseconds, and one byte that is 1 if the last two are valid.
+const pingSize = 4*8 + 1
 
 // connClock is one connection's measurement, which its reader and its writer share. It belongs to the
 // connection because a peer's monotonic clock starts anew with its process.
 type connClock struct {
-	mu   sync.Mutex
-	link clustertime.Link
+	mu    sync.Mutex
+	link  clustertime.Link
+	trips roundTrips
 }
 
 // Clock returns the bounds of a store's wall clock, relative to the monotonic clock of Config.Clocks. It
@@ -65,7 +66,11 @@ func (c *conn) pinged(payload []byte) {
 	p := c.link.p
 	c.clock.mu.Lock()
 	first := !c.clock.link.Heard()
-	clock, measured := c.clock.link.Receive(ping, p.t.cfg.Clocks().Mono)
+	mono := p.t.cfg.Clocks().Mono
+	clock, measured := c.clock.link.Receive(ping, mono)
+	if trip, complete := ping.RoundTrip(mono); complete {
+		c.clock.trips.add(trip)
+	}
 	c.clock.mu.Unlock()
 	if first {
 		c.pingDue.Store(true)
@@ -85,6 +90,7 @@ func pingFrame(p clustertime.Ping) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Sent.Mono))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Sent.Wall))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Echo))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.Returned))
 	echoes := byte(0)
 	if p.Echoes {
 		echoes = 1
@@ -101,6 +107,7 @@ func parsePing(payload []byte) (p clustertime.Ping, ok bool) {
 	p.Sent.Mono = time.Duration(binary.BigEndian.Uint64(payload))
 	p.Sent.Wall = time.Duration(binary.BigEndian.Uint64(payload[8:]))
 	p.Echo = time.Duration(binary.BigEndian.Uint64(payload[16:]))
-	p.Echoes = payload[24] == 1
+	p.Returned = time.Duration(binary.BigEndian.Uint64(payload[24:]))
+	p.Echoes = payload[32] == 1
 	return p, true
 }

@@ -30,6 +30,9 @@ const (
 	callRead = 10 * time.Second
 )
 
+// CallTrips is the number of round trips in one call: TCP, TLS, the hellos and the request.
+const CallTrips = 4
+
 // Error codes that the transport itself returns.
 const (
 	CodeFailed   = "failed" // the handler's error had no code
@@ -51,8 +54,8 @@ func (e *RemoteError) Is(target error) bool {
 var errCall = errors.New("malformed control call")
 
 // A call is one block in each direction on a new connection. So cancelling is just closing, a large ring
-// state delays no other traffic, and there are no idle connections to go stale. The extra 0.1 ms does not
-// matter, since calls are rare.
+// state delays no other traffic, and there are no idle connections to go stale. That costs CallTrips round
+// trips, which callers must allow for; calls are rare.
 //
 //	length(4) CRC-32C(4) body: id(8) timeout in ns(8) name length(2) name payload
 

@@ -57,7 +57,7 @@ const (
 	// defaultUnfinished is the default size of Config.Unfinished. It fits seven messages of the maximum
 	// size, or a typical one from each of a hundred peers.
 	defaultUnfinished = 256 << 20
-	// handshakeTimeout covers connecting and exchanging hellos.
+	// handshakeTimeout covers connecting and exchanging hellos: three round trips, or five if a peer declines TLS.
 	handshakeTimeout = 2 * time.Second
 )
 

@@ -151,9 +151,10 @@ func (c *call) database(db int) (*hashring.Bucket, *failure) {
 		return nil, f
 	}
 	b, retry, f := api.Bucket(c.s.Backend.Ring(), name)
-	if retry && c.left() > refreshFor {
+	patience := c.s.RoundTrip().Stretch(refreshFor, 8) // a new connection, and the Raft leader's barrier
+	if retry && c.left() > patience {
 		_, _, _ = c.s.refresh.Do("", func() (any, error) {
-			ctx, cancel := context.WithTimeout(c.s.ctx, refreshFor)
+			ctx, cancel := context.WithTimeout(c.s.ctx, patience)
 			defer cancel()
 			c.s.Backend.RefreshRing(ctx)
 			return nil, nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxWidth is how many keys of one command are served at a time.
+	// maxWidth is how many keys of one command are served at a time in one room.
 	maxWidth = 32
 	// An update that has lost a race pauses for a random time, up to a bound that doubles from firstPause to lastPause.
 	firstPause = time.Millisecond
@@ -128,7 +128,7 @@ func (c *call) update(key []byte, change func(old *value) (*core.Request, *failu
 		if done, f := c.write(req); done || f != nil {
 			return old, f
 		}
-		if c.left() < answerMargin { // a write that begins now might end as unknown
+		if c.left() < c.s.RoundTrip().Stretch(answerMargin, 5) { // a write that begins now might end as unknown
 			return old, fromFault(api.Refuse(api.HotKeyThrottled, "other clients kept changing the key"), true)
 		}
 		time.Sleep(rand.N(pause))
@@ -136,7 +136,8 @@ func (c *call) update(key []byte, change func(old *value) (*core.Request, *failu
 }
 
 // width returns how many keys of one command are served at a time.
-func (c *call) width() int { return min(maxWidth, c.s.MaxInFlight) }
+// At the greatest distance a command has time for only a few round trips, so it serves all its keys at once (G3).
+func (c *call) width() int { return min(c.s.RoundTrip().Widen(maxWidth, maxKeys), c.s.MaxInFlight) }
 
 // each calls do for 0 to n-1, several at a time, and starts no more after an error. It returns how many calls
 // succeeded and an error, if possible one that leaves a write's outcome unknown.

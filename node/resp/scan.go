@@ -122,7 +122,7 @@ func dbsize(c *call, _ [][]byte) *failure {
 			c.out.integer(int64(total))
 			return nil
 		}
-		if total >= maxCounted || c.left() < answerMargin {
+		if total >= maxCounted || c.left() < c.s.RoundTrip().Stretch(answerMargin, 4) {
 			return unsupported("DBSIZE has stopped counting after " + strconv.Itoa(total) + " keys; use SCAN, or quorate list")
 		}
 	}

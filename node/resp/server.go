@@ -14,6 +14,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/api"
@@ -52,10 +53,12 @@ type Served struct {
 	Took    time.Duration
 }
 
-// Config configures a Server. Log and Observe are optional; other fields are required.
+// Config configures a Server. Log, Observe and RoundTrip are optional; other fields are required.
 type Config struct {
-	Backend   Backend
-	Node      string   // the node's name
+	Backend Backend
+	Node    string // the node's name
+	// RoundTrip returns the distance to the farthest peer. Nil means one room.
+	RoundTrip func() distance.RoundTrip
 	Databases []string // bucket names by database number; at least one
 
 	MaxValue    int // bytes per value
@@ -91,6 +94,9 @@ type Server struct {
 // Serve starts a server on ln, and closes ln when the server stops. If ln is a guard's listener, the guard
 // checks every command.
 func Serve(ln net.Listener, cfg Config) *Server {
+	if cfg.RoundTrip == nil {
+		cfg.RoundTrip = distance.None
+	}
 	if cfg.Observe == nil {
 		cfg.Observe = func(Served) {}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -21,7 +22,7 @@ import (
 // MaxKey is the longest key of a striped counter, in bytes.
 const MaxKey = core.MaxKey - len(core.StripePrefix) - 1
 
-// width is how many stripes one request asks at a time.
+// width is how many stripes one request asks at a time in one room. At a distance it asks them all.
 const width = 16
 
 // Counters serves one node's requests for striped counters. It is safe for concurrent use.
@@ -30,6 +31,8 @@ type Counters struct {
 	Shards func(context.Context, *core.Request) *core.Reply
 	// Ring returns the node's newest ring, or nil.
 	Ring func() *hashring.Ring
+	// RoundTrip returns the distance to the farthest peer. It may be nil.
+	RoundTrip func() distance.RoundTrip
 
 	mu     sync.Mutex
 	leases map[leaseKey]lease
@@ -100,10 +103,17 @@ type call struct {
 	ageMS    int // of the oldest cached stripe in a sum
 }
 
+func (c *Counters) roundTrip() distance.RoundTrip {
+	if c.RoundTrip == nil {
+		return 0
+	}
+	return c.RoundTrip()
+}
+
 func (c *Counters) begin(ctx context.Context, req *core.Request) *call {
 	timeout := req.Timeout
 	if timeout == 0 {
-		timeout = core.DefaultDeadline
+		timeout = core.DeadlineAt(c.roundTrip())
 	}
 	return &call{Counters: c, ctx: ctx, req: req, deadline: time.Now().Add(timeout)}
 }
@@ -128,9 +138,13 @@ func (c *call) ask(key []byte, change func(*core.Request)) *core.Reply {
 func (c *call) askAll(n uint8, change func(r *core.Request, stripe uint8)) (all []*core.Reply, failed *core.Reply) {
 	all = make([]*core.Reply, n)
 	var wg sync.WaitGroup
-	for first := range min(n, width) {
+	atOnce := uint8(width)
+	if c.roundTrip() > 0 {
+		atOnce = core.MaxStripes
+	}
+	for first := range min(n, atOnce) {
 		wg.Go(func() {
-			for i := first; i < n; i += width {
+			for i := first; i < n; i += atOnce {
 				all[i] = c.ask(core.StripeKey(c.req.Key, i), func(r *core.Request) { change(r, i) })
 			}
 		})

@@ -17,6 +17,9 @@ import (
 // the head from time to time, which gives it a lease, and acknowledges increments only within the lease.
 // A delete removes the head, waits until all leases have ended, and then clears the stripes. An increment
 // is thus either before that and deleted, or has written the head again.
+//
+// The incrementing and the deleting node must agree on these times, so they follow no measurement (G2). Where a
+// write of the head takes longer than the lease, every increment writes it again after its stripe.
 const (
 	leaseFor  = 400 * time.Millisecond
 	leaseOver = 500 * time.Millisecond // leaseFor on a clock that is 20 % slower

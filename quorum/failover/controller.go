@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -56,6 +57,8 @@ type Options struct {
 	// MoveRate limits set changes per second; each pauses its partition. Learning limits the partitions
 	// that have live learners; each learner pulls a snapshot. Defaults 32, 64.
 	MoveRate, Learning int
+	// RoundTrip returns the distance between the stores, which may lengthen Window and Stuck. Default: one room.
+	RoundTrip func() distance.RoundTrip
 }
 
 const (
@@ -72,6 +75,11 @@ const (
 	// Every stuckTogether inactive partitions add an eighth of Stuck to the activation timeout, because a
 	// store takes longer to open, seal and sync many partitions at once.
 	stuckTogether = 64
+	// activationTrips is the round trips from a change to the report that its epoch is active: the commit, a call
+	// with the new ring, the seals, a pull, the barrier, and a call with the report, which may wait for another.
+	activationTrips = 20
+	// reportTrips is the round trips between two deliveries of a store's reports, at most.
+	reportTrips = 10
 	// An activation waits for others to share its command: gatherEach per inactive partition, at most
 	// gatherMax. Each command costs every node a new ring, and no request waits for an activation.
 	gatherEach = 10 * time.Millisecond
@@ -86,6 +94,9 @@ const (
 )
 
 func (o Options) withDefaults() Options {
+	if o.RoundTrip == nil {
+		o.RoundTrip = distance.None
+	}
 	o.Window = cmp.Or(o.Window, 2*time.Second)
 	o.Spacing = cmp.Or(o.Spacing, 250*time.Millisecond)
 	o.MaxSpacing = cmp.Or(o.MaxSpacing, 8*time.Second)
@@ -254,7 +265,7 @@ func (c *Controller) spaced(now time.Duration, h *partitionHistory) bool {
 
 // fresh reports whether a report received at the given time is still valid.
 func (c *Controller) fresh(now, at time.Duration) bool {
-	return now-at < c.opts.Window || plant.Is(plant.FailoverOldReports)
+	return now-at < c.opts.RoundTrip().Stretch(c.opts.Window, reportTrips) || plant.Is(plant.FailoverOldReports)
 }
 
 // evaluation is the state of one call to Changes.

@@ -155,5 +155,6 @@ func (e *evaluation) loadAllowance() time.Duration {
 
 // stuckFor returns how long an epoch may take to become active.
 func (e *evaluation) stuckFor(h *partitionHistory) time.Duration {
-	return min(e.opts.Stuck<<max(0, h.levelAt(e.now, &e.opts)-1), e.opts.MaxStuck) + e.loadAllowance()
+	travel := e.opts.RoundTrip().Stretch(0, activationTrips)
+	return min(e.opts.Stuck<<max(0, h.levelAt(e.now, &e.opts)-1), e.opts.MaxStuck) + e.loadAllowance() + travel
 }

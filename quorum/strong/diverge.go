@@ -138,7 +138,7 @@ func (r *Replica) diverge() {
 	if !r.hard.Diverged || r.install != nil || r.suspect || r.cfg.Primary == r.self || !r.cfg.Holds(r.self) || r.hard.Promised != r.cfg.Epoch {
 		return
 	}
-	if t.askedAt == 0 || r.due(t.askedAt, r.opts.Retry) {
+	if t.askedAt == 0 || r.due(t.askedAt, r.retry()) {
 		t.askedAt = r.now.Mono
 		r.install = &install{epoch: r.cfg.Epoch, source: r.cfg.Primary, generation: r.newID(), askNow: true}
 	}

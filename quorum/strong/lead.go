@@ -132,7 +132,7 @@ func (r *Replica) leave() {
 // start over.
 func (r *Replica) beginEpoch() {
 	r.promiseOwn()
-	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.opts.Retry, began: r.now.Mono, checkedAt: r.now.Mono}
+	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.retry(), began: r.now.Mono, checkedAt: r.now.Mono}
 }
 
 // promiseOwn promises the epoch that this store is to lead. It returns false if it must wait for a lease.
@@ -193,7 +193,7 @@ func (r *Replica) progress() {
 			return
 		}
 	}
-	if !r.everyInterval(&l.sentAt, r.opts.Retry) {
+	if !r.everyInterval(&l.sentAt, r.retry()) {
 		return
 	}
 	for _, s := range r.members {
@@ -234,17 +234,17 @@ func (r *Replica) pull() {
 	if l == nil || l.phase != pulling {
 		return
 	}
-	if !l.pullNow && !r.due(l.sentAt, r.opts.Retry) {
+	if !l.pullNow && !r.due(l.sentAt, r.retry()) {
 		return
 	}
 	if l.tries++; l.tries > pullTries {
 		l.unseal(l.best.from)
-		l.phase, l.sentAt = sealing, r.now.Mono-r.opts.Retry
+		l.phase, l.sentAt = sealing, r.now.Mono-r.retry()
 		r.wake(r.now.Mono)
 		return
 	}
 	l.pullNow, l.sentAt = false, r.now.Mono
-	r.wake(r.now.Mono + r.opts.Retry)
+	r.wake(r.now.Mono + r.retry())
 	r.send(l.best.from, &Message{Kind: MsgPull, Epoch: l.epoch, Prev: Position{0, l.after}})
 }
 
@@ -282,7 +282,7 @@ func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 func (r *Replica) takeLead() {
 	l := r.lead
 	r.assertSealed()
-	l.phase, l.toldAt, l.beatAt = leading, r.now.Mono-r.opts.Retry, r.now.Mono
+	l.phase, l.toldAt, l.beatAt = leading, r.now.Mono-r.retry(), r.now.Mono
 	r.findPeers()
 	l.barrier = r.log.lastIndex() + 1
 	if plant.Is(plant.StrongNoBarrier) {
@@ -385,7 +385,7 @@ func (r *Replica) watch() {
 		if r.due(r.heardAt, r.opts.Silence) && r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
 			r.propose(Silent, hashring.SID{})
 		}
-	case l.active && !r.cfg.Activated && r.everyInterval(&l.toldAt, r.opts.Retry):
+	case l.active && !r.cfg.Activated && r.everyInterval(&l.toldAt, r.retry()):
 		r.propose(Activate, hashring.SID{})
 	case r.handing && r.everyInterval(&r.reportedAt, r.opts.Silence/2):
 		r.propose(AskOut, r.handTo)

@@ -28,6 +28,20 @@ const (
 	LeaseMost  = 2 * time.Second
 )
 
+// leastBeat keeps a lease that is too short for the distance from flooding the followers with heartbeats.
+const leastBeat = 50 * time.Millisecond
+
+// busyBeat returns the interval between heartbeats unless the partition is calm. A lease counts from its request,
+// so a round trip of it is gone when it is granted. The next grant must arrive within the rest, although a
+// heartbeat may come half an interval late.
+func (r *Replica) busyBeat() time.Duration {
+	if r.opts.Lease == 0 || r.now.RoundTrip == 0 {
+		return r.opts.Heartbeat
+	}
+	rest := r.opts.Lease - r.opts.Lease/leaseDrift - time.Duration(r.now.RoundTrip)
+	return min(r.opts.Heartbeat, max(rest/2, leastBeat))
+}
+
 // lends reports whether a lease currently forbids promising a later epoch.
 func (r *Replica) lends() bool { return r.now.Mono < r.lentUntil }
 

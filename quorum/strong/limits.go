@@ -5,7 +5,7 @@ import "time"
 // Options holds a replica's timeouts and limits. The zero value is right for production.
 type Options struct {
 	Heartbeat time.Duration // 0: 250 ms. An idle primary sends heartbeats at multiples of it
-	Retry     time.Duration // 0: 300 ms. When to resend an unanswered message
+	Retry     time.Duration // 0: 300 ms. When to resend an unanswered message, unless the stores are far apart
 	Silence   time.Duration // 0: 2 s (Tfail). When a follower reports its primary silent
 	Disk      time.Duration // 0: 3 s (Tdisk). A primary resigns if a sync takes longer
 	// CommitDelay is how long a new commit index waits to be piggybacked on an Append. 0: 25 ms.
@@ -38,6 +38,10 @@ type Options struct {
 // calmBeat returns the heartbeat interval for an up-to-date follower, which misses four heartbeats before
 // it reports the primary silent.
 func (o *Options) calmBeat() time.Duration { return max(o.Heartbeat, o.Silence/4) }
+
+// retry returns how long a message may stay unanswered before it is sent again. A resend before the answer can
+// have arrived would only add load, and make a primary send its entries one message at a time.
+func (r *Replica) retry() time.Duration { return r.now.RoundTrip.Stretch(r.opts.Retry, 3) }
 
 // CalmBeat returns the interval at whose multiples messages with Message.Calm are sent.
 func (o Options) CalmBeat() time.Duration {
@@ -95,4 +99,6 @@ const (
 	pollFirst = 2 * time.Millisecond
 	pollMax   = 50 * time.Millisecond
 	polls     = 8
+	// pollFor ends the polls sooner where each takes a long round trip.
+	pollFor = 500 * time.Millisecond
 )

@@ -22,6 +22,7 @@ type QuorumRead struct {
 	askedAt  time.Duration
 	ask      bool
 	poll     int
+	openAt   time.Duration // when the first poll found an entry that may not be committed
 	pollAt   time.Duration // when to poll again; 0: not scheduled
 	newIDs   func() uint64
 	finished bool
@@ -129,7 +130,11 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 			return
 		}
 		// The key's newest entry may not be committed, so poll again.
-		if q.poll++; q.poll > polls {
+		if q.poll == 0 {
+			q.openAt = now
+		}
+		q.poll++
+		if q.poll > polls || now-q.openAt > pollFor {
 			end(Redirect, No)
 			return
 		}

@@ -200,8 +200,10 @@ func (r *Replica) onReadIndex(from hashring.SID, m *Message) {
 	r.wait(w)
 }
 
-// validated holds the reads that this store serves at an index confirmed by the primary. One read-index
-// request is in flight at a time and covers all reads that arrived before it.
+// validated holds the reads that this store serves at an index confirmed by the primary. A read-index
+// request covers all reads that arrived before it. The next one waits for its answer, or until it seems lost.
+// A late answer still counts: it takes up to three round trips, because the primary may have to finish one
+// confirmation round before it begins the next.
 type validated struct {
 	waits []validatedRead
 	asked uint64 // id of the newest request
@@ -212,7 +214,7 @@ type validated struct {
 
 type validatedRead struct {
 	q     *Read
-	id    uint64 // of the request that covers it; 0: none yet
+	id    uint64 // of the first request that covers it; 0: none yet. Ids grow, so later ones cover it too
 	index uint64
 	known bool
 }
@@ -234,41 +236,44 @@ func (r *Replica) readValidated(q *Read) {
 // askReadIndex sends one request for all reads that have none yet.
 func (r *Replica) askReadIndex() {
 	v := &r.reads
-	if v.open && r.due(v.at, r.opts.Retry) {
-		v.open, v.next = false, true // presumed lost, so its reads need a new one
-		for i := range v.waits {
-			if v.waits[i].id == v.asked && !v.waits[i].known {
-				v.waits[i].id = 0
-			}
-		}
+	patience := r.retry()
+	if plant.Is(plant.StrongIndexInOneRoom) {
+		patience = r.opts.Retry
+	}
+	if v.open && r.due(v.at, patience) {
+		v.open, v.next = false, true // it may be lost, so its reads need a new one
 	}
 	if v.open || !v.next {
 		return
 	}
 	v.next = false
-	if !slices.ContainsFunc(v.waits, func(w validatedRead) bool { return w.id == 0 }) {
+	if !slices.ContainsFunc(v.waits, func(w validatedRead) bool { return !w.known }) {
 		return
 	}
 	v.asked, v.open, v.at = r.newID(), true, r.now.Mono
 	for i := range v.waits {
-		if v.waits[i].id == 0 {
+		if v.waits[i].id == 0 || plant.Is(plant.StrongIndexInOneRoom) {
 			v.waits[i].id = v.asked
 		}
 	}
-	r.wake(v.at + r.opts.Retry)
+	r.wake(v.at + patience)
 	r.send(r.cfg.Primary, &Message{Kind: MsgReadIndex, Epoch: r.cfg.Epoch, ID: v.asked})
 }
 
 func (r *Replica) onReadIndexReply(m *Message) {
 	v := &r.reads
+	if m.ID > v.asked {
+		return // the request is not of this process
+	}
 	if m.ID == v.asked {
 		v.open = false
 	}
+	awaits := func(w *validatedRead) bool { return !w.known && w.id != 0 && w.id <= m.ID }
 	v.waits = slices.DeleteFunc(v.waits, func(w validatedRead) bool {
-		return m.Reject && w.id == m.ID && r.redirect(w.q)
+		return m.Reject && awaits(&w) && r.redirect(w.q)
 	})
 	for i := range v.waits {
-		if v.waits[i].id == m.ID {
+		if awaits(&v.waits[i]) {
 			v.waits[i].index, v.waits[i].known = m.Match, true
 		}
 	}

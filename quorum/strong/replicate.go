@@ -136,7 +136,7 @@ func (r *Replica) flushPeer(p *peer) {
 	}
 	switch {
 	case p.behind:
-		if sent = r.due(p.askedAt, r.opts.Retry); sent {
+		if sent = r.due(p.askedAt, r.retry()); sent {
 			p.askedAt = r.now.Mono
 			r.sendToPeer(p, &Message{Kind: MsgSnapOffer, Prev: r.log.base, Commit: r.hard.Commit})
 		}
@@ -174,7 +174,7 @@ func (r *Replica) nextBeat(p *peer) time.Duration {
 	if r.calm(p) {
 		return beat(p.sentAt, r.opts.calmBeat())
 	}
-	return beat(p.sentAt, r.opts.Heartbeat)
+	return beat(p.sentAt, r.busyBeat())
 }
 
 // stream pipelines new entries to p, up to the in-flight limits.
@@ -216,7 +216,7 @@ func (r *Replica) ackTimeout(p *peer) time.Duration {
 	case p.probing:
 		bytes = p.asked
 	}
-	return r.opts.Retry * time.Duration(min(1+bytes/r.opts.AppendBytes, maxTimeoutFactor))
+	return r.retry() * time.Duration(min(1+bytes/r.opts.AppendBytes, maxTimeoutFactor))
 }
 
 // needsKeepalive reports whether probes to p are too rare to double as heartbeats.
@@ -287,9 +287,9 @@ func (r *Replica) confirm() {
 		}
 		break
 	}
-	if l != nil && l.done < l.round && r.due(l.roundAt, r.opts.Retry) {
+	if l != nil && l.done < l.round && r.due(l.roundAt, r.retry()) {
 		l.roundAt = r.now.Mono
-		r.wake(r.now.Mono + r.opts.Retry)
+		r.wake(r.now.Mono + r.retry())
 		for _, p := range l.peers {
 			if p.round < l.round {
 				p.roundSent = l.round - 1 // resend

@@ -159,7 +159,7 @@ func (r *Replica) dropInstall() {
 // pullSnapshot requests the next slice, or retries the last request.
 func (r *Replica) pullSnapshot() {
 	in := r.install
-	if in == nil || !in.askNow && !r.due(in.askedAt, r.opts.Retry) {
+	if in == nil || !in.askNow && !r.due(in.askedAt, r.retry()) {
 		return
 	}
 	if in.tries++; in.tries > installTries {
@@ -167,7 +167,7 @@ func (r *Replica) pullSnapshot() {
 		return
 	}
 	in.askNow, in.askedAt = false, r.now.Mono
-	r.wake(in.askedAt + r.opts.Retry)
+	r.wake(in.askedAt + r.retry())
 	r.send(in.source, &Message{Kind: MsgSnapAsk, Epoch: in.epoch, Part: in.part, Prev: in.start, After: in.cursor, Match: in.at.Index})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 )
 
 // Now is the time of a step. Mono is monotonic within a process and drives deadlines and retries. WallMS
@@ -13,10 +14,11 @@ import (
 // all of the step's inputs have arrived; it is 0 if there is no such clock or leases are off. LatestMS is
 // the late end of the cluster time (E8), from which a TTL counts.
 type Now struct {
-	Mono     time.Duration
-	WallMS   int64
-	Boot     time.Duration
-	LatestMS int64
+	Mono      time.Duration
+	WallMS    int64
+	Boot      time.Duration
+	LatestMS  int64
+	RoundTrip distance.RoundTrip // to the farthest peer; only resends and heartbeats follow it
 }
 
 // Position identifies a log entry. Logs are compared by their last position, never by length alone (3.2).
