@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/trust"
 )
@@ -45,6 +46,8 @@ type Config struct {
 	Via  func(addr string) string
 	Log  *slog.Logger
 	Fast bool // shorter intervals, for tests
+	// RoundTrip, if set, returns the distance to the farthest peer.
+	RoundTrip func() distance.RoundTrip
 }
 
 // Gossip is one running member. Besides memberlist's goroutines it runs publish, update, join and rejoin,
@@ -90,7 +93,8 @@ const label = "quorate-gossip-1"
 //
 // A failed UDP probe is retried over TCP and through two other nodes. A suspected node has 1.5 s to
 // refute, which is enough even under load. ProbeTimeout is below half the interval so that the other
-// nodes' nacks arrive in time.
+// nodes' nacks arrive in time. An answer counts until the interval ends, so it is the interval that must
+// exceed distance.Limit.
 func (g *Gossip) config() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.table.self.String()
@@ -109,6 +113,7 @@ func (g *Gossip) config() *memberlist.Config {
 	c.TCPTimeout = 3 * time.Second
 	c.DeadNodeReclaimTime = time.Nanosecond // a store may come back at another address
 	c.EnableCompression = false             // messages are small
+	c.DisableTcpPingsForNode = func(string) bool { return g.tooFarForTCPProbes(c.ProbeInterval - c.ProbeTimeout) }
 	if g.cfg.Fast {
 		c.ProbeInterval = 100 * time.Millisecond
 		c.ProbeTimeout = 45 * time.Millisecond
@@ -117,6 +122,12 @@ func (g *Gossip) config() *memberlist.Config {
 		c.PushPullInterval = time.Second
 	}
 	return c
+}
+
+// tooFarForTCPProbes reports whether a probe over TCP, which takes two round trips or more, cannot end in the
+// given time. It would then be abandoned halfway, and leave a warning in the log of a healthy node.
+func (g *Gossip) tooFarForTCPProbes(within time.Duration) bool {
+	return g.cfg.RoundTrip != nil && g.cfg.RoundTrip().Stretch(0, 2) > within
 }
 
 // Start opens the port, announces this node and starts joining. It fails if the port cannot be opened or

@@ -170,6 +170,6 @@ func (n *Node) gossipConfig(p ports) gossip.Config {
 	}
 	return n.membership.GossipHooks(gossip.Config{
 		Bind: n.cfg.Gossip, Advertise: advertised, Join: n.cfg.Join, OnChange: n.onView, Via: n.testing.gossipVia,
-		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip, Gate: n.gate(),
+		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip, Gate: n.gate(), RoundTrip: n.roundTrip,
 	})
 }

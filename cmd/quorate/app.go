@@ -104,10 +104,17 @@ func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 
 const defaultAddr = "127.0.0.1:7400"
 
+const (
+	defaultTimeout = 5 * time.Second
+	// defaultRingTimeout allows for several calls between distant nodes: for the newest ring, for the commit, and
+	// to spread the result.
+	defaultRingTimeout = 2 * defaultTimeout
+)
+
 // clientFlags adds the flags shared by all commands that contact nodes.
 func (a *app) clientFlags(c *cobra.Command, formats string) {
 	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
-	c.Flags().DurationVar(&a.timeout, "timeout", 5*time.Second, "request timeout")
+	c.Flags().DurationVar(&a.timeout, "timeout", defaultTimeout, "request timeout; twice the default for changes of the ring")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmpty(c) }
 	a.outputFlag(c, formats)
 }
@@ -170,7 +177,11 @@ func (a *app) clientFor(conns int) (*rest.Client, error) {
 	if a.timeout <= 0 || a.timeout > timeoutMax {
 		return nil, usagef("--timeout: %v is outside 1ms to %v", a.timeout, timeoutMax)
 	}
-	return &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout, Failed: &a.failed}, nil
+	c := &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout, Failed: &a.failed}
+	if a.timeout == defaultTimeout {
+		c.RingTimeout = defaultRingTimeout
+	}
+	return c, nil
 }
 
 // ask sends one request and returns the reply.

@@ -249,3 +249,11 @@ func (o *forwardOp) fail(code Code, detail string) {
 }
 
 func (o *forwardOp) onDurable() {}
+
+// forwardAfter returns how long an owner has to answer a forwarded write before the next one is tried.
+func (c *requests) forwardAfter(r *Request) time.Duration {
+	if r.identified() { // it may wait for a running claim and then for its own, and two owners would spoil each other's
+		return c.now.RoundTrip.Stretch(forwardAfter, 10)
+	}
+	return c.now.RoundTrip.Stretch(forwardAfter, 6) // its own round trip, lateAfter, and one to a fallback
+}

@@ -354,3 +354,7 @@ func (o *listOp) onTimer(k timerKind) {
 }
 
 func (o *listOp) onDurable() {}
+
+// scanTimeout returns how long an owner has to answer a listing. TCP needs several round trips for a large
+// reply on a connection that was idle.
+func (c *requests) scanTimeout() time.Duration { return c.now.RoundTrip.Stretch(scanTimeout, 7) }

@@ -177,3 +177,15 @@ const strongDownFor = 3 * time.Second
 const strongCopies = 8
 
 func (o *strongOp) onDurable() {}
+
+// strongResendAfter returns how long a primary has to answer a forward, which may wait for a running
+// confirmation round and then for its own.
+func (c *strongDriver) strongResendAfter() time.Duration {
+	return c.now.RoundTrip.Stretch(strongResendAfter, 6)
+}
+
+// strongMargin returns by how much a forward's deadline precedes the request's, given the time that is left.
+// The forward's way there and the way back of the primary's own timeout reply must both fit.
+func (c *strongDriver) strongMargin(left time.Duration) time.Duration {
+	return min(left/8, c.now.RoundTrip.Stretch(strongMargin, 2))
+}

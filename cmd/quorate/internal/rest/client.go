@@ -28,7 +28,9 @@ type Client struct {
 	Addrs   []string // base URLs, see ParseAddrs
 	HTTP    *http.Client
 	Timeout time.Duration // per attempt; also sent as Quorate-Timeout
-	Failed  *FailedNodes  // shared by all clients of a command; with nil, every request begins at Addrs[0]
+	// RingTimeout replaces Timeout for requests that change the ring, if it is longer.
+	RingTimeout time.Duration
+	Failed      *FailedNodes // shared by all clients of a command; with nil, every request begins at Addrs[0]
 }
 
 // Request is one API call. Write means that it may change state, so a lost reply leaves its outcome
@@ -39,6 +41,16 @@ type Request struct {
 	Header        http.Header
 	Body          []byte
 	Write, Repeat bool
+}
+
+// changesRing reports whether r writes something other than keys.
+func (r *Request) changesRing() bool {
+	for _, keys := range []string{"/v1/kv/", "/v1/counter/", "/v1/expire/", "/v1/snapshots"} {
+		if strings.HasPrefix(r.Path, keys) {
+			return false
+		}
+	}
+	return r.Write
 }
 
 // Reply is a successful response or a response with siblings.
@@ -216,8 +228,12 @@ func (c *Client) open(ctx context.Context, addr string, r Request) (*http.Respon
 	if len(r.Query) > 0 {
 		full += "?" + r.Query.Encode()
 	}
+	timeout := c.Timeout
+	if r.changesRing() {
+		timeout = max(timeout, c.RingTimeout)
+	}
 	// The node times out first. The margin leaves time for its error to arrive.
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, timeout+time.Second)
 	req, err := http.NewRequestWithContext(ctx, r.Method, full, bytes.NewReader(r.Body))
 	if err != nil {
 		cancel()
@@ -226,7 +242,7 @@ func (c *Client) open(ctx context.Context, addr string, r Request) (*http.Respon
 	for k, v := range r.Header {
 		req.Header[k] = v
 	}
-	req.Header.Set("Quorate-Timeout", c.Timeout.String())
+	req.Header.Set("Quorate-Timeout", timeout.String())
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		cancel()
