@@ -20,6 +20,7 @@ import (
 	quorate "github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // secured is a real cluster with trust directories.
@@ -104,6 +105,7 @@ func TestSecuredCluster(t *testing.T) {
 	t.Run("rules on frames", s.rulesOnFrames)
 	t.Run("limits on frames", s.limitsOnFrames)
 	t.Run("lists", s.lists)
+	t.Run("a writer learns no number", s.aWriterLearnsNoNumber)
 	t.Run("a certificate", func(t *testing.T) {
 		s.token("app", `"allow":["write:default"],"certificate":true`)
 		c := s.client(Config{Trust: s.issue(trust.Client, "app"), Transport: Frames})
@@ -185,7 +187,7 @@ func (s *secured) expired() string {
 
 // framesVerbs holds every operation of frames and its verb.
 var framesVerbs = map[wire.ClientOp]string{wire.ClientGet: "read", wire.ClientHead: "read", wire.ClientPut: "write", wire.ClientDelete: "write",
-	wire.ClientIncrement: "write", wire.ClientExpire: "write", wire.ClientRing: ""}
+	wire.ClientIncrement: "read,write", wire.ClientExpire: "write", wire.ClientRing: ""}
 
 func framesStatus(t *testing.T, c *frames.Conn, op wire.ClientOp, bucket, key string) int {
 	q := wire.ClientRequest{Op: op}
@@ -207,15 +209,35 @@ func (s *secured) rulesOnFrames(t *testing.T) {
 			t.Errorf("operation %d: decoded %v, in framesVerbs %v", op, valid, listed)
 		}
 	}
-	for _, has := range []string{"read", "write", "list"} {
-		c := orFatal(s.dial(s.only, s.token(has, `"allow":["`+has+`:default/p/","metrics"]`)))
+	for _, has := range []string{"read", "write", "read,write", "list"} {
+		c := orFatal(s.dial(s.only, s.token(strings.ReplaceAll(has, ",", "-"), `"allow":["`+has+`:default/p/","metrics"]`)))
 		for op, verb := range framesVerbs {
 			for _, at := range [][2]string{{"default", "p/k"}, {"default", "p"}, {"firm", "p/k"}, {"absent", "p/k"}} {
-				allowed := verb == "" || verb == has && at == [2]string{"default", "p/k"}
+				allowed := verb == "" || strings.Contains(has, verb) && at == [2]string{"default", "p/k"}
 				if status := framesStatus(t, c, op, at[0], at[1]); (status != 403) != allowed || status == 401 {
 					t.Errorf("%v of %v with %s: %d", op, at, has, status)
 				}
 			}
+		}
+	}
+}
+
+func (s *secured) aWriterLearnsNoNumber(t *testing.T) {
+	ctx, secret := t.Context(), s.token("sender", `"allow":["write:*"]`)
+	for name, transport := range map[string]Transport{"http": HTTP, "frames": Frames} {
+		c := s.client(Config{Trust: s.only, Token: secret, Transport: transport})
+		if err := c.Ready(ctx); err != nil {
+			t.Fatal(err)
+		}
+		for _, bucket := range []string{"default", "firm"} {
+			orFatal(s.admin.Bucket(bucket).Increment(ctx, name, 483920))
+			if n, err := c.Bucket(bucket).Increment(ctx, name, 0); !errors.Is(err, ErrPermissionDenied) {
+				t.Errorf("an increment in %s over %s: got %+v, %v", bucket, name, n, err)
+			}
+		}
+		deleted := orFatal(c.Bucket("default").Delete(ctx, name))
+		if seen := orFatal(version.ParseContext(string(deleted.Context))); seen.Counter != nil {
+			t.Errorf("a delete over %s returned the counter in its context: %+v", name, *seen.Counter)
 		}
 	}
 }

@@ -20,7 +20,14 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 		return nil
 	case core.OpGet, core.OpInspect, core.OpCheck:
 		verb = access.Read
-	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
+	case core.OpPut, core.OpDelete, core.OpExpire:
+		verb = access.Write
+	case core.OpIncrement:
+		// It returns the number. Hiding that would not help: a caller could still find it by trying which
+		// increments overflow.
+		if !rules.Allow(access.Read, req.Bucket, key) {
+			return access.Deny(access.Read)
+		}
 		verb = access.Write
 	case core.OpWatch: // it shows what a list shows
 		return Permit(rules, &core.Request{Op: core.OpList, Bucket: req.Bucket, List: core.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
@@ -34,6 +41,17 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 		return access.Deny(verb)
 	}
 	return nil
+}
+
+// Withhold returns the reply to a permitted request without what the rules do not let the caller read. The
+// context of a counter holds the total of each share, and a delete returns a context. rep is not changed.
+func Withhold(rules access.Rules, req *core.Request, rep *core.Reply) *core.Reply {
+	if rep.Context.Counter == nil || rules.Allow(access.Read, req.Bucket, req.Key) {
+		return rep
+	}
+	bare := *rep
+	bare.Context.Counter = nil
+	return &bare
 }
 
 var refusalCodes = [...]Code{access.Unauthenticated: Unauthenticated, access.Denied: PermissionDenied, access.Limited: RateLimited, access.Undecided: Starting}

@@ -125,6 +125,9 @@ func downgrade(rep *wire.ClientReply, to uint16) {
 // add encodes one answer.
 func (w *writer) add(a *answer) {
 	p := a.p
+	if who := w.c.visitor.who; who != nil && a.reply != nil {
+		a.reply = api.Withhold(who.Rules(), &p.req, a.reply)
+	}
 	rep, code := w.p.print(a, w.ring)
 	downgrade(rep, w.c.version)
 	if code == api.Internal && a.fault == nil && a.reply.Code == core.OK {

@@ -21,7 +21,9 @@ func (x *printer) strongWrite(a *answer) {
 	}
 	if s != nil {
 		r.Strong.Version, r.Strong.Again = s.Version, s.Again
-		r.Strong.Counted, r.Strong.Count = a.p.op == wire.ClientIncrement, s.Count
+	}
+	if s != nil && a.p.op == wire.ClientIncrement { // no other write may show the count of a remembered outcome
+		r.Strong.Counted, r.Strong.Count = true, s.Count
 	}
 }
 

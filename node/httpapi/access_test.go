@@ -60,9 +60,9 @@ var doors = map[string]door{
 	"GET /v1/inspect/{bucket}/{key}":  {rule: "read:fixed/in/"},
 	"GET /v1/inspect/{bucket}":        {rule: "read:fixed/in/", query: "key64=" + inKey64},
 	"GET /v1/counter/{bucket}/{key}":  {rule: "read:fixed/in/"},
-	"POST /v1/counter/{bucket}/{key}": {rule: "write:fixed/in/", body: `{"delta":1}`},
+	"POST /v1/counter/{bucket}/{key}": {rule: "read,write:fixed/in/", body: `{"delta":1}`},
 	"GET /v1/counter/{bucket}":        {rule: "read:fixed/in/", query: "key64=" + inKey64},
-	"POST /v1/counter/{bucket}":       {rule: "write:fixed/in/", query: "key64=" + inKey64, body: `{"delta":1}`},
+	"POST /v1/counter/{bucket}":       {rule: "read,write:fixed/in/", query: "key64=" + inKey64, body: `{"delta":1}`},
 	"POST /v1/expire/{bucket}/{key}":  {rule: "write:fixed/in/", query: "ttl=1s"},
 	"POST /v1/expire/{bucket}":        {rule: "write:fixed/in/", query: "ttl=1s&key64=" + inKey64},
 	"GET /v1/cluster/locate":          {rule: "read:fixed/in/", query: "bucket=fixed&key=in/" + hidden},
@@ -374,6 +374,9 @@ func nearMisses(d door, r access.Rule) (all [][]string) {
 	}
 	if r.Verbs == access.Read|access.Write|access.List { // any verb in the bucket will do
 		return all
+	}
+	if r.Verbs == access.Read|access.Write {
+		return append(all, []string{"read:*", "list:*", "write:fixed/out/"}, []string{"write:*", "list:*", "read:fixed/out/"})
 	}
 	others := slices.DeleteFunc([]string{"read:*", "write:*", "list:*", "metrics"}, func(o string) bool { return strings.HasPrefix(o, r.Verbs.String()) })
 	all = append(all, others)

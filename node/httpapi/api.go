@@ -99,7 +99,6 @@ type apiHandler struct {
 	fast    fastPath
 	metrics *metrics
 	refresh *refresher
-	origin  *http.CrossOriginProtection
 	hosts   hosts
 
 	inFlight, watches atomic.Int64
@@ -113,7 +112,7 @@ func New(b Backend, o Options) http.Handler {
 	o.fill()
 	self := b.Self()
 	a := &apiHandler{Options: o, b: b, self: api.Self{SID: self.SID, Node: self.Node, Cluster: self.Cluster},
-		origin: http.NewCrossOriginProtection(), hosts: newHosts(o.AllowedHosts)}
+		hosts: newHosts(o.AllowedHosts)}
 	a.metrics = newMetrics(a.inFlight.Load, a.watches.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)
 	a.stopping, a.stop = context.WithCancel(context.Background())
@@ -122,6 +121,7 @@ func New(b Backend, o Options) http.Handler {
 }
 
 func (a *apiHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	protect(w.Header())
 	if a.checkHost(w, r) {
 		a.mux.ServeHTTP(w, r)
 	}

@@ -162,6 +162,9 @@ func (c *call) batch() {
 	b.largest = 1 // writes return no values
 	b.orderByKey(body.Operations)
 	b.run(0, func(i int) (*core.Request, *api.Fault) { return b.operation(i, &body.Operations[i]) })
+	for i := range body.Operations {
+		b.results[i].Problem.nameRewrittenETag(body.Operations[i].ifMatch())
+	}
 	c.json(http.StatusOK, batchReply{b.results})
 }
 
@@ -262,6 +265,14 @@ func (b *batchRun) fill(req *core.Request, o *batchOperation) *api.Fault {
 	}
 	req.Value, req.Sum = value, api.Checksum(value)
 	return nil
+}
+
+// ifMatch returns the operation's if_match, or "" if it has none.
+func (o *batchOperation) ifMatch() string {
+	if o.IfMatch == nil {
+		return ""
+	}
+	return *o.IfMatch
 }
 
 // expires reports whether the operation sets an expiry.

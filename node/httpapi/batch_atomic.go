@@ -23,7 +23,7 @@ func (b *batchRun) atomic(ops []batchOperation) {
 		b.results[i].Key, b.results[i].Key64 = ops[i].Key, ops[i].Key64
 		if f := b.step(&steps[i], &ops[i]); f != nil {
 			f.Detail = "operation " + strconv.Itoa(i) + ": " + f.Detail
-			c.failAt(f, i)
+			c.failAt(f, ops, i)
 			return
 		}
 	}
@@ -38,7 +38,7 @@ func (b *batchRun) atomic(ops []batchOperation) {
 		}
 		c.json(http.StatusOK, batchReply{b.results})
 	case rep.Strong != nil:
-		c.failAt(api.FromReply(rep), int(rep.Strong.Count))
+		c.failAt(api.FromReply(rep), ops, int(rep.Strong.Count))
 	default:
 		c.fail(api.FromReply(rep))
 	}
@@ -102,8 +102,11 @@ func (b *batchRun) showStep(i int, step *core.Request, rep *core.Reply) {
 }
 
 // failAt answers with a problem that names the operation which caused it.
-func (c *call) failAt(f *api.Fault, operation int) {
+func (c *call) failAt(f *api.Fault, ops []batchOperation, operation int) {
 	p := c.problem(f)
+	if operation >= 0 && operation < len(ops) {
+		p.nameRewrittenETag(ops[operation].ifMatch())
+	}
 	p.Operation = &operation
 	c.failWith(f, p)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/console"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -95,7 +96,7 @@ func (c *call) serve() {
 	if refused := c.authorize(); refused != nil {
 		f = refused
 	}
-	if f == nil && c.write {
+	if f == nil && c.r != nil { // the fast path takes no request that has a browser's headers
 		f = c.checkOrigin()
 	}
 	if f == nil && c.rawQuery != "" && !c.op.anyQuery {
@@ -111,11 +112,11 @@ func (c *call) serve() {
 	c.op.run(c)
 }
 
-// checkOrigin rejects cross-origin writes from a browser. Any web page could otherwise reach a node on
-// loopback.
+// checkOrigin rejects what a browser sends for a page of another origin. Any web page could otherwise reach
+// a node on loopback. Probes and the console's files hold no data, and a link to the console must work.
 func (c *call) checkOrigin() *api.Fault {
-	if c.r != nil && c.a.origin.Check(c.r) != nil { // the fast path never takes writes from browsers
-		return api.Refuse(api.PermissionDenied, "cross-origin writes from a browser are not allowed")
+	if c.op.needs != needNothing && console.FromAnotherOrigin(c.r) {
+		return api.Refuse(api.PermissionDenied, "requests from a web page of another origin are not allowed")
 	}
 	return nil
 }
@@ -140,7 +141,11 @@ func (c *call) do(ctx context.Context, req *core.Request) *core.Reply {
 		return &core.Reply{Code: core.Internal, Outcome: core.NotApplied, Detail: "the request was not checked against the caller's rules"}
 	}
 	req.Client = c.client
-	return c.a.b.Do(ctx, req)
+	rep := c.a.b.Do(ctx, req)
+	if c.who != nil {
+		return api.Withhold(c.who.Rules(), req, rep)
+	}
+	return rep
 }
 
 // find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just

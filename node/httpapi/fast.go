@@ -20,15 +20,15 @@ type fastPath struct {
 }
 
 // takes reports whether the fast path serves x. Rare cases go to net/http: key64 without a trailing slash,
-// unexpected bodies, browser writes (which need an origin check) and disallowed hosts.
+// unexpected bodies, requests from browsers (which need an origin check) and disallowed hosts.
 func (f *fastPath) takes(x *h1.Exchange) bool {
 	if _, _, _, ok := splitPath(x.Path()); !ok || !f.a.hosts.allow(x.Host()) {
 		return false
 	}
-	if !isWrite(x.Method()) {
-		return x.Length() == 0
+	if x.Values(hdrOrigin) != nil || x.Values(hdrFetchSite) != nil {
+		return false
 	}
-	return (x.Length() == 0 || x.Method() == http.MethodPut) && x.Values(hdrOrigin) == nil && x.Values(hdrFetchSite) == nil
+	return x.Length() == 0 || x.Method() == http.MethodPut
 }
 
 func (f *fastPath) serve(x *h1.Exchange) {

@@ -31,6 +31,8 @@ const (
 	hdrLocation       = "Location"
 	hdrRetryAfter     = "Retry-After"
 	hdrNosniff        = "X-Content-Type-Options"
+	hdrFrameOptions   = "X-Frame-Options"
+	hdrResourcePolicy = "Cross-Origin-Resource-Policy"
 	hdrOrigin         = "Origin"
 	hdrFetchSite      = "Sec-Fetch-Site"
 
@@ -65,8 +67,34 @@ const (
 
 // Values that never change, shared by all replies; net/http only reads them.
 var (
-	valNoStore = []string{"no-store"}
+	valNoStore     = []string{"no-store, " + noTransform}
+	valNoTransform = []string{noTransform}
+	valSameOrigin  = []string{sameOrigin}
+	valDeny        = []string{deny}
 )
+
+// Every reply has three headers for those who stand between the node and its client.
+const (
+	// noTransform asks proxies not to compress. One that does changes the ETag, so that no compare-and-set
+	// succeeds, and holds the events of a watch back.
+	noTransform = "no-transform"
+	// sameOrigin keeps a browser from giving the reply to another origin's script, image or style sheet.
+	sameOrigin = "same-origin"
+	// deny does the same for frames and objects.
+	deny = "DENY"
+
+	// protectLines are these headers for the fast path.
+	protectLines = hdrCacheControl + ": " + noTransform + "\r\n" +
+		hdrResourcePolicy + ": " + sameOrigin + "\r\n" +
+		hdrFrameOptions + ": " + deny + "\r\n"
+)
+
+// protect sets the headers of protectLines.
+func protect(h http.Header) {
+	h[hdrCacheControl] = valNoTransform
+	h[hdrResourcePolicy] = valSameOrigin
+	h[hdrFrameOptions] = valDeny
+}
 
 // headerMax is the capacity of a headerList.
 const headerMax = 17

@@ -15,7 +15,10 @@ info:
     (`unknown_parameter`) and repeated ones are rejected.
 
     **Bodies.** JSON bodies are `application/json`. A missing Content-Type and the form type that `curl -d` sends by default are
-    also treated as JSON. Unknown members are rejected. Cross-origin writes from a browser return 403.
+    also treated as JSON. Unknown members are rejected. Requests from a web page of another origin return 403.
+
+    **Proxies.** Responses carry `Cache-Control: no-transform`. A proxy that compresses them all the same rewrites the ETag, so that
+    If-Match never holds; the 412 then says so.
 
     **Credentials.** A node with `--trust` serves HTTPS and requires `Authorization: Bearer SECRET` or a client certificate on every
     route except `/livez` and `/readyz`. It returns 401 without valid credentials, 403 if no rule allows the request, and 429 beyond
@@ -462,6 +465,7 @@ paths:
       operationId: addToCounter
       summary: Add to a counter
       description: |
+        A token needs both read and write.
         A missing key counts as 0. Returns 409 conflict if the value is not a counter or would overflow 64 bits. With an
         Idempotency-Key, retries are applied at most once. In an eventual bucket, such an increment needs a majority of the key's replicas,
         and the reply has the value that the coordinating replica knows. In a strong bucket, `ttl` applies if the increment creates the
@@ -1708,7 +1712,7 @@ components:
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Unauthorized: {<<: *problemResponse, description: 'unauthenticated: the credentials are missing, unknown, revoked or expired, or were sent without TLS'}
-    Forbidden: {<<: *problemResponse, description: 'permission_denied: no rule allows the request, a browser sent a write from a foreign origin, or the request names a host that is not allowed'}
+    Forbidden: {<<: *problemResponse, description: 'permission_denied: no rule allows the request, a browser sent it for a page of another origin, or the request names a host that is not allowed'}
     NotFound: {<<: *problemResponse, description: 'key_not_found (with a Quorate-Context in an eventual bucket), bucket_not_found, not_found'}
     MethodNotAllowed: {<<: *problemResponse, description: method_not_allowed, headers: {<<: *problemHeaders, Allow: {$ref: '#/components/headers/Allow'}}}
     Conflict: {<<: *problemResponse, description: 'conflict, sibling_limit, limit_reached, idempotency_in_flight, idempotency_expired'}

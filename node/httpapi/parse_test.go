@@ -140,7 +140,6 @@ func TestAllow(t *testing.T) {
 func TestSameOriginBrowserMayWrite(t *testing.T) {
 	r := newRig(t)
 	r.want(204, "", "PUT", "/keys/k", "v", "Sec-Fetch-Site: same-origin")
-	r.want(404, "key_not_found", "GET", "/keys/k", "", "Sec-Fetch-Site: cross-site") // reading is the browser's own rule
 }
 
 // FuzzParseRequest: no path, query or header makes the parser panic or pass on

@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
@@ -106,7 +108,21 @@ func (c *call) outcome(f *api.Fault) core.Outcome {
 }
 
 // fail answers with a problem.
-func (c *call) fail(f *api.Fault) { c.failWith(f, c.problem(f)) }
+func (c *call) fail(f *api.Fault) {
+	p := c.problem(f)
+	if f.Code == api.PreconditionFailed {
+		p.nameRewrittenETag(strings.Join(c.h.Values(hdrIfMatch), ","))
+	}
+	c.failWith(f, p)
+}
+
+// nameRewrittenETag replaces the detail of a failed precondition if a proxy is to blame. p may be nil.
+func (p *problem) nameRewrittenETag(ifMatch string) {
+	if p == nil || p.Status != http.StatusPreconditionFailed {
+		return
+	}
+	p.Detail = cmp.Or(api.RewrittenETag(ifMatch), p.Detail)
+}
 
 // failWith is fail for callers that adjust f's problem document first.
 func (c *call) failWith(f *api.Fault, p *problem) {
@@ -161,7 +177,8 @@ func (c *call) send(status int, h *headerList, body []byte) {
 	}
 	if c.x != nil {
 		c.moved += len(body)
-		c.x.End(h.render(c.x.Begin(status)), body, taken)
+		head := append(c.x.Begin(status), protectLines...)
+		c.x.End(h.render(head), body, taken)
 		return
 	}
 	h.flush(c.w.Header())

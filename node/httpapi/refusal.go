@@ -15,6 +15,7 @@ import (
 // status, and it closes the connection.
 func (a *apiHandler) refusal(status int, reason string) []byte {
 	w := refusalWriter{header: http.Header{}}
+	protect(w.header)
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: &w, h: netHeaders(nil), ctx: context.Background(), op: &operation{name: opOther}, start: a.Now()}
 	f := api.Refuse(api.InvalidArgument, whyRefused(status, reason))

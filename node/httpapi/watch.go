@@ -64,7 +64,7 @@ func (c *call) watch() {
 		return
 	}
 	c.clearReadDeadline()
-	c.w.Header()[hdrCacheControl] = []string{"no-store"}
+	c.w.Header()[hdrCacheControl] = valNoStore
 	c.w.Header()["X-Accel-Buffering"] = []string{"no"} // or nginx holds events back
 	if c.openJSON(typeEvents); c.method != "HEAD" {
 		first.Reset = first.Reset || foreign

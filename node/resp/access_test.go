@@ -50,8 +50,8 @@ func (g *guarded) secure() *resptest.Client {
 
 // Every command in the table needs credentials, and the verbs that its effect calls for.
 func TestEveryCommandIsGuarded(t *testing.T) {
-	const reads, writes, both = "get mget exists strlen type ttl pttl", "set setex psetex mset del unlink setnx append expire pexpire expireat pexpireat persist",
-		"getset getdel delex incr incrby decr decrby getex scan dbsize"
+	const reads, writes, both = "get mget exists strlen type ttl pttl", "set setex psetex mset del unlink setnx expire pexpire expireat pexpireat persist",
+		"append getset getdel delex incr incrby decr decrby getex scan dbsize"
 	in := func(list, name string) bool { return strings.Contains(" "+list+" ", " "+name+" ") }
 	inGuardedRig(t, func(g *guarded) {
 		stranger, reader, writer := g.secure(), g.secure(), g.secure()
@@ -75,7 +75,7 @@ func TestEveryCommandIsGuarded(t *testing.T) {
 				}
 			}
 		}
-		g.play(writer, "SET k v GET => -NOPERM ...\nSET k v IFEQ guess => -NOPERM ...")
+		g.play(writer, "SET k v GET => -NOPERM ...\nSET k v IFEQ guess => -NOPERM ...\nEXPIRE k 100 GT => -NOPERM ...")
 	})
 }
 

@@ -87,7 +87,7 @@ func init() {
 
 		{name: "setnx", arity: 3, op: opPut, keys: oneKey, verbs: write, strong: true, run: setnx},
 		{name: "getset", arity: 3, op: opPut, keys: oneKey, verbs: read | write, strong: true, run: getset},
-		{name: "append", arity: 3, op: opPut, keys: oneKey, verbs: write, strong: true, run: appendTo},
+		{name: "append", arity: 3, op: opPut, keys: oneKey, verbs: read | write, strong: true, run: appendTo},
 		{name: "getdel", arity: 2, op: opDelete, keys: oneKey, verbs: read | write, strong: true, run: getdel},
 		{name: "delex", arity: 4, op: opDelete, keys: oneKey, verbs: read | write, strong: true, run: delex},
 		{name: "incr", arity: 2, op: opIncrement, keys: oneKey, verbs: read | write, strong: true, run: incr(1)},

@@ -106,6 +106,10 @@ func expire(unit timeUnit) func(*call, [][]byte) *failure {
 		}
 		slices.Sort(words)
 		if holds := ttlConditions[strings.Join(words, " ")]; holds != nil {
+			// A few comparisons would tell what TTL returns.
+			if f := c.permit(core.Request{Op: core.OpGet, Key: args[0]}); f != nil {
+				return f
+			}
 			return c.setTTL(args[0], ttl, holds)
 		}
 		return badSyntax

@@ -81,8 +81,8 @@ func (w *webConsole) welcome() string {
 	return text
 }
 
-// handler refuses other web sites. The check of Host stops DNS rebinding, and CrossOriginProtection stops
-// their forms and scripts.
+// handler refuses other web sites. The check of Host stops DNS rebinding, and that of the origin stops
+// their forms and scripts. Only a link to the console itself works.
 func (w *webConsole) handler() http.Handler {
 	m := http.NewServeMux()
 	m.Handle("GET /{$}", http.RedirectHandler("/console/", http.StatusFound))
@@ -103,15 +103,21 @@ func (w *webConsole) handler() http.Handler {
 	})
 	m.HandleFunc("GET /demo/nodes", w.control)
 	m.HandleFunc("POST /demo/nodes/{node}/{action}", w.control)
-	protected := http.NewCrossOriginProtection().Handler(m)
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if host, _, _ := strings.Cut(r.Host, ":"); host != "127.0.0.1" && host != "localhost" {
 			refuse(rw, http.StatusForbidden, "the demo answers only to 127.0.0.1 and localhost")
 			return
 		}
+		isPage := r.URL.Path == "/" || strings.HasPrefix(r.URL.Path, "/console")
+		if !isPage && pages.FromAnotherOrigin(r) {
+			refuse(rw, http.StatusForbidden, "the demo answers only to its own page")
+			return
+		}
+		rw.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+		rw.Header().Set("X-Frame-Options", "DENY")
 		rw.Header().Set("Quorate-Demo", "1") // tells the page that /demo/ exists
 		rw.Header().Set("X-Content-Type-Options", "nosniff")
-		protected.ServeHTTP(rw, r)
+		m.ServeHTTP(rw, r)
 	})
 }
 

@@ -39,6 +39,8 @@ func TestConsoleControlsAndOutlivesNodes(t *testing.T) {
 		{"POST /demo/nodes/n1/kill", "Sec-Fetch-Site: same-site", 403, ""},
 		{"POST /demo/nodes/n1/kill", "Host: rebound.example.com", 403, ""},
 		{"GET /v1/overview", "Host: rebound.example.com", 403, ""},
+		{"GET /v1/kv/default", "Sec-Fetch-Site: cross-site", 403, ""},
+		{"GET /console/", "Sec-Fetch-Site: cross-site", 200, "<title>quorate</title>"},
 		{"GET /demo/nodes/n1/kill", "", 405, ""},
 		{"POST /demo/nodes/n1/drain", "", 409, ""},
 		{"POST /demo/nodes/n9/kill", "", 409, ""},
