@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -21,9 +22,10 @@ expiry times, siblings and counters. "quorate import" reads the result:
 
   quorate export --addrs old:7400 | quorate import --addrs new:7400
 
-An export reads one replica of each partition and is not a snapshot. If a partition cannot
-be read, the command exits with code 5 and does not create FILE. Standard output then lacks
-its last line, which an import notices.`,
+An export reads one replica of each partition and is not a snapshot. If a partition or a bucket
+cannot be read, the command exports the rest, names what is missing, and exits with code 5 (7 if
+it lacks the right). It then writes FILE.incomplete instead of FILE. An import loads such an
+export, and reports what it lacks.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if a.output != asNDJSON {
 				return usagef("--output: an export is always ndjson")
@@ -53,29 +55,49 @@ func (a *app) export(ctx context.Context, e *transfer.Export, file string) (err 
 	meter := a.newKeyMeter("exported", 0)
 	e.Progress = meter.show
 	var keys int64
-	run := func(w io.Writer) (err error) {
-		keys, err = e.Run(ctx, w)
-		return err
-	}
 	if file == "-" {
-		err = run(a.stdout)
+		keys, err = e.Run(ctx, a.stdout)
 	} else {
-		err = writeWhole(file, run)
+		keys, err = exportToFile(ctx, e, file)
 	}
 	meter.clear()
-	if errors.Is(err, transfer.ErrIncomplete) {
-		return &coded{exitUnavailable, err}
+	for _, name := range e.Deleted {
+		fmt.Fprintf(a.stderr, "bucket %q was deleted during the export; an import of the file skips it\n", name)
 	}
-	if err == nil {
+	incomplete := errors.Is(err, transfer.ErrIncomplete)
+	if err == nil || incomplete {
 		fmt.Fprintf(a.stderr, "exported %d keys\n", keys)
+	}
+	if incomplete && exitCode(err) != exitAuth {
+		return &coded{exitUnavailable, err}
 	}
 	return err
 }
 
-// writeWhole creates or replaces a file with mode 0600, but only if write succeeds.
-func writeWhole(name string, write func(io.Writer) error) error {
+// exportToFile creates or replaces a file with mode 0600. An incomplete export gets another name, so that it
+// neither passes for a complete one nor replaces one.
+func exportToFile(ctx context.Context, e *transfer.Export, name string) (keys int64, err error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
-		return usagef("%s is not a regular file; redirect standard output instead", name)
+		return 0, usagef("%s is not a regular file; redirect standard output instead", name)
 	}
-	return atomicfile.WriteFunc(name, write)
+	var incomplete error
+	kept := name + ".incomplete"
+	err = atomicfile.WriteFunc(kept, func(w io.Writer) (err error) {
+		keys, err = e.Run(ctx, w)
+		if errors.Is(err, transfer.ErrIncomplete) {
+			incomplete = err
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return keys, err
+	}
+	if incomplete != nil {
+		return keys, fmt.Errorf("%w\nwhat could be read is in %s", incomplete, kept)
+	}
+	if err := os.Rename(kept, name); err != nil {
+		return keys, err
+	}
+	return keys, atomicfile.SyncDir(filepath.Dir(name))
 }

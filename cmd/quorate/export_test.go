@@ -53,12 +53,12 @@ func TestImportAndExport(t *testing.T) {
 	}
 }
 
-func TestAnIncompleteExportLeavesNoFile(t *testing.T) {
+func TestAnIncompleteExportGetsAnotherName(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(jsonReply(`{"name":"b","mode":"eventual","keys":[],"complete":false,"now_ms":1}`)))
 	defer node.Close()
 	dir := t.TempDir()
 	r := invoke(t, "", nil, "export", filepath.Join(dir, "export"), "-b", "b", "--addrs", node.URL, "--timeout", "20ms")
-	if files, _ := os.ReadDir(dir); r.code != exitUnavailable || len(files) > 0 {
+	if files, _ := os.ReadDir(dir); r.code != exitUnavailable || len(files) != 1 || files[0].Name() != "export.incomplete" {
 		t.Fatalf("%+v, files %v", r, files)
 	}
 }

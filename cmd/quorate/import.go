@@ -30,7 +30,8 @@ type importing struct {
 
 type importReport struct {
 	DryRun   bool         `json:"dry_run"`
-	Complete bool         `json:"complete"` // the whole input was read and handled
+	Complete bool         `json:"complete"` // the input was whole, all of it was read, and no key failed
+	Notes    []string     `json:"notes,omitempty"`
 	Created  []string     `json:"created_buckets,omitempty"`
 	Keys     []importFate `json:"keys"`
 }
@@ -54,7 +55,8 @@ Keys go to the bucket that the input names, or else to "default". Redis database
 
 A file is checked completely before anything is written. Keys that exist are kept. It is
 safe to run an interrupted import again. If keys are left out, such as Redis hashes, the
-command imports the others, reports why, and exits with code 4.`,
+command imports the others, reports why, and exits with code 4. If the cluster fails some
+keys, it imports the others too, and exits with the code of the first failure.`,
 		RunE: func(c *cobra.Command, args []string) error { return m.run(c.Context(), fileArgument(args)) }}
 	f := c.Flags()
 	f.StringVarP(&m.Bucket, "bucket", "b", "", "write to this bucket instead of the one that the input names")
@@ -129,6 +131,7 @@ func (m *importing) observe(meter *keyMeter, list *json.Encoder) {
 		meter.show(checked)
 	}
 	m.Created = func(bucket string) { m.report.Created = append(m.report.Created, bucket) }
+	m.Noted = func(note string) { m.report.Notes = append(m.report.Notes, note) }
 	m.Done = func(bucket, key string, fate transfer.Fate) error {
 		if done++; done == 1 {
 			meter = m.a.newKeyMeter("handled", checked)
@@ -163,8 +166,12 @@ func (m *importing) finish(err error) error {
 		err = &usageError{err}
 	}
 	r := &m.report
-	if err != nil && len(r.Keys) == 0 && len(r.Created) == 0 {
+	finished := err == nil || errors.Is(err, transfer.ErrSomeFailed) || errors.Is(err, transfer.ErrPartialInput)
+	if !finished && len(r.Keys) == 0 && len(r.Created) == 0 {
 		return err
+	}
+	if err == nil && len(r.Keys) == 0 {
+		r.Notes = append(r.Notes, "the input has no keys, or none that the flags select")
 	}
 	r.DryRun, r.Complete, r.Keys = m.DryRun, err == nil, append([]importFate{}, r.Keys...)
 	slices.SortFunc(r.Keys, func(a, b importFate) int { return cmp.Compare(a.text(), b.text()) })
@@ -177,12 +184,19 @@ func (m *importing) finish(err error) error {
 	for _, name := range r.Created {
 		fmt.Fprintf(m.a.stderr, "new bucket: %s\n", name)
 	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(m.a.stderr, "note: %s\n", note)
+	}
 	if m.DryRun {
 		fmt.Fprintln(m.a.stderr, "dry run: nothing was written")
 	}
 	switch shown := m.a.show(view{doc: r, table: g.String, raw: g.raw}); {
-	case err != nil:
+	case !finished:
 		return fmt.Errorf("the import stopped, and can safely be run again: %w", err)
+	case errors.Is(err, transfer.ErrSomeFailed):
+		return err
+	case err != nil:
+		return &coded{exitConflict, err}
 	case left > 0:
 		return &coded{exitConflict, fmt.Errorf("keys left out: %d", left)}
 	default:

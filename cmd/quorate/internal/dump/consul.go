@@ -29,7 +29,10 @@ func readConsul(in Input, emit func(Record) error) error {
 		if err := dec.Decode(&e); err != nil {
 			return fmt.Errorf("entry %d: %w", n, truncated(err))
 		}
-		v := Value{Data: append([]byte{}, e.Value...)}
+		if e.Value == nil {
+			return fmt.Errorf(`entry %d has no value; use the output of "consul kv export" as it is`, n)
+		}
+		v := Value{Data: e.Value}
 		if e.Flags != 0 {
 			v.ContentType = "application/octet-stream; consul-flags=" + strconv.FormatUint(e.Flags, 10)
 		}

@@ -17,11 +17,12 @@ import (
 // DefaultBucket is the bucket of keys whose file names none.
 const DefaultBucket = "default"
 
-// Record is one key, or the description of a bucket if Properties is set. A key has Values, Counter or
-// Unsupported.
+// Record is one key, unless Properties, Gap or Note is set. A key has Values, Counter or Unsupported.
 type Record struct {
 	Bucket     string
-	Properties *Properties
+	Properties *Properties // describes the bucket
+	Gap        *Gap        // says that the file lacks keys of the bucket; it follows those that the file has
+	Note       string      // what the user should know about the whole file
 
 	Key         string
 	Values      []Value // several are siblings, newest first
@@ -30,6 +31,16 @@ type Record struct {
 
 	// ETag and Context are the key's version in the cluster that exported it.
 	ETag, Context string
+}
+
+// IsKey reports whether r describes a key.
+func (r *Record) IsKey() bool { return r.Properties == nil && r.Gap == nil && r.Note == "" }
+
+// Gap says why an export lacks keys of a bucket.
+type Gap struct {
+	Bucket  string `json:"bucket"`
+	Reason  string `json:"reason"`
+	Deleted bool   `json:"deleted,omitempty"` // the bucket was deleted, so the cluster lacks the keys too
 }
 
 // Value is a value or a sibling. It has the JSON form of the HTTP API.
@@ -106,6 +117,9 @@ func Read(r io.Reader, file *os.File, emit func(Record) error) error {
 	case len(head) == 0:
 		return errors.New("the input is empty")
 	}
+	if isAppendOnly(head, file) {
+		return errAppendOnly
+	}
 	for _, f := range Formats {
 		if !f.Matches(head) {
 			continue
@@ -130,7 +144,7 @@ func (r Record) checked() Record {
 		size, largest = size+len(v.Data), max(largest, len(v.Data))
 	}
 	switch {
-	case r.Properties != nil || r.Unsupported != "":
+	case !r.IsKey() || r.Unsupported != "":
 		return r
 	case r.Key == "":
 		r.Unsupported = "empty key"

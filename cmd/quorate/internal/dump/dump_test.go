@@ -232,9 +232,30 @@ func TestRefusals(t *testing.T) {
 		`{"key":"k","value":""}{"key":"l","value":""}`:      "one object",
 		`[{"key":"k","value":"","namespace":"n"}]`:          "namespace",
 		`[] []`: "data follows",
+
+		// Parts that must not pass for the whole.
+		rdbOf("REDIS0014", "\xfa\x08aof-base\xc0\x01\x00\x01k\x01v"):            "with SAVE",
+		rdbOf("VALKEY080", "\xfa\x08aof-base\x011"):                             "with SAVE",
+		rdbOf("REDIS0009", "\xfa\x0caof-preamble\xc0\x01"):                      "with SAVE",
+		rdbOf("REDIS0014", "\xfa\x08aof-base\xc0\x00"):                          "",
+		"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n":                                     "with SAVE",
+		"file appendonly.aof.2.base.rdb seq 2 type b\n":                         "with SAVE",
+		`{"header":{},"kvs":[{"key":"aw==","value":""}],"more":true,"count":2}`: "header",    // etcdctl get --limit
+		`[{"LockIndex":0,"Key":"k","Flags":0,"Value":null}]`:                    "LockIndex", // Consul's HTTP API
+		`[{"key":"k","flags":0}]`:                                               "no value",
+		`{"keys":[{"key":"k","value":""}],"cursor":"c"}`:                        "keys", // a page of a listing
 	} {
 		if _, err := fromPipe([]byte(input)); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%.60q: got %v, want %q", input, err, want)
+		}
+	}
+}
+
+func TestAShardOfAClusterIsNamed(t *testing.T) {
+	for _, name := range []string{"redis-8.8-shard.rdb", "valkey-9.1-shard.rdb"} {
+		records, err := fromPipe(fixture(t, name))
+		if err != nil || len(records) != 3 || !strings.Contains(records[2].Note, "every primary") {
+			t.Errorf("%s: got %+v and %v, want two keys and a note", name, records, err)
 		}
 	}
 }
@@ -284,7 +305,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		records, _ := fromPipe(data)
 		for _, r := range records {
-			if r.Unsupported != "" || r.Properties != nil {
+			if r.Unsupported != "" || !r.IsKey() {
 				continue
 			}
 			if again, err := fromPipe(exportOf(t, []Record{r})); err != nil || !reflect.DeepEqual(again, []Record{r}) {

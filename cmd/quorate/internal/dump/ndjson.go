@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -66,9 +67,12 @@ type line struct {
 	ETag    string  `json:"etag,omitempty"`
 	Context string  `json:"context,omitempty"`
 
-	End    bool   `json:"end,omitempty"`
-	Keys   *int64 `json:"keys,omitempty"`
-	SHA256 string `json:"sha256,omitempty"` // of all lines before
+	// The last line has End or, if the cluster holds keys that the export lacks, Incomplete.
+	End        bool   `json:"end,omitempty"`
+	Incomplete bool   `json:"incomplete,omitempty"`
+	Gaps       []Gap  `json:"gaps,omitempty"`
+	Keys       *int64 `json:"keys,omitempty"`
+	SHA256     string `json:"sha256,omitempty"` // of all lines before
 }
 
 // Writer writes an export. Read rejects the export unless End has been called.
@@ -105,9 +109,12 @@ func (w *Writer) Write(r Record) error {
 	return w.enc.Encode(l)
 }
 
-// End writes the last line and flushes.
-func (w *Writer) End() error {
-	if err := w.enc.Encode(line{End: true, Keys: &w.keys, SHA256: hex.EncodeToString(w.sum.Sum(nil))}); err != nil {
+// End writes the last line, which names the buckets that lack keys, and flushes.
+func (w *Writer) End(gaps ...Gap) error {
+	last := line{Gaps: gaps, Keys: &w.keys, SHA256: hex.EncodeToString(w.sum.Sum(nil))}
+	last.Incomplete = slices.ContainsFunc(gaps, func(g Gap) bool { return !g.Deleted })
+	last.End = !last.Incomplete
+	if err := w.enc.Encode(last); err != nil {
 		return err
 	}
 	return w.out.Flush()
@@ -151,7 +158,7 @@ func (r *ndjsonReader) read(text []byte) error {
 		return fmt.Errorf("the export has version %d, and needs a newer quorate", l.Version)
 	case err != nil:
 		return err
-	case l.End:
+	case l.End || l.Incomplete:
 		return r.end(&l)
 	case l.Version != 0 && r.open:
 		return errors.New("an export begins before the previous one has ended")
@@ -179,6 +186,11 @@ func (r *ndjsonReader) end(l *line) error {
 		return errors.New("the checksum does not match; if you edited the export, remove its first and last line")
 	}
 	r.open = false
+	for _, gap := range l.Gaps {
+		if err := r.emit(Record{Bucket: gap.Bucket, Gap: &gap}); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

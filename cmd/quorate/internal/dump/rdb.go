@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
+	"strings"
 
 	"github.com/quoratedb/quorate/node/core"
 )
@@ -37,6 +39,23 @@ func isRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
 
+// errAppendOnly refuses every part of an append-only log. Its base file is a valid RDB file, but holds the
+// state of the last rewrite: old values, and keys that have been deleted since.
+var errAppendOnly = errors.New("this is part of an append-only log, and may lack the latest writes; " +
+	"have the server write a dump with SAVE or BGSAVE, and import that dump.rdb")
+
+// isAppendOnly recognizes a log's commands and its manifest, and its base file by name. file may be nil.
+func isAppendOnly(head []byte, file *os.File) bool {
+	for _, start := range []string{"*2\r\n$6\r\nSELECT", "#TS:", "file "} {
+		if bytes.HasPrefix(head, []byte(start)) {
+			return true
+		}
+	}
+	return file != nil && strings.HasSuffix(file.Name(), ".base.rdb")
+}
+
+const shardNote = "the dump comes from one node of a Redis or Valkey cluster, and holds only that shard's keys; import the dump of every primary"
+
 // readRDB reads a file of Redis or Valkey. It accepts any version: the formats grow by new types and
 // opcodes, and an unknown one is an error.
 func readRDB(in Input, emit func(Record) error) error {
@@ -53,7 +72,10 @@ func readRDB(in Input, emit func(Record) error) error {
 	for bucket, expiresMS := DefaultBucket, int64(0); d.err == nil; {
 		switch op := d.fixed(1)[0]; op {
 		case opEOF:
-			return d.end(version)
+			if err := d.end(version); err != nil || !d.shard {
+				return err
+			}
+			return emit(Record{Note: shardNote})
 		case opSelect:
 			bucket = bucketOfDatabase(d.length())
 		case opExpiryMS:
@@ -84,6 +106,7 @@ func bucketOfDatabase(n uint64) string {
 func (d *rdbDecoder) skipOpcode(op byte) bool {
 	switch op {
 	case opSlotInfo:
+		d.shard = true
 		d.skip("lll")
 	case opFunction:
 		d.skip("s")
@@ -94,13 +117,28 @@ func (d *rdbDecoder) skipOpcode(op byte) bool {
 	case opFrequency:
 		d.fixed(1)
 	case opAux:
-		d.skip("ss")
+		d.auxiliary()
 	case opResize:
 		d.skip("ll")
 	default:
 		return false
 	}
 	return true
+}
+
+// auxiliary reads a field in which the server describes the file.
+func (d *rdbDecoder) auxiliary() {
+	const longest = 64 // of the names and values that matter here
+	name, _ := d.text(longest)
+	value, _ := d.text(longest)
+	switch string(name) {
+	case "aof-base", "aof-preamble": // the second is its name before Redis 7
+		if string(value) != "0" {
+			d.fail(errAppendOnly)
+		}
+	case "slot-info", "cluster-asm-task":
+		d.shard = true
+	}
 }
 
 // key reads a key and its value.

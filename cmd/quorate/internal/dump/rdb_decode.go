@@ -18,6 +18,7 @@ var errEncoding = errors.New("invalid encoding: the file is damaged")
 type rdbDecoder struct {
 	in      *bufio.Reader
 	valkey  bool // the header is Valkey's
+	shard   bool // the server was part of a cluster
 	offset  int64
 	crc     uint64
 	err     error

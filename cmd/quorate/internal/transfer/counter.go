@@ -15,7 +15,7 @@ import (
 func (w *writer) counter(ctx context.Context, b *bucket, e *entry) error {
 	path := rest.KeyPath("/v1/counter/", url.PathEscape(b.Name), e.Key)
 	var held heldCounter
-	err := retry(ctx, w.client, func() (err error) {
+	err := w.outages.retry(ctx, w.client, b.Name, func() (err error) {
 		held, err = w.readCounter(ctx, b, path)
 		return err
 	})
@@ -35,7 +35,7 @@ func (w *writer) counter(ctx context.Context, b *bucket, e *entry) error {
 		return nil
 	case w.DryRun:
 	case held.other || !delta.IsInt64():
-		if err = retry(ctx, w.client, func() error { return w.remove(ctx, b, e) }); err == nil {
+		if err = w.outages.retry(ctx, w.client, b.Name, func() error { return w.remove(ctx, b, e) }); err == nil {
 			err = w.add(ctx, b, e, path, increment{Delta: e.Counter.Value})
 		}
 	default:

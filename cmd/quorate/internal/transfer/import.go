@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,8 +22,15 @@ import (
 // A batch is sent once it has this many values or bytes. Each client has at most three batches in memory.
 const batchValues, batchBytes = 256, 2 << 20
 
-// ErrSeveralBuckets means that Rules.Bucket would merge buckets.
-var ErrSeveralBuckets = errors.New("--bucket needs an input with one bucket; choose one with --from")
+var (
+	// ErrSeveralBuckets means that Rules.Bucket would merge buckets.
+	ErrSeveralBuckets = errors.New("--bucket needs an input with one bucket; choose one with --from")
+	// ErrSomeFailed means that an import has reached the end of its input, but the cluster failed some keys.
+	// The error also wraps the first cause.
+	ErrSomeFailed = errors.New("some keys failed; the others were imported, and the import can safely be run again")
+	// ErrPartialInput means that all of an export was imported, but it says that it lacks keys.
+	ErrPartialInput = errors.New("the export lacks keys")
+)
 
 // Import writes the keys of a file to a cluster.
 //
@@ -38,15 +46,24 @@ type Import struct {
 	Done func(bucket, key string, fate Fate) error
 	// Created is called for each bucket that is created, or would be.
 	Created func(bucket string)
+	// Noted is called with what the user should know although it is no error.
+	Noted func(note string)
 
-	buckets map[string]*target // by their names in the input
-	mu      sync.Mutex         // for Done
+	buckets  map[string]*target // by their names in the input
+	deleted  map[string]bool    // buckets of the input that were deleted while they were exported
+	gaps     []string           // what the input says that it lacks
+	replicas int                // of the cluster; 0 until it is needed
+	outages  outages
+
+	mu        sync.Mutex // for Done and firstFail
+	firstFail error
 }
 
 // target is a bucket to write to.
 type target struct {
 	bucket
-	missing bool // it has yet to be created
+	missing bool  // it has yet to be created
+	failed  error // why it cannot be used
 }
 
 // batch holds different keys of one bucket.
@@ -60,6 +77,7 @@ type batch struct {
 // a bucket is missing. A pipe is imported as it arrives.
 func (m *Import) Run(ctx context.Context, in io.Reader) error {
 	m.buckets = map[string]*target{}
+	m.deleted = map[string]bool{}
 	file, section := regular(in)
 	if file != nil {
 		if err := m.check(ctx, section(), file); err != nil {
@@ -72,7 +90,7 @@ func (m *Import) Run(ctx context.Context, in io.Reader) error {
 	queues := make([]chan *batch, len(m.Clients))
 	for i, c := range m.Clients {
 		queues[i] = make(chan *batch, 1)
-		writers.Go(func() error { return (&writer{m, c}).run(writing, queues[i]) })
+		writers.Go(func() error { return (&writer{Import: m, client: c}).run(writing, queues[i]) })
 	}
 	err := m.distribute(writing, in, file, queues)
 	for _, q := range queues {
@@ -81,7 +99,30 @@ func (m *Import) Run(ctx context.Context, in io.Reader) error {
 	if err = cmp.Or(writers.Wait(), err); err != nil {
 		return err
 	}
-	return m.checkFrom()
+	return m.shortfall()
+}
+
+// shortfall returns what is wrong with an import that has reached the end of its input.
+func (m *Import) shortfall() error {
+	errs := []error{m.checkFrom()}
+	if m.firstFail != nil {
+		errs = append(errs, fmt.Errorf("%w: %w", ErrSomeFailed, m.firstFail))
+	}
+	if len(m.gaps) > 0 {
+		errs = append(errs, fmt.Errorf("%w: %s", ErrPartialInput, strings.Join(m.gaps, "; ")))
+	}
+	return errors.Join(errs...)
+}
+
+// failure returns the fate of a key that was given up because of err.
+func (m *Import) failure(err error) Fate {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.firstFail = cmp.Or(m.firstFail, err)
+	if p, ok := errors.AsType[*rest.Problem](err); ok {
+		return Fate("failed: " + p.Code)
+	}
+	return "failed"
 }
 
 // regular returns in if it is a regular file, and a function that reads it anew from its current position.
@@ -103,8 +144,12 @@ func regular(in io.Reader) (*os.File, func() io.Reader) {
 
 func (m *Import) check(ctx context.Context, in io.Reader, file *os.File) error {
 	err := m.read(ctx, in, file, func(rec dump.Record, _ *target) error {
-		if rec.Properties == nil {
+		if rec.IsKey() {
 			m.Checked()
+		}
+		if rec.Gap != nil && rec.Gap.Deleted && !slices.Contains(m.From, rec.Bucket) {
+			m.deleted[rec.Bucket] = true
+			m.Noted(fmt.Sprintf("bucket %q is skipped: it was deleted during the export, which has only some of its keys", rec.Bucket))
 		}
 		return nil
 	})
@@ -121,11 +166,18 @@ func (m *Import) checkFrom() error {
 	return nil
 }
 
-// read calls each for the selected records.
+// read calls each for the selected records. Notes and gaps have no target.
 func (m *Import) read(ctx context.Context, in io.Reader, file *os.File, each func(dump.Record, *target) error) error {
 	return dump.Read(in, file, func(rec dump.Record) error {
-		if ctx.Err() != nil || !m.selects(&rec) {
+		switch {
+		case ctx.Err() != nil:
 			return ctx.Err()
+		case rec.Note != "":
+			return each(rec, nil)
+		case !m.selects(&rec) || m.deleted[rec.Bucket]:
+			return nil
+		case rec.Gap != nil:
+			return each(rec, nil)
 		}
 		to, err := m.target(ctx, &rec)
 		if err != nil {
@@ -147,27 +199,16 @@ func (m *Import) target(ctx context.Context, rec *dump.Record) (*target, error) 
 	switch b, err := getBucket(ctx, m.Clients[0], name); {
 	case err == nil:
 		m.buckets[rec.Bucket] = &target{bucket: *b}
+	case hasCode(err, "permission_denied"):
+		m.buckets[rec.Bucket] = &target{bucket: bucket{Name: name}, failed: err}
 	case !hasCode(err, "bucket_not_found"):
 		return nil, err
 	case rec.Properties == nil:
 		return nil, fmt.Errorf("%w; create it, or choose other buckets with --from and --bucket", err)
 	default:
-		m.buckets[rec.Bucket] = &target{bucket{name, *rec.Properties}, true}
+		m.buckets[rec.Bucket] = &target{bucket: bucket{name, *rec.Properties}, missing: true}
 	}
 	return m.buckets[rec.Bucket], nil
-}
-
-func (m *Import) create(ctx context.Context, t *target) error {
-	if !m.DryRun {
-		r := post("/v1/buckets", nil, t.bucket)
-		r.Write, r.Repeat = true, true
-		if err := retry(ctx, m.Clients[0], func() error { _, err := m.Clients[0].Do(ctx, r); return err }); err != nil {
-			return fmt.Errorf("creating bucket %q: %w", t.Name, err)
-		}
-		t.missing = false
-	}
-	m.Created(t.Name)
-	return nil
 }
 
 // distribute sorts the input into batches. A key always goes to the same writer, and never twice into one
@@ -184,11 +225,11 @@ func (m *Import) distribute(ctx context.Context, in io.Reader, file *os.File, qu
 		open[i] = batch{}
 	}
 	err := m.read(ctx, in, file, func(rec dump.Record, to *target) error {
-		if rec.Properties != nil {
-			if to.missing {
-				return m.create(ctx, to)
-			}
-			return nil
+		if !rec.IsKey() {
+			return m.heed(ctx, &rec, to)
+		}
+		if to.failed != nil {
+			return m.done(to, rec.Key, m.failure(to.failed))
 		}
 		if fate := m.adapt(&rec, &to.bucket, time.Now().UnixMilli()); fate != undecided {
 			return m.done(to, rec.Key, fate)
@@ -207,6 +248,26 @@ func (m *Import) distribute(ctx context.Context, in io.Reader, file *os.File, qu
 		send(i)
 	}
 	return ctx.Err()
+}
+
+// heed acts on a record that is not a key.
+func (m *Import) heed(ctx context.Context, rec *dump.Record, to *target) error {
+	switch {
+	case rec.Note != "":
+		m.Noted(rec.Note)
+		return nil
+	case rec.Gap != nil:
+		m.gaps = append(m.gaps, fmt.Sprintf("bucket %q: %s", rec.Bucket, rec.Gap.Reason))
+		return nil
+	case to.missing && to.failed == nil:
+		if err := m.create(ctx, to); err != nil {
+			return err
+		}
+	}
+	if to.failed != nil {
+		m.failure(to.failed) // even if the bucket has no keys
+	}
+	return nil
 }
 
 func (b *batch) takes(to *target, key string) bool {

@@ -12,7 +12,8 @@ import (
 )
 
 // Fate says what became of a key. Any fate other than Written, Unchanged and Expired is the reason why the
-// key was left out: one of those below, a Record.Unsupported, or the API's error code.
+// key was left out: one of those below, a Record.Unsupported, the API's error code if it refuses the
+// key for good, or that code after "failed: " if another import may succeed.
 type Fate string
 
 const (
@@ -20,10 +21,11 @@ const (
 	Unchanged Fate = "unchanged" // the bucket already had the same value
 	Expired   Fate = "expired"
 
-	Exists      Fate = "exists with another value (--replace)"
-	HasExpiry   Fate = "expiry on a counter in an eventual bucket (--drop-expiry)"
-	HasSiblings Fate = "siblings in a strong or lww bucket (--newest)"
-	IsCounter   Fate = "counter in an eventual bucket with a ttl"
+	Exists         Fate = "exists with another value (--replace)"
+	HasExpiry      Fate = "expiry on a counter in an eventual bucket (--drop-expiry)"
+	HasSiblings    Fate = "siblings in a strong or lww bucket (--newest)"
+	IsCounter      Fate = "counter in an eventual bucket with a ttl"
+	RefusedByProxy Fate = "larger than a proxy allows"
 
 	undecided Fate = ""
 )
@@ -42,7 +44,7 @@ type Rules struct {
 }
 
 func (r *Rules) selects(rec *dump.Record) bool {
-	return (len(r.From) == 0 || slices.Contains(r.From, rec.Bucket)) && (rec.Properties != nil || strings.HasPrefix(rec.Key, r.Prefix))
+	return (len(r.From) == 0 || slices.Contains(r.From, rec.Bucket)) && (!rec.IsKey() || strings.HasPrefix(rec.Key, r.Prefix))
 }
 
 // adapt changes rec to what b is to hold at time nowMS. It returns undecided unless nothing is to be written.

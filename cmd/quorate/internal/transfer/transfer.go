@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
@@ -87,7 +89,38 @@ func transient(err error) bool {
 	}
 	_, lost := errors.AsType[*rest.Lost](err)
 	_, away := errors.AsType[*rest.Unreachable](err)
-	return lost || away || errors.Is(err, ErrIncomplete) || errors.Is(err, errAgain)
+	return lost || away || errors.Is(err, errPartialPage) || errors.Is(err, errAgain)
+}
+
+// outages remembers the buckets that a step has already waited for in vain. A partition that is down has
+// keys in every batch and page, and waiting for it each time would take hours. It is safe for concurrent use.
+type outages struct{ buckets sync.Map }
+
+// retry is like the function retry, but waits only once for each bucket while no node is silent.
+func (o *outages) retry(ctx context.Context, c *rest.Client, bucket string, step func() error) error {
+	if _, known := o.buckets.Load(bucket); known {
+		if err := step(); !unanswered(err) {
+			return err
+		}
+	}
+	err := retry(ctx, c, step)
+	if transient(err) {
+		o.buckets.Store(bucket, true)
+	}
+	return err
+}
+
+// unanswered reports whether err means that no node has replied.
+func unanswered(err error) bool {
+	_, lost := errors.AsType[*rest.Lost](err)
+	_, away := errors.AsType[*rest.Unreachable](err)
+	p, replied := errors.AsType[*rest.Problem](err)
+	return lost || away || replied && p.Retryable && strings.HasPrefix(p.Code, "http_") // a proxy's page
+}
+
+// endsAll reports whether a step's last error leaves no hope for other keys and buckets either.
+func endsAll(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || unanswered(err) || hasCode(err, "unauthenticated")
 }
 
 // hasCode reports whether err is an error reply with this code.

@@ -67,6 +67,9 @@ func runImport(t *testing.T, m *Import, in io.Reader, f tamper) (fates, error) {
 	got := fates{}
 	m.Clients = []*rest.Client{newClient(f), newClient(f)}
 	m.Checked, m.Created = func() {}, func(string) {}
+	if m.Noted == nil {
+		m.Noted = func(string) {}
+	}
 	m.Done = func(_, key string, fate Fate) error {
 		got[key] = fate
 		return nil

@@ -17,13 +17,15 @@ import (
 // writer writes batches, one at a time.
 type writer struct {
 	*Import
-	client *rest.Client
+	client  *rest.Client
+	bodyMax int // bytes; 0 until a request has been too large
 }
 
 // entry is a key that a writer is working on.
 type entry struct {
 	dump.Record
 	fate Fate
+	err  error  // the last error that concerned this key alone
 	sent bool   // a write may have been applied
 	id   string // in an eventual bucket, the same for all attempts, so that a late one adds no sibling (E16)
 }
@@ -57,26 +59,14 @@ func (w *writer) run(ctx context.Context, queue <-chan *batch) error {
 	return nil
 }
 
-func (w *writer) batch(ctx context.Context, b *batch) (err error) {
-	var all, values []*entry
-	for _, rec := range b.records {
-		e := &entry{Record: rec, id: rest.NewIdempotencyKey(time.Now())}
-		switch all = append(all, e); {
-		case b.to.missing: // only in a dry run
-			e.fate = Written
-		case rec.Counter == nil:
-			values = append(values, e)
-		case err == nil:
-			err = w.counter(ctx, &b.to.bucket, e)
-		}
+// batch gives each key a fate. It fails only if the import cannot go on.
+func (w *writer) batch(ctx context.Context, b *batch) error {
+	entries := make([]*entry, len(b.records))
+	for i, rec := range b.records {
+		entries[i] = &entry{Record: rec, id: rest.NewIdempotencyKey(time.Now())}
 	}
-	if err == nil && len(values) > 0 {
-		err = retry(ctx, w.client, func() error {
-			values = slices.DeleteFunc(values, func(e *entry) bool { return e.fate != undecided })
-			return w.values(ctx, &b.to.bucket, values)
-		})
-	}
-	for _, e := range all {
+	err := w.settle(ctx, b.to, entries)
+	for _, e := range entries {
 		if e.fate != undecided {
 			err = cmp.Or(err, w.done(b.to, e.Key, e.fate))
 		}
@@ -84,10 +74,52 @@ func (w *writer) batch(ctx context.Context, b *batch) (err error) {
 	return err
 }
 
+func (w *writer) settle(ctx context.Context, to *target, entries []*entry) error {
+	var values []*entry
+	for _, e := range entries {
+		switch {
+		case to.missing: // only in a dry run
+			e.fate = Written
+		case e.Counter == nil:
+			values = append(values, e)
+		default:
+			if err := w.giveUp(ctx, to, w.counter(ctx, &to.bucket, e), e); err != nil {
+				return err
+			}
+		}
+	}
+	// Keys of a partition that is down can use up a request's deadline, so that others in it fail too. These
+	// get further rounds as long as each settles a key.
+	for len(values) > 0 {
+		before := len(values)
+		err := w.outages.retry(ctx, w.client, to.Name, func() error {
+			err := w.values(ctx, &to.bucket, values)
+			values = slices.DeleteFunc(values, func(e *entry) bool { return e.fate != undecided })
+			return err
+		})
+		if len(values) == before || endsAll(ctx, err) {
+			return w.giveUp(ctx, to, err, values...)
+		}
+	}
+	return nil
+}
+
+// giveUp leaves out the entries for which a step has failed with err, if it has. It returns err if that ends
+// the import.
+func (w *writer) giveUp(ctx context.Context, to *target, err error, entries ...*entry) error {
+	if err == nil || endsAll(ctx, err) {
+		return err
+	}
+	for _, e := range entries {
+		e.fate = w.failure(fmt.Errorf("bucket %q: %w", to.Name, cmp.Or(e.err, err)))
+	}
+	return nil
+}
+
 // quorum makes reads see all acknowledged writes, whatever the bucket's defaults are.
 func quorum(b *bucket) url.Values {
 	if b.strong() {
-		return nil
+		return url.Values{}
 	}
 	return url.Values{"consistency": {"quorum"}, "sloppy": {"false"}}
 }
@@ -95,7 +127,8 @@ func quorum(b *bucket) url.Values {
 // values reads keys and writes those that need it. It returns nil if all have a fate then.
 func (w *writer) values(ctx context.Context, b *bucket, entries []*entry) error {
 	found, err := w.get(ctx, b, entries)
-	if errors.Is(err, rest.ErrTooLong) && len(entries) > 1 { // the bucket holds larger values than the input
+	tooLarge := errors.Is(err, rest.ErrTooLong) || bodyRefused(err) // the values that the bucket holds, or the keys
+	if tooLarge && len(entries) > 1 {
 		half := len(entries) / 2
 		return worst(w.values(ctx, b, entries[:half]), w.values(ctx, b, entries[half:]))
 	}
@@ -179,12 +212,10 @@ func (w *writer) puts(b *bucket, e *entry, found *result, nowMS int64) (ops []op
 
 // put sends operations, of which number i belongs to of[i]. It returns nil if all entries have a fate then.
 func (w *writer) put(ctx context.Context, b *bucket, ops []operation, of []*entry) error {
-	r := post(b.path()+":batch", quorum(b), map[string]any{"operations": ops})
-	r.Write, r.Repeat = true, true
 	for _, e := range of {
 		e.sent = true
 	}
-	results, err := w.results(ctx, r, len(ops))
+	results, err := w.send(ctx, b, ops)
 	if err != nil {
 		return err
 	}
@@ -218,9 +249,14 @@ func (w *writer) remove(ctx context.Context, b *bucket, e *entry) error {
 
 // refused settles e if err rejects this key for good, and returns nil then. Otherwise it returns err.
 func (e *entry) refused(err error) error {
+	e.err = err
 	p, ok := errors.AsType[*rest.Problem](err)
 	if !ok || p.Retryable || p.Outcome == rest.Unknown {
 		return err
+	}
+	if p.Code == "http_413" {
+		e.fate = RefusedByProxy
+		return nil
 	}
 	switch p.Status {
 	case http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnprocessableEntity:

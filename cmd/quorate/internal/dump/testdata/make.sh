@@ -2,6 +2,7 @@
 # Has a real server write a fixture into the current directory. It listens on PORT and the next ports.
 #
 #   make.sh redis NAME PORT SERVER CLI    # Redis or Valkey; writes NAME.rdb
+#   make.sh shard NAME PORT SERVER CLI    # the same, for one primary of a cluster
 #   make.sh etcd NAME PORT ETCD ETCDCTL   # writes NAME.db.gz
 #   make.sh consul NAME PORT CONSUL       # writes NAME.json
 set -euo pipefail
@@ -51,6 +52,16 @@ redis() {
 		SAVE
 	END
 	grep ERR replies | cut -c1-70 >&2 || true
+	cp dump.rdb "$out.rdb"
+}
+
+shard() {
+	"$server" --bind 127.0.0.1 --port "$port" --save '' --cluster-enabled yes --cluster-require-full-coverage no >log & pid=$!
+	await "$cli" -p "$port" ping
+	"$cli" -p "$port" cluster addslotsrange 0 8000
+	await "$cli" -e -p "$port" set b 1
+	"$cli" -p "$port" set f 1
+	"$cli" -p "$port" save
 	cp dump.rdb "$out.rdb"
 }
 
