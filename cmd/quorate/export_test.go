@@ -48,6 +48,13 @@ func TestImportAndExport(t *testing.T) {
 	run(exitNotFound, second, "", "export", "-b", "db3")
 	run(exitOK, second, run(exitOK, first, "", "export", "--prefix", "int").out, "import")
 	run(exitNotFound, second, "", "get", "text")
+	// A bucket of a larger cluster must be usable on this one node.
+	larger := `{"bucket":"wide","properties":{"mode":"eventual","n":5,"r":2,"w":3}}`
+	if r := run(exitOK, second, larger, "import"); !strings.Contains(r.err, "w=1 instead of 3") {
+		t.Errorf("%+v", r)
+	}
+	run(exitOK, second, "", "put", "-b", "wide", "k", "v")
+	run(exitOK, second, "", "get", "-b", "wide", "k")
 	if r := run(exitOK, second, "", "counter", "add", "int8"); r.out != "-6\n" {
 		t.Errorf("%+v", r)
 	}

@@ -49,11 +49,11 @@ type Import struct {
 	// Noted is called with what the user should know although it is no error.
 	Noted func(note string)
 
-	buckets  map[string]*target // by their names in the input
-	deleted  map[string]bool    // buckets of the input that were deleted while they were exported
-	gaps     []string           // what the input says that it lacks
-	replicas int                // of the cluster; 0 until it is needed
-	outages  outages
+	buckets map[string]*target // by their names in the input
+	deleted map[string]bool    // buckets of the input that were deleted while they were exported
+	gaps    []string           // what the input says that it lacks
+	size    clusterSize        // zero until it is needed
+	outages outages
 
 	mu        sync.Mutex // for Done and firstFail
 	firstFail error
