@@ -47,7 +47,7 @@ func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 		return nil, err
 	}
 	if !c.cfg.NoOwnerRouting {
-		c.install(r)
+		c.install(r, false)
 	}
 	return r, nil
 }

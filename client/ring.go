@@ -76,13 +76,17 @@ type RingNode struct {
 	Frames string `json:"frames"` // frames address; "" if disabled
 }
 
-// noteRingVersion records the version a node reported and fetches the ring if it is newer.
+// noteRingVersion records the version a node reported and fetches the ring if it is newer, or has gone back.
 func (c *Client) noteRingVersion(n *node, version uint64) {
 	if version == 0 {
 		return
 	}
-	if n.known.Load() < version {
+	switch known := n.known.Load(); {
+	case known < version:
 		n.known.Store(version)
+	case known > version: // a late response, or the cluster was rolled back; fetchRing can tell
+		c.refreshSoon(n, 0)
+		return
 	}
 	v := c.ring.Load()
 	if v != nil && v.version >= version {
@@ -150,11 +154,10 @@ func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err er
 			from = c.pick(k)
 		}
 		k.try(from)
+		reported := from.known.Load()
 		var r *Ring
 		if r, err = c.askRing(ctx, from, want); err == nil {
-			if r != nil {
-				c.install(r)
-			}
+			c.takeRing(r, from, reported)
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -163,6 +166,24 @@ func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err er
 		from = nil
 	}
 	return err
+}
+
+// takeRing handles a node's answer to askRing. reported is the highest version that the node had reported before.
+// If its ring is older than that, the cluster was rolled back, and the versions that this client knows are void.
+func (c *Client) takeRing(r *Ring, from *node, reported uint64) {
+	old := c.ring.Load()
+	rolledBack := r != nil && r.Version < reported || r == nil && old != nil && old.version < reported
+	if rolledBack {
+		from.known.Store(0)
+	}
+	if rolledBack && old != nil {
+		for _, n := range old.nodes {
+			n.known.Store(0)
+		}
+	}
+	if r != nil {
+		c.install(r, rolledBack)
+	}
 }
 
 // askRing fetches the ring from one node. It returns nil, nil if the ring is unchanged.
@@ -192,12 +213,12 @@ func (c *Client) askRing(ctx context.Context, from *node, want uint64) (*Ring, e
 	return r, nil
 }
 
-// install switches routing to r if it is newer. Unchanged nodes keep their statistics.
-func (c *Client) install(r *Ring) {
+// install switches routing to r if it is newer, or follows a rollback. Unchanged nodes keep their statistics.
+func (c *Client) install(r *Ring, rolledBack bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.ring.Load()
-	if old != nil && old.cluster == r.Cluster && old.version >= r.Version {
+	if old != nil && old.cluster == r.Cluster && old.version >= r.Version && !rolledBack {
 		return
 	}
 	if old != nil && old.cluster != r.Cluster {

@@ -62,6 +62,28 @@ func TestANewerRingIsFetched(t *testing.T) {
 	}
 }
 
+// After a rollback of all nodes, ring versions begin again below the one that the client has.
+func TestAnOlderRingIsTakenAfterARollback(t *testing.T) {
+	f := newFake(t, 3)
+	c := f.client()
+	put := func() {
+		if _, err := c.Bucket("b").Put(context.Background(), "k", nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put()
+	f.mu.Lock()
+	f.ring.Version = 4
+	f.mu.Unlock()
+	until(t, "the ring after the rollback", func() error {
+		put()
+		if v := c.Stats().RingVersion; v != 4 {
+			return fmt.Errorf("the client has ring %d, want 4", v)
+		}
+		return nil
+	})
+}
+
 // A node that is behind is told of the newer ring, by one request.
 func TestANodeBehindIsTold(t *testing.T) {
 	f := newFake(t, 1)

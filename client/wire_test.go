@@ -86,7 +86,7 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 	for range 8 {
 		r.Partitions = append(r.Partitions, RingPartition{Replicas: []string{"n1", "n2", "n3"}})
 	}
-	c.install(r)
+	c.install(r, false)
 	return c, last
 }
 

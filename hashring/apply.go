@@ -29,6 +29,7 @@ func (s *State) Apply(version uint64, c Command) (*State, error) {
 	if err := next.apply(c); err != nil {
 		return nil, err
 	}
+	next.incarnateEpochs(s, c.Seed)
 	next.shorten()
 	next.endResize()
 	return &next, nil
@@ -56,9 +57,9 @@ func (s *State) apply(c Command) error {
 	case KindFirstRing:
 		return s.firstRing(c.FirstRing)
 	case KindCreateBucket:
-		return s.createBucket(*c.CreateBucket)
+		return s.createBucket(*c.CreateBucket, c.Seed)
 	case KindUpdateBucket:
-		return s.updateBucket(c.UpdateBucket)
+		return s.updateBucket(c.UpdateBucket, c.Seed)
 	case KindDeleteBucket:
 		return s.deleteBucket(c.DeleteBucket.Name)
 	case KindCreateToken:
@@ -76,7 +77,7 @@ func (s *State) apply(c Command) error {
 func (s *State) init(c *Init) error {
 	s.Cluster, s.Replicas, s.Feature, s.TrustRequired = c.Cluster, c.Replicas, c.Feature, c.TrustRequired
 	s.Buckets = nil
-	return s.createBucket(Bucket{Name: DefaultBucket, Sloppy: true})
+	return s.createBucket(Bucket{Name: DefaultBucket, Sloppy: true}, Seed{})
 }
 
 func (s *State) firstRing(c *FirstRing) error {
@@ -101,13 +102,15 @@ func (s *State) firstRing(c *FirstRing) error {
 	return nil
 }
 
-func (s *State) createBucket(b Bucket) error {
+func (s *State) createBucket(b Bucket, seed Seed) error {
 	b.fill(s.Replicas)
 	if err := b.check(s.Replicas); err != nil {
 		return err
 	}
 	if old, ok := s.Buckets[b.Name]; ok {
-		if b.ID = old.ID; b.Restore == (Restore{}) { // an application may create its buckets at every start
+		b.ID = old.ID
+		b.Incarnation = old.Incarnation
+		if b.Restore == (Restore{}) { // an application may create its buckets at every start
 			b.Restore = old.Restore
 		}
 		if b == old {
@@ -129,10 +132,11 @@ func (s *State) createBucket(b Bucket) error {
 		}
 	}
 	b.ID = BucketID(s.Version)
+	s.incarnateBucket(&b, seed)
 	return s.setBucket(b)
 }
 
-func (s *State) updateBucket(c *UpdateBucket) error {
+func (s *State) updateBucket(c *UpdateBucket, seed Seed) error {
 	b, ok := s.Buckets[c.Name]
 	if !ok {
 		return refuse(ErrUnknownBucket, "bucket %s", c.Name)
@@ -152,6 +156,9 @@ func (s *State) updateBucket(c *UpdateBucket) error {
 	}
 	if err := b.check(s.Replicas); err != nil {
 		return err
+	}
+	if b.Restore.Incarnation != old.Restore.Incarnation {
+		s.incarnateBucket(&b, seed)
 	}
 	if b.N != old.N {
 		if err := s.beginResize(old, b.N); err != nil {

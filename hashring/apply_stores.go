@@ -26,6 +26,7 @@ func (s *State) register(c *Register) error {
 		if err := s.checkNameFree(&st); err != nil {
 			return err
 		}
+		s.rememberStart(s.Stores[i].Nonce)
 		s.setStore(i, st)
 		return nil
 	}

@@ -149,14 +149,15 @@ func (part *Partition) reconfigure(primary SID, next StrongConfig) {
 		part.Epoch--
 	}
 	next.Epoch, next.Activated = part.Epoch, false
+	next.Incarnation = 0 // incarnateEpochs issues it, once the primaries are final
 	part.Primary, part.Strong = primary, &next
 }
 
-// recovered returns the next incarnation of a configuration that has lost its majority. It has one or two
+// recovered returns the successor of a configuration that has lost its majority. It has one or two
 // stores, so a majority includes all of them and every entry that either knows to be committed survives.
 // The other members are recorded as lost: entries they consider committed may have been discarded.
 func (s *State) recovered(old *StrongConfig, stores []SID) StrongConfig {
-	next := StrongConfig{Incarnation: old.Incarnation + 1, Sets: [][]SID{slices.Clone(stores)}, PossibleLoss: old.PossibleLoss}
+	next := StrongConfig{Recoveries: old.Recoveries + 1, Sets: [][]SID{slices.Clone(stores)}, PossibleLoss: old.PossibleLoss}
 	for _, sid := range slices.Concat(old.Lost, old.Members(), old.Learners) {
 		i, ok := s.find(sid)
 		if ok && s.Stores[i].State != StoreRetired && !slices.Contains(stores, sid) && !slices.Contains(next.Lost, sid) {

@@ -252,7 +252,8 @@ func TestTheLargestStateIsEncoded(t *testing.T) {
 		lost := slices.Concat(other(3), other(4), other(5))[:MaxLost]
 		slices.SortFunc(lost, SID.Compare)
 		part.Placed = part.Epoch
-		part.Strong = &StrongConfig{Epoch: part.Epoch - 1, Incarnation: 1 << 60, Sets: [][]SID{other(0), other(1)}, Learners: learners, PossibleLoss: true, Lost: lost}
+		part.Strong = &StrongConfig{Epoch: part.Epoch - 1, Incarnation: 1 << 63, Boot: 1 << 60, Recoveries: 1 << 60,
+			Sets: [][]SID{other(0), other(1)}, Learners: learners, PossibleLoss: true, Lost: lost}
 	}
 	if b, err = EncodeState(s); err != nil {
 		t.Fatal(err)

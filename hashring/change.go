@@ -41,6 +41,7 @@ func (r *Ring) Change(old *Ring) ([]byte, error) {
 	}
 	c := change{From: old.Version, Sum: r.Sum(), State: *r.State}
 	c.State.Stores, c.State.Partitions, c.State.Buckets = nil, nil, nil
+	c.State.FormerStarts = startsNotIn(r.FormerStarts, old.FormerStarts)
 	if len(r.Tokens) > 0 && r.KeptTokens(old) {
 		c.State.Tokens, c.SameTokens = nil, true
 	}
@@ -122,6 +123,7 @@ func (s *State) take(c *change) error {
 	}
 	next := c.State
 	next.Stores, next.Partitions, next.Buckets = s.Stores, s.Partitions, s.Buckets
+	next.FormerStarts = newestStarts(s.FormerStarts, startsNotIn(c.State.FormerStarts, s.FormerStarts))
 	if c.SameTokens {
 		next.Tokens = s.Tokens
 	}

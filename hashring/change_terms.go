@@ -11,10 +11,12 @@ import (
 
 // term is the primary and epoch of a strong partition.
 type term struct {
-	Primary   SID    `json:"primary"`
-	Epoch     uint64 `json:"epoch"`
-	Placed    uint64 `json:"placed"`
-	Activated bool   `json:"activated,omitempty"`
+	Primary     SID    `json:"primary"`
+	Epoch       uint64 `json:"epoch"`
+	Placed      uint64 `json:"placed"`
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	Boot        uint64 `json:"boot,omitempty"`
+	Activated   bool   `json:"activated,omitempty"`
 }
 
 // termChange lists partitions that have entered a term and are otherwise unchanged.
@@ -26,11 +28,12 @@ type termChange struct {
 // applyTo returns part in this term. A partition without a configuration gets the usual
 // first one.
 func (t term) applyTo(part Partition) Partition {
-	cfg := StrongConfig{Incarnation: 1, Sets: [][]SID{slices.Clone(part.Replicas)}}
+	cfg := StrongConfig{Sets: [][]SID{slices.Clone(part.Replicas)}}
 	if part.Strong != nil {
 		cfg = *part.Strong
 	}
 	cfg.Epoch, cfg.Activated = t.Epoch, t.Activated
+	cfg.Incarnation, cfg.Boot = t.Incarnation, t.Boot
 	part.Primary, part.Epoch, part.Placed, part.Strong = t.Primary, t.Epoch, t.Placed, &cfg
 	return part
 }
@@ -41,7 +44,7 @@ func (c *change) addTerm(index map[term]int, p int, was, is *Partition) bool {
 	if is.Strong == nil {
 		return false
 	}
-	t := term{is.Primary, is.Epoch, is.Placed, is.Strong.Activated}
+	t := term{is.Primary, is.Epoch, is.Placed, is.Strong.Incarnation, is.Strong.Boot, is.Strong.Activated}
 	if got := t.applyTo(*was); !got.same(is) {
 		return false
 	}

@@ -41,8 +41,8 @@ func (s *State) checkConfig(p int, part *Partition) error {
 	switch {
 	case part.Placed == 0 || c.Epoch == 0 || part.Placed == c.Epoch || max(part.Placed, c.Epoch) != part.Epoch:
 		return refuse(ErrInvalid, "partition %d has epoch %d, plan epoch %d and strong epoch %d", p, part.Epoch, part.Placed, c.Epoch)
-	case c.Incarnation == 0 || c.PossibleLoss && c.Incarnation == 1:
-		return refuse(ErrInvalid, "partition %d has incarnation %d, possible loss %v", p, c.Incarnation, c.PossibleLoss)
+	case c.Incarnation == 0 || c.PossibleLoss && c.Recoveries == 0:
+		return refuse(ErrInvalid, "partition %d has incarnation %d, %d recoveries, possible loss %v", p, c.Incarnation, c.Recoveries, c.PossibleLoss)
 	case len(c.Sets) < 1 || len(c.Sets) > 2:
 		return refuse(ErrInvalid, "partition %d has %d sets", p, len(c.Sets))
 	case !c.IsMember(part.Primary):

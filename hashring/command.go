@@ -114,9 +114,10 @@ const FeatureExpiry uint16 = 12
 // state.
 const FeatureNonce = FeatureBuilding
 
-// Command is one change to the ring state. Only the field that Kind names is set.
+// Command is one change to the ring state. Besides Seed, only the field that Kind names is set.
 type Command struct {
 	Kind          CommandKind    `json:"kind"`
+	Seed          Seed           `json:"seed,omitzero"`
 	Init          *Init          `json:"init,omitempty"`
 	Register      *Register      `json:"register,omitempty"`
 	FirstRing     *FirstRing     `json:"first_ring,omitempty"`

@@ -11,7 +11,7 @@ const (
 	StrongJoint    StrongKind = "joint"    // T2: [V] -> [V, Stores]; Primary defaults to the current one
 	StrongSettle   StrongKind = "settle"   // T3: [V, V'] -> [V'], if the joint epoch is activated; the primary must be in V'
 	StrongAbort    StrongKind = "abort"    // T4: [V, V'] -> [V]; the primary must be in V
-	StrongRecover  StrongKind = "recover"  // T5, operator only: a new incarnation with one or two Stores, including Primary; may lose data
+	StrongRecover  StrongKind = "recover"  // T5, operator only: continue with one or two Stores, including Primary; may lose data
 	StrongActivate StrongKind = "activate" // the primary of the epoch has committed its barrier
 	StrongLearners StrongKind = "learners" // set the learners to Stores
 )

@@ -118,13 +118,13 @@ func (s *State) drawPartition(part *Partition) string {
 	return out.String()
 }
 
-// drawStrong formats a configuration: epoch and incarnation, the sets with a star on the primary, and any
+// drawStrong formats a configuration: epoch and recoveries, the sets with a star on the primary, and any
 // pending changes:
 //
 //	7.1 [a* b c] -> [a* b d], inactive, learners e, possible loss
 func (s *State) drawStrong(primary SID, c *StrongConfig) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%d.%d", c.Epoch, c.Incarnation)
+	fmt.Fprintf(&out, "%d.%d", c.Epoch, c.Recoveries)
 	for i, set := range c.Sets {
 		names := make([]string, len(set))
 		for j, sid := range set {

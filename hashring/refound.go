@@ -13,6 +13,8 @@ type Refound struct {
 	Away []SID
 	// Logs returns the members of a strong partition that have readable logs, most up-to-date first.
 	Logs func(partition int) []SID
+	// Seed is for the incarnation of the new epochs.
+	Seed Seed
 }
 
 // Copy describes a restored data directory.
@@ -64,6 +66,7 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 		next.newStage(p)
 		next.refoundStrong(p, r)
 	}
+	next.incarnateEpochs(s, r.Seed)
 	if err := next.Check(); err != nil {
 		return nil, err
 	}

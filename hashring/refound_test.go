@@ -72,7 +72,7 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 			t.Errorf("partition %d: loss %d, purge %+v", p, part.Loss, part.Purge)
 		}
 		c := part.Strong
-		if len(c.Sets[0]) != 2 || c.Sets[0][0] != sidOf(want) || part.Primary != sidOf(want) || c.Incarnation != 2 || !c.PossibleLoss || len(c.Lost) != 0 {
+		if len(c.Sets[0]) != 2 || c.Sets[0][0] != sidOf(want) || part.Primary != sidOf(want) || c.Recoveries != 1 || !c.PossibleLoss || len(c.Lost) != 0 {
 			t.Errorf("partition %d: %+v", p, c)
 		}
 	}
@@ -124,7 +124,7 @@ func TestRefoundOfAnything(t *testing.T) {
 				t.Fatalf("taken %v, away %v: partition %d: loss %d, strong %+v", taken, away, p, part.Loss, part.Strong)
 			case most && count(away) < 3 && slices.Contains(away, part.Primary):
 				t.Fatalf("taken %v, away %v: partition %d is led by %v", taken, away, p, part.Primary)
-			case count(taken) > 0 && part.Strong.Incarnation != 2: // S13
+			case count(taken) > 0 && part.Strong.Recoveries != 1: // S13
 				t.Fatalf("taken %v, away %v: partition %d goes on with a copy among its members: %+v", taken, away, p, part.Strong)
 			case part.Epoch < s.Partitions[p].Epoch+epochGap:
 				t.Fatalf("partition %d is at epoch %d", p, part.Epoch)

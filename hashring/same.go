@@ -19,6 +19,7 @@ func (g *Purge) same(as *Purge) bool {
 
 func (c *StrongConfig) same(as *StrongConfig) bool {
 	return c == as || c != nil && as != nil && c.Epoch == as.Epoch && c.Incarnation == as.Incarnation && c.Activated == as.Activated &&
+		c.Boot == as.Boot && c.Recoveries == as.Recoveries &&
 		c.PossibleLoss == as.PossibleLoss && slices.EqualFunc(c.Sets, as.Sets, sameList) && sameList(c.Learners, as.Learners) && sameList(c.Lost, as.Lost)
 }
 

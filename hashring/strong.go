@@ -63,7 +63,7 @@ func (s *State) balancePrimaries(begun []*Partition, led map[SID]int) {
 }
 
 // firstConfig returns a partition's initial configuration: its unretired replicas. If there was an earlier
-// incarnation, it prefers the replicas that still have its log.
+// one, it prefers the replicas that still have its log.
 func (s *State) firstConfig(part *Partition) StrongConfig {
 	var set, former []SID
 	for _, sid := range part.Replicas {
@@ -78,7 +78,7 @@ func (s *State) firstConfig(part *Partition) StrongConfig {
 	}
 	switch {
 	case part.Strong == nil:
-		return StrongConfig{Incarnation: 1, Sets: [][]SID{set}}
+		return StrongConfig{Sets: [][]SID{set}}
 	case len(former) > 0:
 		set = former[:min(2, len(former))]
 	}

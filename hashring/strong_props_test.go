@@ -141,7 +141,7 @@ func (h *history) checkTransition(t *rapid.T, c *StrongChange, was, is *Partitio
 	case StrongAbort:
 		ok = len(old) == 2 && equal(now, old[:1])
 	case StrongRecover:
-		ok = is.Strong.PossibleLoss && is.Strong.Incarnation == was.Strong.Incarnation+1 && equal(now, [][]SID{c.Stores}) && len(c.Stores) <= 2
+		ok = is.Strong.PossibleLoss && is.Strong.Recoveries == was.Strong.Recoveries+1 && equal(now, [][]SID{c.Stores}) && len(c.Stores) <= 2
 		for _, sid := range was.Strong.Members() { // who is left out is out for ever
 			ok = ok && (slices.Contains(c.Stores, sid) || slices.Contains(is.Strong.Lost, sid) || stateOf(next, sid) == StoreRetired)
 		}
@@ -149,7 +149,7 @@ func (h *history) checkTransition(t *rapid.T, c *StrongChange, was, is *Partitio
 	for _, sid := range slices.Concat(slices.Concat(now...), is.Strong.Learners) {
 		ok = ok && !slices.Contains(was.Strong.Lost, sid)
 	}
-	if ok = ok && (c.Kind == StrongRecover || is.Strong.Incarnation == was.Strong.Incarnation); !ok {
+	if ok = ok && (c.Kind == StrongRecover || is.Strong.Recoveries == was.Strong.Recoveries); !ok {
 		t.Fatalf("%+v made %v of %v", c, now, old)
 	}
 	if st, _ := NewRing(next).Store(is.Primary); !is.Strong.IsMember(is.Primary) || !c.Primary.IsZero() && st.State != StoreUp && st.State != StoreDraining {

@@ -282,8 +282,8 @@ func TestGoldenStrongForms(t *testing.T) {
 	s := strongRing(t, 1, "a")
 	text := string(encoded(t, s))
 	for _, part := range []string{
-		`{"epoch":2,"primary":` + hex("a") + `,"replicas":[` + hex("a") + `],"placed":1,"strong":{"epoch":2,"incarnation":1,"sets":[[` + hex("a") + `]],"activated":false}}`,
-		`"locks":{"id":4,"name":"locks","mode":"strong","conflict":"","n":3,"r":0,"w":0,"sloppy":false,"ttl":0}`,
+		`{"epoch":2,"primary":` + hex("a") + `,"replicas":[` + hex("a") + `],"placed":1,"strong":{"epoch":2,"incarnation":2,"boot":1,"sets":[[` + hex("a") + `]],"activated":false}}`,
+		`"locks":{"id":4,"name":"locks","mode":"strong","conflict":"","n":3,"r":0,"w":0,"sloppy":false,"ttl":0,"incarnation":1}`,
 	} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%s\nlacks\n%s", text, part)

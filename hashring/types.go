@@ -158,10 +158,15 @@ type Moving struct {
 type StrongConfig struct {
 	// Epoch is the partition's epoch as of the last change of this configuration
 	// (T1 to T5). Epochs of strong mode strictly grow, with gaps (S1).
-	Epoch       uint64  `json:"epoch"`
-	Incarnation uint64  `json:"incarnation"` // starts at 1; each forced recovery (T5) increments it
-	Sets        [][]SID `json:"sets"`        // [V], or joint [V, V']; ordered, distinct stores
-	Activated   bool    `json:"activated"`   // the primary of Epoch has committed its barrier
+	Epoch uint64 `json:"epoch"`
+	// Incarnation is the first number of the versions written in Epoch, unless their bucket's is higher (S16).
+	Incarnation uint64 `json:"incarnation"`
+	// Boot is the primary's registered boot count when Epoch began. No later start of the store leads Epoch: a
+	// copy of its directory could start once more, and issue the same versions again.
+	Boot       uint64  `json:"boot,omitempty"`
+	Recoveries uint64  `json:"recoveries,omitempty"` // how often a recovery (T5) has replaced the sets
+	Sets       [][]SID `json:"sets"`                 // [V], or joint [V, V']; ordered, distinct stores
+	Activated  bool    `json:"activated"`            // the primary of Epoch has committed its barrier
 	// Learners receive the log but count toward no quorum. Sorted by SID.
 	Learners []SID `json:"learners,omitempty"`
 	// PossibleLoss means that an operator has forced a recovery (T5). It is never reset.
@@ -205,6 +210,9 @@ type Bucket struct {
 	// Tags makes the part of a key in braces select its partition (A1). Strong buckets only, and fixed at
 	// creation. From FeatureExpiry on.
 	Tags bool `json:"tags,omitempty"`
+	// Incarnation is the least first number of a strong bucket's new versions (S16). Apply issues it when the bucket
+	// is created, and when a restore begins.
+	Incarnation uint64 `json:"incarnation,omitempty"`
 	// Restore is zero unless a backup was restored into the bucket. From FeatureTrust on.
 	Restore Restore `json:"restore,omitzero"`
 }
@@ -212,8 +220,8 @@ type Bucket struct {
 // Restore describes the newest restore into a bucket.
 type Restore struct {
 	Source string `json:"source"` // the backup and its bucket, at most MaxRestoreSource bytes
-	// Incarnation identifies the restore, and is added to the partition's in a strong bucket's versions (R5).
-	// It never decreases.
+	// Incarnation identifies the restore, and never decreases. It is in microseconds: a strong bucket's own
+	// incarnation is more than a thousand times as high (R5).
 	Incarnation uint64 `json:"incarnation"`
 	Merge       bool   `json:"merge,omitempty"` // deleted keys are restored too
 	Left        uint32 `json:"left"`            // partitions of the backup that are not restored yet
@@ -253,6 +261,10 @@ type State struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Resizing is the bucket whose n is being changed (V15); 0: none. From FeatureMoves on.
 	Resizing BucketID `json:"resizing,omitempty"`
+	// Incarnation is the newest one that an epoch or a bucket has been given (S16), or 0.
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	// FormerStarts has the nonces that later starts have replaced in Stores, oldest first, at most MaxFormerStarts.
+	FormerStarts []uint64 `json:"former_starts,omitempty"`
 	// Tokens say what clients may do. Sorted by name. From FeatureTrust on.
 	Tokens []access.Token `json:"tokens,omitempty"`
 }

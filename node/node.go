@@ -197,8 +197,10 @@ func (n *Node) buildShards() {
 	n.commit = newCommitter(count, n.syncer(), n.router, n.fail)
 	n.proposer = newProposer(n.propose, n.ring.Load, n.router.decided, n.log)
 	for i := range count {
+		identity := n.store.Identity()
 		cfg := core.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
-			Starts: n.store.Identity().Boot, RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
+			Starts: identity.Boot, Nonce: identity.Nonce(),
+			RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
 			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 type authority struct {
 	w            *World
 	state        *hashring.State
+	seedRand     *rand.Rand
 	rings        map[uint64]*hashring.Ring
 	newest       *hashring.Ring
 	outage       int           // >0: no state is committed or distributed
@@ -40,6 +42,7 @@ const (
 
 func (a *authority) init(w *World) {
 	a.w, a.rings, a.purges, a.joints = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}, map[uint32]jointStart{}
+	a.seedRand = stream(w.opt.Seed, forSeeds)
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
 	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: feature}})
@@ -95,6 +98,7 @@ func (a *authority) apply(c hashring.Command) error {
 		version = a.state.Version + 1
 	}
 	before := a.state
+	c.Seed = a.seed()
 	next, err := before.Apply(version, c)
 	if err != nil {
 		return err
@@ -102,6 +106,16 @@ func (a *authority) apply(c hashring.Command) error {
 	a.publish(next)
 	a.happened(&c, before)
 	return nil
+}
+
+// seed is what the Raft leader adds to a command. The time is one machine's, so it is wrong more often than the
+// cluster time of a real leader.
+func (a *authority) seed() hashring.Seed {
+	n := a.w.nodes[0]
+	if l := a.leaders.now; l != nil {
+		n = l.n
+	}
+	return hashring.Seed{TimeMS: n.wall(), Random: a.seedRand.Uint32()}
 }
 
 func (a *authority) publish(s *hashring.State) {

@@ -21,6 +21,7 @@ const (
 	forTransfers
 	forWatchers
 	forDelays
+	forSeeds
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

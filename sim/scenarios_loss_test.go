@@ -49,7 +49,7 @@ var lossScenarios = []scenario{
 			s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongRecover, Primary: old.sid, Stores: []hashring.SID{old.sid}}})
 			s.served()
 			s.shows(s.away(), "v1")
-			if next := s.made(old, "v2"); next.Incarnation != first.Incarnation+1 {
+			if next := s.made(old, "v2"); next.Incarnation <= first.Incarnation {
 				s.fail("version %v after %v", next, first)
 			}
 			for _, n := range gone {

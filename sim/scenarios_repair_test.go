@@ -87,7 +87,7 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 }
 
 // scripted lists all scripted scenarios.
-var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries, strongLogs, driftScenarios, overloadScenarios, lossScenarios, counterScenarios, atomicScenarios, moveScenarios, hotReads, distanceScenarios, watchScenarios)
+var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries, strongLogs, driftScenarios, overloadScenarios, lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios, moveScenarios, hotReads, distanceScenarios, watchScenarios)
 
 var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",

@@ -34,13 +34,14 @@ type watcher struct {
 	repliedAt   time.Duration
 	unavailable int // in the last reply
 
-	cursor []byte // the client's; nil: none yet
-	synced bool
-	resets int
-	events int
-	view   map[string]core.Row
-	seen   map[uint32]uint64 // strong: the newest index by partition, as in the Go client
-	began  map[uint32]uint64 // strong: the first position
+	cursor  []byte // the client's; nil: none yet
+	history uint64 // part of the cursor
+	synced  bool
+	resets  int
+	events  int
+	view    map[string]core.Row
+	seen    map[uint32]uint64 // strong: the newest index by partition, as in the Go client
+	began   map[uint32]uint64 // strong: the first position
 }
 
 // watchPull is the Waiter of an OpWatch.
@@ -94,6 +95,7 @@ func (x *watcher) connect(n *node) {
 	x.connected = x.w.periodFromNow()
 	x.reading = nil
 	if x.cursor != nil {
+		x.req.History = x.history
 		var err error
 		if x.req.From, err = wire.DecodePositions(x.cursor); err != nil {
 			x.wrong("", "CURSOR", "its cursor cannot be decoded: %v", err)
@@ -159,6 +161,7 @@ func (x *watcher) take(ch *core.Changes) {
 		x.resets++
 		x.w.probe.hit(pWatchReset)
 	}
+	x.req.History = ch.History
 	for _, u := range ch.Updates {
 		if x.req.From == nil {
 			x.req.From = make([]core.Position, x.w.draw.Partitions)
@@ -189,6 +192,7 @@ func (x *watcher) save() {
 		x.wrong("", "N1", "it has an event before all partitions have positions")
 	}
 	x.cursor = wire.AppendPositions(nil, x.req.From)
+	x.history = x.req.History
 }
 
 func formatChanges(ch *core.Changes) (s string) {

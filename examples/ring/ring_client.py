@@ -106,7 +106,7 @@ class Bucket:
             except OSError as error:
                 failure = error
                 continue
-            if int(reply.get("Quorate-Ring", 0)) > self.ring["ring_version"]:
+            if int(reply.get("Quorate-Ring", 0)) not in (0, self.ring["ring_version"]):  # lower after a rollback
                 try:
                     self.refresh(node)
                 except OSError:

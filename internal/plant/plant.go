@@ -101,7 +101,7 @@ const (
 
 // All lists the bugs that have a scripted scenario in sim.
 func All() []Bug {
-	return slices.Concat(eventual(), counters(), hotReads(), watches(), strongExpiry(), atomics(), distant(), StrongCluster(), StrongCore())
+	return slices.Concat(eventual(), counters(), hotReads(), watches(), rollbacks(), strongExpiry(), atomics(), distant(), StrongCluster(), StrongCore())
 }
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.

@@ -51,6 +51,8 @@ type Config struct {
 	// Starts is the store's durable boot count, which purge rounds use to detect restarts (D6). 0: the
 	// store takes no part in them.
 	Starts uint64
+	// Nonce is that of this start of the store (D6). Cursors carry it, to notice a rollback of the cluster (N5).
+	Nonce uint64
 	// PurgeEvery is the minimum time between two purge rounds of a partition. 0: a minute.
 	PurgeEvery time.Duration
 

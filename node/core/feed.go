@@ -34,8 +34,8 @@ const (
 // Position is how far a watch has followed one partition. Only sources change it.
 type Position struct {
 	Open bool // false: the watch has not begun here, and only Scan is set
-	// Era changes when the partition may have lost writes. It is a strong partition's incarnation, or
-	// hashring.Partition.Loss.
+	// Era changes when the partition may have lost writes. It is eraAt for a strong partition, and
+	// hashring.Partition.Loss for an eventual one.
 	Era   uint64
 	Index uint64 // in the strong log, or in the journal of Store and Boot
 

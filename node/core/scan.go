@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/quorum"
 )
@@ -26,8 +25,11 @@ type ScanRequest struct {
 
 // Cut is a position in the history of a strong partition.
 type Cut struct {
-	Incarnation uint64 `json:"incarnation"`
+	Incarnation uint64 `json:"incarnation"` // no version of the bucket has a higher one
 	Index       uint64 `json:"index"`
+	// Era and History tell whether a log still has the same entries up to Index: see eraAt and inHistory.
+	Era     uint64 `json:"era,omitempty"`
+	History uint64 `json:"history,omitempty"`
 }
 
 // Slice answers a ScanRequest.
@@ -45,16 +47,6 @@ type Slice struct {
 	Log    []Row
 	Cut    Cut
 	Behind bool
-}
-
-// Fingerprint returns a hash of the row's key and version, which is never 0. Backups store it, so a change
-// would make the next incremental backup a full one.
-func (r *Row) Fingerprint() uint64 {
-	v := r.Object.Hash()
-	if s := r.Strong; s != nil {
-		v = antientropy.EntryHash(hashring.BucketID(s.Version.Incarnation), s.Version.Epoch, s.Version.Index)
-	}
-	return max(1, antientropy.EntryHash(0, hashring.Hash("", r.Key), v))
 }
 
 // scanOp asks a read quorum of an eventual partition (R1), or the primary of a strong one (R2).

@@ -109,6 +109,7 @@ func (c *strongDriver) configure(sp *strongPart, p *hashring.Partition) {
 	}
 	sp.conf = p.Strong
 	cfg, _ := strong.ConfigOf(p)
+	cfg.Inherited = p.Primary == c.cfg.Self && p.Strong.Boot != 0 && p.Strong.Boot < c.cfg.Starts
 	if sp.r == nil && !sp.broken {
 		c.openReplica(sp, &cfg)
 	}

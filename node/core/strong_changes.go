@@ -85,7 +85,7 @@ func (s strongPoll) begin() bool {
 
 // ahead reports whether the poll's position is not part of what this store has applied.
 func (s strongPoll) ahead() bool {
-	return s.at.Era != s.r.Config().Incarnation && !plant.Is(plant.WatchMissesRecovery) || s.at.Index > s.r.Applied()
+	return s.at.Era != eraAt(s.r, s.at.Index) || s.at.Index > s.r.Applied()
 }
 
 func (s strongPoll) replied(r *strong.Reply) {
@@ -94,7 +94,7 @@ func (s strongPoll) replied(r *strong.Reply) {
 		s.c.refusePoll(s.poll, quorum.ReasonNotOwner)
 	case !s.begin():
 	case !s.at.Open:
-		s.c.answerPoll(s.poll, nil, Position{Open: true, Era: s.r.Config().Incarnation, Index: s.r.Applied(), Scan: s.at.Scan}, false)
+		s.c.answerPoll(s.poll, nil, Position{Open: true, Era: eraAt(s.r, s.r.Applied()), Index: s.r.Applied(), Scan: s.at.Scan}, false)
 	case s.ahead():
 		s.c.resetPoll(s.poll)
 	case s.kind == PollScan:
@@ -132,6 +132,7 @@ func (s strongPoll) follow() {
 		}
 		to.Index = e.Index
 	}
+	to.Era = eraAt(s.r, to.Index)
 	if more := to.Index < s.r.Applied(); more || len(rows) > 0 {
 		s.c.answerPoll(s.poll, rows, to, more)
 		return

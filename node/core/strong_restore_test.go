@@ -24,6 +24,7 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	s.Version, s.Buckets = s.Version+1, maps.Clone(s.Buckets)
 	b := s.Buckets["s"]
 	b.Restore.Incarnation = incarnation
+	b.Incarnation = incarnation
 	s.Buckets["s"] = b
 	w.ring = hashring.NewRing(&s)
 	w.push()

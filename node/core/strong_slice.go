@@ -40,9 +40,14 @@ func (s *strongSlice) begin() bool {
 
 // cut returns the replica's position.
 func (s *strongSlice) cut() Cut {
-	at := Cut{s.r.Config().Incarnation, s.r.Applied()}
+	at := Cut{
+		Incarnation: s.r.Config().Incarnation,
+		Index:       s.r.Applied(),
+		Era:         eraAt(s.r, s.r.Applied()),
+		History:     s.c.cfg.Nonce,
+	}
 	if b, ok := s.c.ring.BucketByID(s.m.Bucket); ok {
-		at.Incarnation += b.Restore.Incarnation
+		at.Incarnation = max(at.Incarnation, b.Incarnation)
 	}
 	return at
 }
@@ -71,14 +76,14 @@ func (s *strongSlice) replied(r *strong.Reply) {
 }
 
 // withLog adds the bucket's effects after since. It returns nil if the log no longer has them, or a forced
-// recovery may have replaced them.
+// recovery or a rollback may have replaced them.
 func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
 	now := s.cut()
-	if since.Incarnation != now.Incarnation {
+	if since.Era != eraAt(s.r, since.Index) || !s.c.inHistory(since.History) {
 		return nil
 	}
 	full := false
-	for size := 0; since != now && size < sliceLogBytes && !full; {
+	for size := 0; since.Index != now.Index && size < sliceLogBytes && !full; {
 		entries, ok := s.r.AppliedAfter(since.Index)
 		if !ok {
 			return nil
@@ -95,6 +100,9 @@ func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
 			}
 		}
 	}
-	slice.Cut, slice.Behind = since, since != now
+	slice.Behind = since.Index != now.Index
+	slice.Cut = now
+	slice.Cut.Index = since.Index
+	slice.Cut.Era = eraAt(s.r, since.Index)
 	return slice
 }

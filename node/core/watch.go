@@ -32,6 +32,7 @@ type WatchRequest struct {
 	Values  bool       // only the caller's rules depend on it: rows always have their values
 	Initial bool       // a watch without From, and any watch after a reset, first reports the keys that exist
 	From    []Position // by partition; nil: from now on
+	History uint64     // Changes.History of the last reply that From includes
 	// SinceMS is when the caller's credentials were made, in Unix milliseconds, or 0. Instead of showing a value that
 	// was written before then and is no longer current, the watch is reset (N8).
 	SinceMS int64
@@ -49,6 +50,8 @@ type Changes struct {
 	Synced bool
 	// Unavailable counts the partitions that have not been served yet, or not for heldAfter (N7).
 	Unavailable int
+	// History is the nonce of the process that has answered (D6). The positions count only in a cluster that knows it.
+	History uint64
 }
 
 // Update is what has changed in one partition up to position To.
@@ -114,6 +117,9 @@ func (c *watchers) onPull(to origin, r *Request) {
 		o.id, o.req.From, c.byID[o.req.ID] = c.addOp(o), nil, o
 		o.parts = make([]watchPart, len(c.ring.Partitions))
 		o.begin(r.Watch.From)
+		if r.Watch.From != nil && !c.inHistory(r.Watch.History) {
+			o.reset()
+		}
 	}
 	o.pull, o.pullEnd = &to, c.deadlineOf(r)
 	o.touch()
@@ -195,6 +201,7 @@ func (o *watchOp) advance() {
 	urgent := o.out.Reset || o.news && s.open && s.tried
 	if o.pull != nil && (urgent || now >= o.pullEnd) {
 		out := o.out
+		out.History = o.c.cfg.Nonce
 		o.c.answer(*o.pull, &Reply{Changes: &out})
 		o.pull, o.pullEnd, o.out.Reset, o.out.Updates, o.news = nil, now+watchIdle, false, nil, false
 		o.charge(-o.bytes)

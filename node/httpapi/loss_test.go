@@ -78,7 +78,7 @@ func TestRecoverPlans(t *testing.T) {
 	if c.Kind != hashring.KindStrong || len(c.Strong.Changes) != 1 || c.Strong.Changes[0].Kind != hashring.StrongRecover || c.Strong.Changes[0].Epoch != 5 || !slices.Equal(c.Strong.Changes[0].Stores, []hashring.SID{testSID(3)}) {
 		t.Errorf("%+v", c)
 	}
-	if st := r.b.ring.Strong(2); st.Incarnation != 2 || !st.PossibleLoss {
+	if st := r.b.ring.Strong(2); st.Recoveries != 1 || !st.PossibleLoss {
 		t.Errorf("%+v", st)
 	}
 	var doc struct {

@@ -58,6 +58,8 @@ type recoveredJSON struct {
 	GivesUp     []string     `json:"gives_up"` // excluded members; wipe them before they rejoin
 	Empty       bool         `json:"empty"`    // no member has a log, so the partition restarts empty
 	change      hashring.StrongChange
+
+	recoveries uint64 // of the partition, before this one
 }
 
 // memberJSON is the current state of a member, with its log if it answered.
@@ -130,7 +132,7 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 			return err
 		}
 		for i := range some {
-			if p := some[i].Partition; st != nil && st.Partitions[p].Strong.Incarnation == some[i].Incarnation {
+			if p := some[i].Partition; st != nil && st.Partitions[p].Strong.Recoveries == some[i].recoveries {
 				return api.Refuse(api.Conflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
 			}
 		}
@@ -221,7 +223,7 @@ func (x *recovery) log(p int, c *hashring.StrongConfig, sid hashring.SID) *Stron
 // row chooses the members that continue the partition, or returns why none can.
 func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why string) {
 	c := part.Strong
-	row = recoveredJSON{Partition: p, Epoch: c.Epoch, Incarnation: c.Incarnation, GivesUp: []string{}}
+	row = recoveredJSON{Partition: p, Epoch: c.Epoch, Incarnation: c.Incarnation, recoveries: c.Recoveries, GivesUp: []string{}}
 	var able []hashring.SID // members with a log, newest first
 	for _, sid := range c.Members() {
 		m := memberJSON{ownerJSON: x.a.owner(x.r, p, sid, x.reachable(sid))}

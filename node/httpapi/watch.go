@@ -102,6 +102,10 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 	w.req.ID, w.req.Bucket = binary.BigEndian.Uint64(id[:]), w.bucket.ID
 	if from.cluster == clusterTag(ring.Cluster) && from.bucket == w.bucket.ID {
 		w.req.From = from.at
+		w.req.History = from.history
+		if from.history != 0 && !ring.KnowsStart(from.history) { // this node may be behind, which is no reason for a reset
+			c.a.refresh.wait(c.ctx)
+		}
 	}
 	if c.who != nil && w.req.Values {
 		w.req.SinceMS = c.who.CreatedMS()

@@ -46,6 +46,7 @@ func (w *watcher) write(ch *core.Changes) (gone bool, f *api.Fault) {
 		w.c.a.metrics.watchResets.Inc()
 		b.add("reset", new(string), struct{}{})
 	}
+	w.req.History = ch.History
 	progress := progressEvent{ch.Unavailable}
 	for i := 0; i < len(ch.Updates) && f == nil; i++ {
 		u := &ch.Updates[i]
@@ -128,7 +129,7 @@ func expiryOf(r *core.Row, nowMS int64) int64 {
 func (w *watcher) progress(b *eventBuffer, name string, data any) {
 	var id *string
 	if w.open {
-		cursor := watchCursor{clusterTag(w.c.a.b.Ring().Cluster), w.bucket.ID, w.req.From}.text(w.bucket.Name, w.req.Prefix)
+		cursor := watchCursor{clusterTag(w.c.a.b.Ring().Cluster), w.bucket.ID, w.req.From, w.req.History}.text(w.bucket.Name, w.req.Prefix)
 		if cursor != w.cursor || name != "progress" {
 			w.cursor, id = cursor, &cursor
 		}

@@ -180,7 +180,7 @@ func (l *Lifecycle) onPropose(ctx context.Context, parts *components, from peer.
 	if err := errors.Join(checkName(&c, from), authorize(&c, from.SID, parts.gossip.View(), l.ring.Load())); err != nil {
 		return nil, err
 	}
-	st, err := parts.raft.Propose(ctx, c)
+	st, err := l.proposeHere(ctx, parts, c)
 	if err == nil && in.Have != 0 {
 		l.learn(st)
 		if pushedLazily[c.Kind] {

@@ -151,7 +151,7 @@ func (l *Lifecycle) commitStrong(ctx context.Context, changes []hashring.StrongC
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	began := time.Now()
-	st, err := l.parts.Load().raft.Propose(ctx, hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
+	st, err := l.proposeHere(ctx, l.parts.Load(), hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
 	if err != nil {
 		if errors.Is(err, hashring.ErrStaleEpoch) || errors.Is(err, hashring.ErrSame) {
 			return nil

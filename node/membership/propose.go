@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
@@ -56,7 +57,7 @@ func (l *Lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.S
 		if parts == nil {
 			return nil, fmt.Errorf("%w: %w", httpapi.ErrNotProposed, errStarting)
 		}
-		st, err := parts.raft.Propose(ctx, c)
+		st, err := l.proposeHere(ctx, parts, c)
 		var not *ringraft.NotLeaderError
 		if !errors.As(err, &not) {
 			return st, err
@@ -72,6 +73,17 @@ func (l *Lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.S
 			return nil, fmt.Errorf("%w: %w", httpapi.ErrNotProposed, last)
 		}
 	}
+}
+
+// proposeHere commits c if this node is the Raft leader. Its errors are those of ringraft.Raft.Propose.
+func (l *Lifecycle) proposeHere(ctx context.Context, parts *components, c hashring.Command) (*hashring.State, error) {
+	c.Seed = l.seed()
+	return parts.raft.Propose(ctx, c)
+}
+
+// seed returns the time and the random number from which the ring issues an incarnation (S16).
+func (l *Lifecycle) seed() hashring.Seed {
+	return hashring.Seed{TimeMS: l.cfg.ClusterMS(), Random: rand.Uint32()}
 }
 
 // leaderAddrs returns the addresses to try, the likeliest first.

@@ -87,6 +87,7 @@ func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*httpapi.Refound, 
 	if err != nil || p == nil {
 		return nil, err
 	}
+	p.how.Seed = l.seed()
 	next, err := p.base.Refounded(p.base.Version+refoundGap+rand.Uint64N(refoundGap), &p.how)
 	if err != nil {
 		return nil, err

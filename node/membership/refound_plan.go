@@ -141,7 +141,7 @@ func (p *refoundPlan) show(next *hashring.State) *httpapi.Refound {
 		if part.Loss != was.Loss {
 			out.PossibleLoss = append(out.PossibleLoss, i)
 		}
-		if part.Strong != nil && part.Strong.PossibleLoss && part.Strong.Incarnation != was.Strong.Incarnation {
+		if part.Strong != nil && part.Strong.PossibleLoss && part.Strong.Recoveries != was.Strong.Recoveries {
 			out.PossibleLossStrong = append(out.PossibleLossStrong, i)
 		}
 	}

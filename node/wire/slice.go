@@ -26,10 +26,15 @@ func (d *decoder) scan(partition uint32) *core.ScanRequest {
 }
 
 func appendCut(dst []byte, c core.Cut) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(dst, c.Incarnation), c.Index)
+	for _, n := range [...]uint64{c.Incarnation, c.Index, c.Era, c.History} {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
 }
 
-func (d *decoder) cut() core.Cut { return core.Cut{Incarnation: d.uvarint(), Index: d.uvarint()} }
+func (d *decoder) cut() core.Cut {
+	return core.Cut{Incarnation: d.uvarint(), Index: d.uvarint(), Era: d.uvarint(), History: d.uvarint()}
+}
 
 // Flags of a slice.
 const (

@@ -12,6 +12,10 @@ import (
 // Applied returns the index of the newest applied entry.
 func (r *Replica) Applied() uint64 { return r.hard.Applied }
 
+// EpochAt returns the epoch of the entry at index. It is 0 if the log has been cut beyond that entry, or ends
+// before it.
+func (r *Replica) EpochAt(index uint64) uint64 { return r.log.epochAt(index) }
+
 // KeepLog delays cutting the log for pinFor, unless it exceeds pinFactor times its limits.
 func (r *Replica) KeepLog() { r.keepUntil = r.now.Mono + pinFor }
 

@@ -76,11 +76,10 @@ func (r *Replica) unexpired(b hashring.BucketID, key []byte) (v *Value, index ui
 	return e.Value, e.Index, nil
 }
 
-// appendExpiry deletes a key whose newest value is old. The tombstone keeps what the bucket has added to the
-// incarnation (R5), so that the key's versions still grow.
+// appendExpiry deletes a key whose newest value is old. The tombstone takes old's incarnation, which may
+// be its bucket's, so that the key's versions still grow.
 func (r *Replica) appendExpiry(b hashring.BucketID, key []byte, old *Value) *Entry {
-	added := old.Version.Incarnation - min(old.Version.Incarnation, r.cfg.Incarnation)
-	e := effectOn(b, key, old, &Value{Tombstone: true, Version: Version{Incarnation: added}})
+	e := effectOn(b, key, old, &Value{Tombstone: true, Version: Version{Incarnation: old.Version.Incarnation}})
 	r.sequence(e)
 	r.expired++
 	return e

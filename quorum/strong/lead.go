@@ -81,7 +81,7 @@ func (r *Replica) Configure(cfg Config) {
 	if r.lead != nil {
 		r.depose()
 	}
-	if cfg.Incarnation != r.cfg.Incarnation { // T5: committed entries may be lost
+	if cfg.Recoveries != r.cfg.Recoveries { // T5: committed entries may be lost
 		r.abandonOrphans()
 	}
 	r.cfg, r.members = cfg, cfg.Members()
@@ -93,6 +93,8 @@ func (r *Replica) Configure(cfg Config) {
 	case cfg.Primary != r.self || r.hard.Promised > cfg.Epoch:
 	case r.suspect, r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads), r.hard.Promised == cfg.Epoch && !plant.Is(plant.StrongRestartLeads):
 		r.forfeit = true // S3: this store may have led the epoch before a restart
+	case cfg.Inherited && !plant.Is(plant.StrongInheritsEpoch) && !plant.Is(plant.StrongRestartLeads):
+		r.forfeit = true
 	default:
 		r.beginEpoch()
 	}
@@ -128,8 +130,7 @@ func (r *Replica) leave() {
 }
 
 // beginEpoch starts sealing (3.2). This store promises first, unless it must wait for a lease to expire.
-// No entry of the epoch can exist before that promise is durable, so after an earlier crash the store may
-// start over.
+// No entry of the epoch can exist before that promise is durable.
 func (r *Replica) beginEpoch() {
 	r.promiseOwn()
 	r.lead = &lead{epoch: r.cfg.Epoch, sentAt: r.now.Mono - r.retry(), began: r.now.Mono, checkedAt: r.now.Mono}
@@ -311,7 +312,7 @@ func (r *Replica) sequence(e *Entry) {
 	assert.That(l != nil && l.phase == leading && l.epoch == r.hard.Promised, "S3", "an entry without the role")
 	e.Epoch, e.Index, e.TimeMS = l.epoch, r.log.lastIndex()+1, r.logTime()
 	if e.Value != nil {
-		e.Value.Version = Version{r.cfg.Incarnation + e.Value.Version.Incarnation, e.Epoch, e.Index}
+		e.Value.Version = Version{max(r.cfg.Incarnation, e.Value.Version.Incarnation), e.Epoch, e.Index}
 	}
 	for _, c := range e.More {
 		c.Value.Version = e.Value.Version

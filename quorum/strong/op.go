@@ -66,7 +66,7 @@ type Op struct {
 	ExpiryMS        int64
 
 	Steps []Op // OpAtomic: puts, deletes, gets and checks of different keys, without bucket or id
-	// Incarnation is the bucket's, which is added to the partition's in the new version (R5).
+	// Incarnation is the bucket's. The new version gets it if it is above the epoch's (S16).
 	Incarnation uint64
 	// ID makes the request idempotent. Without one, a request that may have been sequenced must not be
 	// retried.

@@ -9,5 +9,13 @@ func ConfigOf(p *hashring.Partition) (Config, bool) {
 	if c == nil {
 		return Config{}, false
 	}
-	return Config{Epoch: c.Epoch, Incarnation: c.Incarnation, Primary: p.Primary, Sets: c.Sets, Activated: c.Activated, Learners: c.Learners}, true
+	return Config{
+		Epoch:       c.Epoch,
+		Incarnation: c.Incarnation,
+		Recoveries:  c.Recoveries,
+		Primary:     p.Primary,
+		Sets:        c.Sets,
+		Activated:   c.Activated,
+		Learners:    c.Learners,
+	}, true
 }

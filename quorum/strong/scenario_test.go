@@ -190,6 +190,7 @@ func (st *stage) config(w []string) {
 			c.Learners = st.sids(w[i+1])
 		case "incarnation": // after a forced recovery (T5)
 			c.Incarnation, _ = strconv.ParseUint(w[i+1], 10, 64)
+			c.Recoveries = c.Incarnation - 1
 		case "to":
 			to = nil
 			for _, name := range strings.Split(w[i+1], ",") {

@@ -193,11 +193,15 @@ type Completion struct {
 // Config is a partition's primary and members according to the ring state (section 1).
 type Config struct {
 	Epoch       uint64
-	Incarnation uint64 // grows by a forced recovery (T5) only
+	Incarnation uint64 // the first number of this epoch's versions, unless Op.Incarnation is higher
+	Recoveries  uint64 // forced recoveries (T5) so far
 	Primary     hashring.SID
 	Sets        [][]hashring.SID // [V], or joint [V, V']
 	Activated   bool
 	Learners    []hashring.SID // receive the log but do not count
+	// Inherited means that the epoch was given to an earlier process of this store. This one must not lead it,
+	// even if the earlier one never did: its directory may be a copy, whose original has (S16).
+	Inherited bool
 }
 
 // Hard is a replica's durable state. It is written as one row, in the same batch as the data that it

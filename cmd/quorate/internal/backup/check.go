@@ -131,7 +131,7 @@ func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.
 		call := j.caller(ctx, b.Name)
 		c := snapshot.Copy{Bucket: *b, Partition: uint32(p), Row: f, Log: func(snapshot.Record) error { return nil },
 			Call: func(kind snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
-				m.Since.Incarnation, m.Since.Index = 0, 0 // without the log, a failover cannot void the copy
+				m.Since = core.Cut{} // without the log, a failover cannot void the copy
 				reply, err := call(kind, m)
 				if err == nil && reply.Walked > 0 {
 					found.Store(true)

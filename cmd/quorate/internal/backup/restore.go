@@ -19,7 +19,7 @@ const (
 	// A call restores at most batchRecords records and about batchBytes.
 	batchRecords = 500
 	batchBytes   = 1 << 20
-	// incarnationGap is more than the forced recoveries that any cluster goes through.
+	// incarnationGap is the range, in microseconds, from which a restore draws its incarnation if the clock is behind.
 	incarnationGap = 1_000_000
 )
 
@@ -124,12 +124,12 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 
 var errNotEmpty = errors.New("not empty")
 
-// newIncarnation returns an incarnation above any that the backup's cluster, an earlier restore of it, or the
-// bucket itself has reached (R5).
+// newIncarnation returns a restore's incarnation, in microseconds. It is above the clock, the backup's versions, and
+// earlier restores of the backup or into the bucket (R5).
 func newIncarnation(from *Bucket, own uint64, now time.Time) uint64 {
 	highest := max(own, from.Restore.Incarnation)
 	for _, p := range from.Parts {
-		highest = max(highest, p.Cut.Incarnation)
+		highest = max(highest, p.Cut.Incarnation/uint64(time.Microsecond))
 	}
 	if clock := uint64(max(0, now.UnixMicro())); clock > highest+incarnationGap {
 		return clock

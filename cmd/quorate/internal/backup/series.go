@@ -20,6 +20,7 @@ type series struct {
 type seriesKey struct {
 	cluster hashring.ClusterID
 	bucket  hashring.BucketID
+	name    string // after a rollback of all nodes, another bucket may get the same id
 }
 
 // rank is the place of one bucket of a backup in its series.
@@ -37,7 +38,7 @@ type history struct {
 
 func (h *history) add(m *Manifest) (ranks []rank) {
 	for _, b := range m.Buckets {
-		key, whole := seriesKey{m.Cluster, b.ID}, m.Complete() && b.Restore.Left == 0
+		key, whole := seriesKey{m.Cluster, b.ID, b.Name}, m.Complete() && b.Restore.Left == 0
 		s := h.series[key]
 		if s == nil {
 			s = &series{newest: m.ID}
