@@ -9,7 +9,7 @@ import (
 )
 
 // AppendVersion appends the ETag of a value in a strong bucket: incarnation.epoch.index in quotes. It
-// increases with every write to the partition (S16).
+// increases with every write to the key (S16).
 func AppendVersion(b []byte, v strong.Version) []byte {
 	b = strconv.AppendUint(append(b, '"'), v.Incarnation, 10)
 	b = strconv.AppendUint(append(b, '.'), v.Epoch, 10)

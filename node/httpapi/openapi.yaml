@@ -34,7 +34,7 @@ info:
 
     **Strong buckets** (`mode: strong`) are linearizable per key. Writes go through the partition's primary and are acknowledged
     once a majority has synced them. The ETag is the version, `"incarnation.epoch.index"`. It increases with every write to the
-    partition and is never reused, so it can serve as a fencing token. For compare-and-set, use `If-Match` (one or more ETags, or
+    key and is never reused, so it can serve as a fencing token. For compare-and-set, use `If-Match` (one or more ETags, or
     `*` if the key must exist) or `If-None-Match: *` (the key must not exist). A failed condition returns 412 with the current
     ETag, if any. Weak ETags match nothing, and sending both headers returns 400. A retry with the same `Idempotency-Key`, within
     ten minutes of its timestamp, is not applied again and gets the original response.
@@ -907,7 +907,7 @@ paths:
                       properties:
                         partition: {type: integer}
                         epoch: {type: integer, description: The strong epoch before the recovery.}
-                        incarnation: {type: integer, description: The current incarnation. The recovery starts the next one.}
+                        incarnation: {type: integer, description: That of the current epoch. The recovery gets a higher one.}
                         members:
                           type: array
                           items:
@@ -1786,7 +1786,7 @@ components:
             description: The newest restore into the bucket, if any. quorate backup restore sets it.
             properties:
               source: {type: string, maxLength: 128, description: The backup and its bucket.}
-              incarnation: {type: integer, format: int64, minimum: 0, description: Added to the first number of a strong bucket's ETags. It never decreases.}
+              incarnation: {type: integer, format: int64, minimum: 0, description: Identifies the restore and never decreases. The first number of a strong bucket's new ETags is more than 1000 times as high.}
               merge: {type: boolean, description: Restored values replace tombstones.}
               left: {type: integer, minimum: 0, description: Parts of the backup that are not restored yet.}
         resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}

@@ -36,7 +36,7 @@ func (p Position) Compare(o Position) int {
 
 func (p Position) String() string { return fmt.Sprintf("%d.%d", p.Epoch, p.Index) }
 
-// Version is a value's ETag. It is never reused (S16) and grows with every write to the partition, so it
+// Version is a value's ETag. It is never reused (S16) and grows with every write to the key, so it
 // also serves as a fencing token.
 type Version struct {
 	Incarnation, Epoch, Index uint64

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// versionParts is the maximum length of a version: (bucket incarnation, epoch, index) and one spare.
+// versionParts is the maximum length of a version: (incarnation, epoch, index) and one spare.
 const versionParts = 4
 
 // stamp is a parsed version. Stamps of equal length compare lexicographically.
