@@ -8,6 +8,15 @@ import (
 // Watches and backups return with positions that they got earlier. The cluster may since have been set back, and
 // have used the same numbers for other writes (N5, R2).
 
+// history returns the nonce that the positions from this process carry. The founders of a cluster register their
+// first start without a nonce. That start is part of every history, so it needs none.
+func (k *kernel) history() uint64 {
+	if st, ok := k.ring.Store(k.cfg.Self); ok && st.Boot == k.cfg.Starts && st.Nonce == 0 {
+		return 0
+	}
+	return k.cfg.Nonce
+}
+
 // inHistory reports whether the process with this nonce is this one, or one whose writes the cluster still has. A
 // nonce of 0 names no process.
 func (k *kernel) inHistory(nonce uint64) bool {

@@ -44,7 +44,7 @@ func (s *strongSlice) cut() Cut {
 		Incarnation: s.r.Config().Incarnation,
 		Index:       s.r.Applied(),
 		Era:         eraAt(s.r, s.r.Applied()),
-		History:     s.c.cfg.Nonce,
+		History:     s.c.history(),
 	}
 	if b, ok := s.c.ring.BucketByID(s.m.Bucket); ok {
 		at.Incarnation = max(at.Incarnation, b.Incarnation)

@@ -201,7 +201,7 @@ func (o *watchOp) advance() {
 	urgent := o.out.Reset || o.news && s.open && s.tried
 	if o.pull != nil && (urgent || now >= o.pullEnd) {
 		out := o.out
-		out.History = o.c.cfg.Nonce
+		out.History = o.c.history()
 		o.c.answer(*o.pull, &Reply{Changes: &out})
 		o.pull, o.pullEnd, o.out.Reset, o.out.Updates, o.news = nil, now+watchIdle, false, nil, false
 		o.charge(-o.bytes)

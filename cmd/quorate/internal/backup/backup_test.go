@@ -288,7 +288,7 @@ func TestNewIncarnation(t *testing.T) {
 	if second := newIncarnation(b, 0, now.Add(time.Millisecond)); first < incarnationGap || second < first+1000 {
 		t.Errorf("%d, then %d", first, second)
 	}
-	b.Parts[0].Cut.Incarnation = first
+	b.Parts[0].Cut.Incarnation = first * 1000 // versions count nanoseconds
 	seen := map[uint64]bool{}
 	for range 10 {
 		next := newIncarnation(b, 0, time.Time{})
