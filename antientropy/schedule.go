@@ -56,6 +56,7 @@ type pairState struct {
 	urgent    uint64 // newest ticket issued by Want
 	serves    uint64 // newest ticket that the running exchange covers
 	met       uint64 // newest ticket met
+	covered   uint64 // newest ticket met, if damaged records are disregarded
 	returned  bool
 	open      bool
 	retry     bool // the last exchange was refused or cut off
@@ -151,6 +152,12 @@ func (s *Schedule) Want(now Duration, pair Pair) (ticket uint64, ok bool) {
 func (s *Schedule) Met(pair Pair, ticket uint64) bool {
 	p := s.find(pair)
 	return p != nil && p.met >= ticket
+}
+
+// Covered is like Met, but disregards damaged records, which no further exchange would bring.
+func (s *Schedule) Covered(pair Pair, ticket uint64) bool {
+	p := s.find(pair)
+	return p != nil && p.covered >= ticket
 }
 
 // Stands reports whether a ticket can still be met, that is, its pair has not been removed or re-added.
@@ -279,6 +286,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 		p.ready = now + idleFor
 		if p.open {
 			p.ready = now + againAfter
+		}
+		if r.Moving == 0 {
+			p.covered = max(p.covered, p.serves)
 		}
 		if r.Complete {
 			p.equal, p.everEqual, p.returned = p.began, true, false

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -80,6 +79,7 @@ type nodeReport struct {
 	Hints     uint64   `json:"hints"`
 	HintBytes uint64   `json:"hint_bytes"`
 	DebtKeys  uint64   `json:"debt_keys"`
+	Behind    int      `json:"behind,omitempty"` // see backend.Behind
 	Testing   []string `json:"testing,omitempty"`
 	// Starting is why the node does not answer as an owner yet, and Unfit why it never will with its
 	// current store. Both are empty on a healthy node.
@@ -107,8 +107,6 @@ const (
 	methodStatus  = "status"
 	statusTimeout = time.Second // in one room
 )
-
-func (n *Node) reportJSON() ([]byte, error) { return json.Marshal(n.report()) }
 
 // Cluster collects the status of all live nodes concurrently.
 func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
@@ -167,6 +165,11 @@ func (r *nodeReport) show(node *httpapi.NodeStatus) {
 	node.Room, node.Disk, node.Rate = r.Room, r.Disk, r.Rate
 	node.Dead, node.Reclaiming = r.Dead, r.Reclaiming
 	node.DebtKeys, node.Testing, node.Foreign = r.DebtKeys, r.Testing, r.Foreign
+	node.Lost = r.Lost
+	if node.State.Serves() && r.Behind > 0 {
+		node.Behind = r.Behind
+		node.AddNote(httpapi.BehindNote(r.Behind))
+	}
 	if r.Full {
 		node.AddNote(noteFull)
 	}

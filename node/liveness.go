@@ -89,7 +89,7 @@ func (n *Node) probeAll(ctx context.Context, ring *hashring.State) map[hashring.
 		s := &probeResult{}
 		out[st.SID] = s
 		if st.SID == n.self {
-			r := n.report()
+			r := n.report(ctx)
 			s.liveness, s.report = httpapi.Liveness{Alive: true, Refused: n.refused(ring), Starting: r.Starting}, &r
 			continue
 		}
@@ -142,6 +142,7 @@ func (n *Node) probe(ctx context.Context, s *probeResult, sid hashring.SID, addr
 	case errors.As(err, &unreached):
 		s.liveness.OneWay = addr
 	}
+	s.liveness.Unanswered = err != nil
 }
 
 // underName finds a live node that has the given name but a store id not in service: either a replacement
@@ -219,7 +220,7 @@ const refusalsShown = 3
 const notConfirmed = "this start is not registered yet: the node coordinates requests but does not answer as an owner"
 
 // report returns this node's status.
-func (n *Node) report() nodeReport {
+func (n *Node) report(ctx context.Context) nodeReport {
 	t, disk := n.totals(), n.store.Stats()
 	r := nodeReport{Version: buildinfo.Version, Keys: t.Keys, Bytes: t.Bytes, Hints: t.Hints, HintBytes: t.HintBytes, DebtKeys: t.Repair.DebtKeys, Testing: n.testing.on(), Foreign: n.foreign.list(),
 		Away: n.away.all(), Full: n.space.low.Load(), Disk: max(disk.LiveBytes, int64(t.Bytes)) + disk.DeadBytes, Dead: disk.DeadBytes, Reclaiming: disk.Reclaiming,
@@ -227,6 +228,7 @@ func (n *Node) report() nodeReport {
 	if free := n.space.room.Load(); free != nil {
 		r.Room = new(roomForMoves(*free, r.Disk))
 	}
+	r.Behind = backend{n}.Behind(ctx)
 	r.Lost = n.lostNote(n.ring.Load())
 	for _, l := range n.hintsReport(-1, 0).Targets {
 		r.Dirty = httpapi.Union(r.Dirty, l.Dirty)

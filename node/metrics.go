@@ -143,7 +143,7 @@ var nodeMetrics = []metric{
 	gauge("hints_oldest_seconds", "Age of the oldest hint held for other stores.", func(s *snapshot) float64 { return s.hintAge() }),
 	gauge("hints", "Hints held for other stores.", func(s *snapshot) float64 { return float64(s.core.Hints) }),
 	gauge("hints_bytes", "Bytes of hints held for other stores.", func(s *snapshot) float64 { return float64(s.core.HintBytes) }),
-	gauge("keys", "Live keys of eventual buckets in this store.", func(s *snapshot) float64 { return float64(s.core.Keys) }),
+	gauge("keys", "Live keys in this store, in buckets of both modes.", func(s *snapshot) float64 { return float64(s.core.Keys) }),
 	gauge("tombstones", "Deleted keys whose tombstones are still kept.", func(s *snapshot) float64 { return float64(s.core.Tombstones) }),
 	gauge("record_bytes", "Bytes of the records in this store, before compression.", func(s *snapshot) float64 { return float64(s.core.Bytes) }),
 	gauge("requests_open", "Requests in progress in the shards.", func(s *snapshot) float64 { return float64(s.core.Ops) }),
@@ -195,7 +195,7 @@ func (n *Node) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (n *Node) Collect(ch chan<- prometheus.Metric) {
 	s := &snapshot{n: n, core: n.totals(), store: n.store.Stats(), ring: n.ring.Load(), raft: n.membership.RaftStatus()}
-	s.partitions = httpapi.Health(s.ring, backend{n}.Alive)
+	s.partitions = httpapi.Health(s.ring, n.answers)
 	for _, list := range allMetrics() {
 		for _, f := range list {
 			ch <- prometheus.MustNewConstMetric(f.desc, f.kind, f.read(s))

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"runtime"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,7 +26,11 @@ var healthMetrics = []metric{
 	gauge("disk_reserve_bytes", "The free space below which this node refuses new values.", func(s *snapshot) float64 { return float64(s.n.cfg.DiskReserve) }),
 	flagGauge("disk_full", "1 while this node refuses new values for lack of space.", func(n *Node) bool { return n.space.low.Load() }),
 	gauge("members", "Stores in the ring that are not retired. Compare with quorate_peers_alive.", func(s *snapshot) float64 { return float64(len(storeNodes(s.ring))) }),
-	gauge("members_down", "Stores in the ring that are not retired and that gossip does not see alive.", (*snapshot).membersDown),
+	gauge("members_down", "Stores in the ring that are not retired and that this node cannot reach, by gossip or on the peer port.", (*snapshot).membersDown),
+	flagGauge("has_quorum", "1 while this node reaches a majority of the replicas of most partitions.", func(n *Node) bool { return backend{n}.NoQuorum() == "" }),
+	gauge("partitions_behind", "Partitions in which this node has yet to catch up after a restart, a pause or a cut.", func(s *snapshot) float64 {
+		return float64(backend{s.n}.Behind(context.Background()))
+	}),
 	partitionsIn("ok", func(h httpapi.PartitionHealth) int { return h.OK }),
 	partitionsIn("degraded", func(h httpapi.PartitionHealth) int { return h.Degraded }),
 	partitionsIn("below_quorum", func(h httpapi.PartitionHealth) int { return h.BelowQuorum }),
@@ -38,16 +43,19 @@ func (s *snapshot) membersDown() (down float64) {
 		return 0
 	}
 	for i := range s.ring.Stores {
-		if st := &s.ring.Stores[i]; st.State != hashring.StoreRetired && !(backend{s.n}).Alive(st.SID) {
+		if st := &s.ring.Stores[i]; st.State != hashring.StoreRetired && !s.n.answers(st.SID) {
 			down++
 		}
 	}
 	return down
 }
 
-// partitionsIn goes by gossip alone. /v1/cluster also probes each node, which a scrape must not wait for.
+// answers reports whether a store is alive and connected. /v1/cluster also probes each node, which a scrape must
+// not wait for.
+func (n *Node) answers(sid hashring.SID) bool { return backend{n}.Alive(sid) && n.reaches(sid) }
+
 func partitionsIn(state string, count func(httpapi.PartitionHealth) int) metric {
-	desc := prometheus.NewDesc("quorate_partitions", "Partitions by how many of their full replicas gossip sees alive: all (ok), a quorum (degraded), fewer (below_quorum) or none (lost).",
+	desc := prometheus.NewDesc("quorate_partitions", "Partitions by how many of their full replicas this node reaches: all (ok), a quorum (degraded), fewer (below_quorum) or none (lost).",
 		nil, prometheus.Labels{"state": state})
 	return metric{desc, prometheus.GaugeValue, func(s *snapshot) float64 { return float64(count(s.partitions)) }}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // strongMetrics describe this node's strong replicas, primaries and failover controller.
@@ -30,7 +31,7 @@ var strongMetrics = append([]metric{
 	strongGauge("strong_waiting", "Strong requests waiting for a primary or another store.", func(s *core.StrongStats) float64 { return float64(s.Waiting) }),
 	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
 	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *core.StrongStats) float64 { return float64(s.LogBytes) }),
-	gauge("strong_partitions_inactive", "Partitions without an active primary, according to this node's ring state.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring)) }),
+	gauge("strong_partitions_inactive", "Partitions without an active primary and a majority that this node can reach.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring, s.n.answers)) }),
 }, strongChangeMetrics()...)
 
 func strongCounter(name, help string, read func(*core.StrongStats) float64) metric {
@@ -41,16 +42,13 @@ func strongGauge(name, help string, read func(*core.StrongStats) float64) metric
 	return gauge(name, help, func(s *snapshot) float64 { return read(&s.core.Strong) })
 }
 
-func inactiveCount(r *hashring.Ring) (n int) {
-	if r == nil {
+// inactiveCount does not go by the ring alone: without Raft, that names a dead primary for ever.
+func inactiveCount(r *hashring.Ring, answers func(hashring.SID) bool) int {
+	health := httpapi.StrongHealthOf(r, answers, hashring.SID.Short)
+	if health == nil {
 		return 0
 	}
-	for p := range uint32(len(r.Partitions)) {
-		if c := r.Strong(p); c != nil && !c.Activated {
-			n++
-		}
-	}
-	return n
+	return health.Partitions - health.Active
 }
 
 // strongKinds are the configuration changes that the failover controller makes.

@@ -68,6 +68,7 @@ type Node struct {
 	view      atomic.Pointer[gossip.View]
 	lastAlive map[hashring.SID]bool // the view last sent to the shards; used only by onView
 	ready     readiness
+	quorumAt  atomic.Pointer[time.Time] // when this node last reached a quorum; nil: never
 	away      absences
 	incidents incidentLog
 	clock     *clusterClock
@@ -164,6 +165,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	}
 	n.watchSpace() // before the first client
 	n.rest.Go(func() { n.watch(ctx) })
+	n.rest.Go(func() { n.watchQuorum(ctx) })
 	n.rest.Go(func() { n.proposer.run(ctx) })
 	n.followTesting(ctx)
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })

@@ -121,6 +121,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 	}
 	if n.store != nil { // nil for a suspect store
 		cfg.Spare, cfg.Room = n.store.Spare(), n.roomForPlaces
+		cfg.Reaches = n.reaches
 	}
 	if n.seams.membership != nil {
 		n.seams.membership(&cfg)

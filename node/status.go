@@ -37,7 +37,7 @@ func (n *Node) statusCall(ctx context.Context, method string, payload []byte) (a
 	}
 	switch method {
 	case methodStatus:
-		answer, err = n.reportJSON()
+		answer, err = json.Marshal(n.report(ctx))
 	case methodHints:
 		answer, err = json.Marshal(n.hintsReport(ask.Partition, n.now().Cluster.BestMS()))
 	case methodRepair:
@@ -176,11 +176,14 @@ func (n *Node) repairReport(ctx context.Context) httpapi.NodeRepair {
 	out := httpapi.NodeRepair{Node: n.cfg.Name, Answered: true}
 	ring := n.ring.Load()
 	for _, s := range n.router.shards {
-		s.ask(ctx, func(c *core.Core) {
+		answered := s.ask(ctx, func(c *core.Core) {
 			repair, purge := c.RepairStatus(), c.PurgeStatus()
 			n.addRepair(&out, ring, &repair)
 			n.addPurges(&out, ring, &purge)
 		})
+		if !answered { // the other shards' figures would pass for the node's
+			return httpapi.NodeRepair{Node: n.cfg.Name}
+		}
 	}
 	out.Trim()
 	return out
@@ -241,7 +244,7 @@ func nodeName(ring *hashring.Ring, sid hashring.SID) string {
 func (b backend) Repair(ctx context.Context) []httpapi.NodeRepair {
 	var out []httpapi.NodeRepair
 	for _, a := range askAll(ctx, b.n, methodRepair, struct{}{}, b.n.repairReport) {
-		a.v.Node, a.v.Answered = a.node, a.ok
+		a.v.Node, a.v.Answered = a.node, a.ok && a.v.Answered
 		out = append(out, a.v)
 	}
 	return out
@@ -270,15 +273,17 @@ func (b backend) StartRepair(ctx context.Context, partition int) []httpapi.NodeA
 // askTimeout bounds how long an operator query waits for a shard.
 const askTimeout = time.Second
 
-// ask runs f between two steps of the shard and waits for it. It skips f if the shard has stopped or stays
-// busy for askTimeout.
-func (s *shard) ask(ctx context.Context, f func(*core.Core)) {
+// ask runs f between two steps of the shard and waits for it. It skips f and returns false if the shard has
+// stopped or stays busy for askTimeout.
+func (s *shard) ask(ctx context.Context, f func(*core.Core)) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	done := make(chan struct{})
 	select {
 	case s.asks <- func(c *core.Core) { f(c); close(done) }:
 		<-done // it is running
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }

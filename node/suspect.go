@@ -291,6 +291,17 @@ func (b suspectBackend) Ready() []httpapi.Check {
 	return []httpapi.Check{{Name: "store", Detail: b.detail()}}
 }
 
+// NoQuorum always gives a reason, because a suspect node coordinates nothing.
+func (b suspectBackend) NoQuorum() string { return b.detail() }
+
+// Behind counts all partitions that still list the store.
+func (b suspectBackend) Behind(context.Context) (partitions int) {
+	if ring := b.Ring(); ring != nil {
+		_, partitions = ring.Owned(b.s.store.Identity().SID)
+	}
+	return partitions
+}
+
 func (b suspectBackend) Self() httpapi.Self {
 	return httpapi.Self{SID: b.s.store.Identity().SID, Node: b.s.n.cfg.Name, Version: buildinfo.Version, Cluster: b.s.store.Identity().Cluster}
 }

@@ -133,10 +133,10 @@ func (d *clusterDoc) head(nodes []nodeRow) string {
 	if d.Hints.Dirty > 0 {
 		hints += fmt.Sprintf("; %d partitions await a full comparison (not included in the repair debt)", d.Hints.Dirty)
 	}
-	g.add("hints", hints)
-	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys))
+	g.add("hints", hints+withoutSilent(nodes))
+	g.add("repair debt", fmt.Sprintf("%d keys", d.Repair.DebtKeys)+withoutSilent(nodes))
 	if disk := diskText(nodes); disk != "" {
-		g.add("disk", disk)
+		g.add("disk", disk+withoutSilent(nodes))
 	}
 	if d.TrustMode != "" && d.TrustMode != "off" {
 		g.add("trust mode", d.TrustMode)
@@ -232,6 +232,30 @@ type nodeRow struct {
 	Dead       int64  `json:"dead_bytes"`
 	Reclaiming bool   `json:"reclaiming"`
 	Note       string `json:"note"`
+	Behind     int    `json:"behind_partitions"`
+	Silent     bool   `json:"silent"`
+}
+
+// figure returns a value that the node reports about itself, or "-" if it has not reported.
+func (n *nodeRow) figure(v any) any {
+	if n.Version == "" {
+		return "-"
+	}
+	return v
+}
+
+// withoutSilent qualifies a total to which some nodes have not contributed.
+func withoutSilent(nodes []nodeRow) string {
+	var names []string
+	for _, n := range nodes {
+		if n.Version == "" && n.State != "retired" {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "; no reply from " + strings.Join(names, ", ")
 }
 
 // word returns the node's state.
@@ -242,12 +266,20 @@ func (n *nodeRow) word() string {
 	return n.State
 }
 
+// shownWord is like word, but does not call a node up that has not answered.
+func (n *nodeRow) shownWord() string {
+	if n.Silent {
+		return "not answering"
+	}
+	return n.word()
+}
+
 // state returns the node's state and, if the node is down, since when.
 func (n *nodeRow) state() string {
 	if n.DownSince != "" {
 		return n.word() + " since " + n.DownSince
 	}
-	return n.word()
+	return n.shownWord()
 }
 
 // nodeGrid has the columns of raw output.
@@ -265,7 +297,7 @@ func nodeTable(nodes []nodeRow) string {
 	what := grid{head: all.head[:5], nums: all.nums}
 	where := grid{head: []string{"name", "zone", "api"}}
 	for _, n := range nodes {
-		row := []any{n.Name, n.word(), n.Partitions, n.Hints, yes(n.Voter), dash(n.Zone), dash(n.API)}
+		row := []any{n.Name, n.shownWord(), n.Partitions, n.figure(n.Hints), yes(n.Voter), dash(n.Zone), dash(n.API)}
 		all.add(row...)
 		what.add(row[:5]...)
 		where.add(n.Name, row[5], row[6])

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 )
 
 type operationRow struct {
@@ -23,6 +24,16 @@ type operationRow struct {
 	RateBytes int64  `json:"rate_bytes"`
 	ETAMS     *int64 `json:"eta_ms"`
 	Note      string `json:"note"`
+
+	WaitingFor []string `json:"waiting_for"`
+}
+
+// state returns the operation's state, or for whom it waits.
+func (o *operationRow) state() string {
+	if o.State == "running" && len(o.WaitingFor) > 0 {
+		return "waiting for " + strings.Join(o.WaitingFor, ", ")
+	}
+	return o.State
 }
 
 type operationsDoc struct {
@@ -34,7 +45,7 @@ type operationsDoc struct {
 func (d *operationsDoc) grid() *grid {
 	g := &grid{head: []string{"operation", "state", "replicas left", "in progress", "bytes left", "rate", "time left", "note"}, nums: []int{3, 4, 5, 6, 7}}
 	for _, o := range d.Operations {
-		g.add(o.ID, o.State, o.Left, o.Moving, bytesText(o.BytesLeft), bytesText(o.RateBytes)+"/s", leftText(o.ETAMS), o.Note)
+		g.add(o.ID, o.state(), o.Left, o.Moving, bytesText(o.BytesLeft), bytesText(o.RateBytes)+"/s", leftText(o.ETAMS), o.Note)
 	}
 	return g
 }
@@ -42,6 +53,9 @@ func (d *operationsDoc) grid() *grid {
 func leftText(ms *int64) string {
 	if ms == nil {
 		return "-"
+	}
+	if *ms < time.Second.Milliseconds() {
+		return "<1s"
 	}
 	return (time.Duration(*ms) * time.Millisecond).Round(time.Second).String()
 }
@@ -96,6 +110,7 @@ type planDoc struct {
 	FewerZones  int               `json:"fewer_zones"`
 	Exposed     int               `json:"exposed"`
 	Refused     string            `json:"refused"`
+	Note        string            `json:"note"`
 	Nodes       []struct {
 		Name       string `json:"name"`
 		Zone       string `json:"zone"`
@@ -163,6 +178,10 @@ func (d *planDoc) tail() string {
 	switch {
 	case d.Refused != "":
 		return "\nthe plan cannot be applied: " + d.Refused + "\n"
+	case d.Note != "" && len(d.Moves) == 0:
+		return "\n" + term.Wrap("nothing can move now; "+printable(d.Note), 2) + "\n"
+	case d.Note != "":
+		return "\n" + term.Wrap("further moves are "+printable(d.Note), 2) + "\n\nquorate ring apply " + d.ID + "\n"
 	case len(d.Moves) == 0:
 		return "\nnothing has to move\n"
 	}
@@ -198,6 +217,7 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 	defer cancel()
 	most, began := 0, time.Now()
 	var said time.Time
+	note := ""
 	for {
 		r, err := a.ask(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/operations/" + url.PathEscape(id)})
 		if ctx.Err() != nil {
@@ -214,8 +234,12 @@ func (a *app) await(ctx context.Context, id string) (done bool, err error) {
 			return false, err
 		}
 		most = max(most, o.Left)
-		if o.State == "running" {
+		if o.State == "running" && len(o.WaitingFor) == 0 {
 			o.slowTo(most-o.Left, time.Since(began))
+		}
+		if o.Note != note && o.State != "done" {
+			note = o.Note
+			a.sayNote(note)
 		}
 		if now := time.Now(); a.errTTY || o.State == "done" || now.Sub(said) >= awaitLines {
 			said = now
@@ -243,14 +267,25 @@ func (o *operationRow) slowTo(moved int, took time.Duration) {
 	}
 }
 
+// sayNote prints an operation's note above the bar, which has no room for it.
+func (a *app) sayNote(note string) {
+	if note == "" {
+		return
+	}
+	if a.errTTY {
+		fmt.Fprint(a.stderr, "\r\x1b[K")
+	}
+	fmt.Fprintln(a.stderr, printable(note)) // not wrapped, so that its command can be copied
+}
+
 func (a *app) bar(o *operationRow, most int) {
 	moved := most - o.Left
-	text := fmt.Sprintf("%s: %d of %d replicas moved, %s/s, %s left", o.State, moved, most, bytesText(o.RateBytes), leftText(o.ETAMS))
-	if o.State == "done" {
+	text := fmt.Sprintf("%s: %d of %d replicas moved", printable(o.state()), moved, most)
+	switch {
+	case o.State == "done":
 		text = fmt.Sprintf("done: %d replicas moved", most)
-	}
-	if o.State == "paused" && o.Note != "" {
-		text += "; " + o.Note
+	case o.State == "running" && o.ETAMS != nil && *o.ETAMS >= time.Second.Milliseconds():
+		text += fmt.Sprintf(", %s/s, %s left", bytesText(o.RateBytes), leftText(o.ETAMS))
 	}
 	if !a.errTTY {
 		fmt.Fprintln(a.stderr, text)

@@ -32,7 +32,7 @@ func newNodeList(a *app) *cobra.Command {
 			if _, err := decode(raw, &n); err != nil {
 				return err
 			}
-			g.add(n.Name, n.state(), dash(n.Zone), n.Partitions, bytesText(n.Disk), freeText(n.Free), yes(n.Voter), n.Note)
+			g.add(n.Name, n.state(), dash(n.Zone), n.Partitions, n.figure(bytesText(n.Disk)), freeText(n.Free), yes(n.Voter), n.Note)
 		}
 		return a.show(view{doc: d.Nodes, rows: items(d.Nodes), table: g.String, raw: g.raw})
 	}}
@@ -211,7 +211,11 @@ func (d *stopDoc) String() string {
 	}
 	const most = 10
 	var b strings.Builder
-	fmt.Fprintf(&b, "no: without %s %d partitions could not be read or written\n", nodes, d.Suffer)
+	if d.Suffer > 0 {
+		fmt.Fprintf(&b, "no: without %s %d partitions could not be read or written\n", nodes, d.Suffer)
+	} else {
+		fmt.Fprintf(&b, "no: it is not safe to stop %s\n", nodes)
+	}
 	for _, p := range d.Partitions[:min(most, len(d.Partitions))] {
 		fmt.Fprintf(&b, "  partition %d: %s\n", p.Partition, p.Why)
 	}
@@ -222,7 +226,7 @@ func (d *stopDoc) String() string {
 		fmt.Fprintf(&b, "  %s\n", why)
 	}
 	if len(d.Until) > 0 {
-		fmt.Fprintf(&b, "wait until %s serves all of its partitions\n", strings.Join(d.Until, ", "))
+		fmt.Fprintf(&b, "wait until %s serves all of its partitions: quorate node wait %s\n", strings.Join(d.Until, ", "), strings.Join(d.Until, " "))
 	}
 	return b.String()
 }

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 )
 
 // waitPoll is the pause between two looks at the cluster. Each makes a node probe all others.
@@ -27,9 +25,10 @@ type nodeWait struct {
 func newNodeWait(a *app) *cobra.Command {
 	var w nodeWait
 	c := &cobra.Command{Use: "wait [NODE...]", Short: "Wait until nodes are up, or down",
-		Long: `Wait until the named nodes are up: they serve, and none of their partitions is
-still being filled. A draining node counts as up. Without names, wait until the
-cluster has formed and all its nodes are up.
+		Long: `Wait until the named nodes are up: they serve, none of their partitions is
+still being filled, and they have caught up with the writes that they missed.
+A draining node counts as up. Without names, wait until the cluster has formed
+and all its nodes are up.
 
 The nodes need not have started or joined yet. The exit code is 0 once they are
 up, and 5 if --timeout passes first.`,
@@ -75,7 +74,7 @@ func (w *nodeWait) run(ctx context.Context, a *app) error {
 		}
 		if why != said {
 			said = why
-			fmt.Fprintln(a.stderr, term.Wrap("waiting: "+printable(why), 2))
+			fmt.Fprintln(a.stderr, "waiting: "+printable(why))
 		}
 		select {
 		case <-ctx.Done():
@@ -95,11 +94,15 @@ func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
 		return "", err
 	}
 	if d.Waiting != "" || d.Partitions.Total == 0 {
-		return "the cluster has no ring yet", nil
+		return strings.TrimSuffix("the cluster has no ring yet: "+d.Waiting, ": "), nil
 	}
 	nodes, err := d.nodes()
 	if err != nil {
 		return "", err
+	}
+	advice := ""
+	if w.state == "up" {
+		advice = downAdvice(nodes)
 	}
 	nodes = slices.DeleteFunc(nodes, func(n nodeRow) bool {
 		return n.State == "retired" || len(w.names) > 0 && !slices.Contains(w.names, n.Name)
@@ -117,7 +120,27 @@ func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
 			left = append(left, n.Name+" is "+n.word())
 		case w.state == "up" && n.Version == "": // a frozen node stays up until gossip gives up on it
 			left = append(left, n.Name+" is not answering")
+		case w.state == "up" && n.Behind > 0:
+			left = append(left, n.Name+" is catching up")
 		}
 	}
-	return strings.Join(left, ", "), nil
+	if len(left) == 0 {
+		return "", nil
+	}
+	return strings.Join(left, ", ") + advice, nil
+}
+
+// downAdvice says how to stop waiting for the nodes that are down. Others may need them to fill or to catch up.
+func downAdvice(nodes []nodeRow) (advice string) {
+	for _, n := range nodes {
+		if n.word() == "down" || n.word() == "stopped" {
+			advice += "; " + startOrRemove(n.Name)
+		}
+	}
+	return advice
+}
+
+// startOrRemove names the two ways to end a wait for a node that is down.
+func startOrRemove(node string) string {
+	return fmt.Sprintf(`start %s, or give it up with "quorate node remove %s --yes"`, node, node)
 }

@@ -84,7 +84,7 @@ func newRepairStatus(a *app) *cobra.Command {
 				}
 			}
 			g := repairNodes(nodes)
-			return a.show(view{doc: doc, rows: items(d.Nodes), raw: g.raw, table: func() string { return d.head() + "\n" + g.String() + repairRows(nodes) }})
+			return a.show(view{doc: doc, rows: items(d.Nodes), raw: g.raw, table: func() string { return d.head() + "\n" + g.String() + repairRows(nodes) + repairWaits(nodes) }})
 		}}
 	a.clientFlags(c, asTable)
 	return c
@@ -128,6 +128,16 @@ func repairNodes(nodes []repairNode) *grid {
 		g.add(n.Node, fmt.Sprintf("%d/%d", n.InSync, n.Partitions), n.DebtKeys, ago(n.BehindMS), n.Running, n.RateBytes, n.Tombstones, n.omitted())
 	}
 	return g
+}
+
+// repairWaits explains the nodes that did not answer.
+func repairWaits(nodes []repairNode) (text string) {
+	for i := range nodes {
+		if name := printable(nodes[i].Node); !nodes[i].Answered {
+			text += fmt.Sprintf("\nthe totals leave out %s, and its comparisons and purges wait:\n  %s\n", name, startOrRemove(name))
+		}
+	}
+	return text
 }
 
 func (n *repairNode) omitted() string {

@@ -9,8 +9,9 @@ import (
 // requests serves eventual buckets, both as coordinator and as replica, and coordinates all listings.
 type requests struct {
 	*kernel
-	route      func(origin, *Request) // restarts a request, whose bucket may have another mode by now
-	overBudget func()                 // called when the hints exceed their budget
+	route      func(origin, *Request)      // restarts a request, whose bucket may have another mode by now
+	overBudget func()                      // called when the hints exceed their budget
+	behind     func(partition uint32) bool // whether this store may lack writes of an eventual partition
 
 	fallbackOrder  *hashring.FallbackCache  // derived from the ring
 	echoes         map[hashring.SID]Echo    // the last clock reading from each store

@@ -23,6 +23,7 @@ type Core struct {
 	purge   purger
 	fill    filler
 	leave   leaver
+	lag     lagTracker
 
 	reclaim reclaimer
 }
@@ -37,8 +38,10 @@ func New(cfg Config, eng Engine) *Core {
 	c.strong = newStrongDriver(k)
 	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
 	c.watches = watchers{kernel: k, byID: map[uint64]*watchOp{}}
-	c.repair = repairer{kernel: k, onEnded: c.purge.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
-	c.handoff = handoff{kernel: k, repair: &c.repair, catchUps: map[pullKey]*catchUp{}}
+	c.repair = repairer{kernel: k, onEnded: c.onExchangeEnded, sched: antientropy.NewSchedule(cfg.Self)}
+	c.lag = newLagTracker(k, &c.repair)
+	c.handoff = handoff{kernel: k, repair: &c.repair, onMissed: c.lag.fallBehind, catchUps: map[pullKey]*catchUp{}, owed: map[uint32]int{}}
+	c.requests.behind = c.eventualBehind
 	c.purge = purger{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
 	c.fill = filler{kernel: k, repair: &c.repair}
 	c.leave = leaver{kernel: k, repair: &c.repair}
@@ -52,9 +55,13 @@ func (c *Core) Step(now Now, events []Event) *Ready {
 	if now.Cluster.Best == 0 || plant.Is(plant.ExpiryByOneClock) {
 		now.Cluster = clustertime.Alone(time.Duration(now.WallMS) * time.Millisecond)
 	}
+	paused := c.lag.pausedUntil(now.Mono)
 	c.now = now
 	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Reports: c.ready.Reports[:0]}
 	c.turns.begin(now.Mono)
+	if paused {
+		c.lag.fallBehindEverywhere()
+	}
 	for i := range events {
 		c.event(&events[i])
 	}
@@ -101,16 +108,19 @@ func (c *Core) event(e *Event) {
 		c.onDown(e.Down)
 	case !e.Up.IsZero():
 		delete(c.suspects, e.Up)
+		c.lag.onHeard(e.Up)
 	case e.Ring != nil:
 		c.onRing(e.Ring)
 	case e.View != nil:
 		c.view = e.View
 		c.repair.onView()
+		c.lag.review()
 		c.purge.onView()
 		c.watches.onView()
 	case e.Confirmed:
 		c.confirmed = true
 		c.repair.onView()
+		c.lag.review()
 		c.leave.startNext()
 		c.strong.onRing(nil)
 	case e.Space != Unset:
@@ -144,10 +154,17 @@ func (c *Core) onSynced(seq uint64) {
 	}
 }
 
+// onExchangeEnded resumes the work that waits for the exchanges of a partition.
+func (c *Core) onExchangeEnded(p uint32) {
+	c.purge.onExchangeEnded(p)
+	c.lag.advance(p)
+}
+
 func (c *Core) onDown(store hashring.SID) {
 	c.markGone(store)
 	c.strong.downs[store] = c.now.Mono + strongDownFor
 	c.repair.onDown(store)
+	c.lag.onDown(store)
 	c.purge.onDown(store)
 	for _, id := range sortedKeys(c.ops) {
 		if o := c.ops[id]; o != nil {
@@ -174,6 +191,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 		c.loadPartitions(r)
 	}
 	c.repair.onRing(old)
+	c.lag.onRing()
 	c.purge.onRing(old)
 	c.fill.onRing()
 	c.leave.onRing()
@@ -236,6 +254,7 @@ func (c *Core) tick() {
 	c.strong.spreadTick()
 	c.strong.hotTick()
 	c.repair.tick()
+	c.lag.review()
 	c.handoff.offerAll()
 	c.purge.tick()
 	c.reclaim.tick()

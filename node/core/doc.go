@@ -28,7 +28,7 @@
 //	              reclaim*.go (deleted buckets of both modes)
 //	requests      coordinator: client, plan, replan, put, mint, skew, get, hedge, forward, late, list,
 //	              inspect; other side: replica, hints, changes
-//	convergence   repair*, exchange*, and the four components that use them: handoff*, purge*, fill, leave
+//	convergence   repair*, exchange*, and the components that use them: handoff*, purge*, fill, leave, behind
 //	strongDriver  strong*
 //	watchers      watch*
 //	kernel        kernel (ops), batch, overlay, part, timers, load, reply, ring, suspect, merge, guard,

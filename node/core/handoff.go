@@ -23,10 +23,12 @@ const (
 // handoff delivers the hints and marks that this store holds, and fetches those held for it.
 type handoff struct {
 	*kernel
-	repair *repairer
+	repair   *repairer
+	onMissed func(partition uint32) // called when this store learns of a mark for it
 
 	pulls      int                  // pulls in progress
 	noticed    []pullKey            // queued pulls
+	owed       map[uint32]int       // queued and running pulls, by partition; no entry is 0
 	walk       *hintWalk            // the running walk over hints
 	walkAfter  time.Duration        // earliest retry after a failed walk
 	sweepAfter time.Duration        // earliest retry after finding nothing to sweep
@@ -110,6 +112,7 @@ func (c *handoff) onHintNotice(m *Message) {
 	}
 	if len(c.noticed) < maxNoticed {
 		c.noticed = append(c.noticed, key)
+		c.owed[key.partition]++
 	}
 	c.nextPull()
 }
@@ -120,6 +123,7 @@ func (c *handoff) nextPull() {
 		key := c.noticed[0]
 		c.noticed = slices.Delete(c.noticed, 0, 1)
 		if !c.reachable(key.holder) || int(key.partition) >= len(c.ring.Partitions) || c.mayDrop(key.partition, c.cfg.Self) {
+			c.settleOwed(key.partition)
 			continue
 		}
 		p := &pullOp{c: c, pullKey: key}
@@ -145,7 +149,16 @@ func (p *pullOp) pull(cursor []byte) {
 func (p *pullOp) end() {
 	delete(p.c.ops, p.id)
 	p.c.pulls--
+	p.c.settleOwed(p.partition)
 	p.c.nextPull()
+}
+
+// settleOwed records that a pull of partition p is over.
+func (c *handoff) settleOwed(p uint32) {
+	c.owed[p]--
+	if c.owed[p] == 0 {
+		delete(c.owed, p)
+	}
 }
 
 // onHintPull sends a slice of durable hints to their target. The cursor holds the line's target and a

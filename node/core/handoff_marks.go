@@ -81,6 +81,7 @@ func (c *handoff) onMark(m *Message) {
 	o = &catchUp{gen: m.Gen}
 	c.catchUps[key] = o
 	c.beginCatchUp(key, o)
+	c.onMissed(m.Partition)
 }
 
 // beginCatchUp requests the exchanges, if they are possible now.

@@ -14,7 +14,7 @@ import (
 // A listing merges a bucket's partitions into one ordered page. Keys are spread by hash, so any partition
 // may hold the next key. The listing asks one full owner per partition for a slice (R=1), merges the
 // slices, and asks again when one runs out. Frames are coalesced, so asking per partition costs little
-// more than asking per node.
+// more than asking per node. An owner that says that it is behind is passed over (list_behind.go).
 
 // scanTimeout is how long to wait for an owner before trying the next. The last owner has until just before
 // the deadline; then the page is returned without its partition.
@@ -58,6 +58,9 @@ type listPart struct {
 	slice  int // rows to ask for next
 	cursor []byte
 	more   bool
+
+	behind   []*Message // replies for the next slice from owners that are behind
+	majority int        // of all owners
 }
 
 func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
@@ -80,6 +83,7 @@ func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
 			p.owners = c.listOrder(c.ring.Full(uint32(i), c.ring.Counted(bucket, uint32(i))))
 		}
 		o.complete = o.complete && len(c.ring.Missing(uint32(i), bucket)) == 0
+		p.majority = hashring.Majority(len(p.owners))
 		p.cursor, p.more = r.List.After, true
 		p.slice = o.slice
 	}
@@ -112,13 +116,19 @@ func (c *requests) listOrder(owners []hashring.SID) []hashring.SID {
 	return out
 }
 
-// ask requests the partition's next slice. If no owner is left, it marks the page incomplete.
+// ask requests the partition's next slice. If no owner is left, it makes do with those that are behind, or
+// marks the page incomplete.
 func (o *listOp) ask(i int) {
 	p := &o.parts[i]
 	if p.from.IsZero() {
 		o.open++
 	}
 	next := o.c.pickStore(p.owners)
+	if next < 0 && len(p.behind) > 0 {
+		o.complete = o.complete && len(p.behind) >= p.majority
+		o.take(p, o.combineBehind(p.behind))
+		return
+	}
 	if next < 0 {
 		p.from, p.more, o.complete = hashring.SID{}, false, false
 		o.open--
@@ -155,6 +165,7 @@ func (c *requests) onScan(m *Message) {
 		c.send(reply)
 		return
 	}
+	behind := c.behind(m.Partition)
 	c.load(scanLoad(LoadRecords, m), func(l *Loaded) {
 		if l.Err != nil {
 			reply.Reason = quorum.ReasonCorrupt
@@ -165,11 +176,12 @@ func (c *requests) onScan(m *Message) {
 			reply.Cursor = l.Rows[n-1].Key
 		}
 		for _, row := range l.Rows {
-			if row.Object.IsLive(c.now.Cluster.EarliestMS) {
+			if behind || row.Object.IsLive(c.now.Cluster.EarliestMS) {
 				reply.Rows = append(reply.Rows, row)
 			}
 		}
 		reply.More = l.More
+		reply.Behind = behind
 		c.send(reply)
 	})
 }
@@ -188,14 +200,33 @@ func (o *listOp) onMessage(m *Message) {
 		return
 	}
 	// A message that was delivered twice brings an earlier slice again.
-	seen := func(key []byte) bool { return p.cursor != nil && compareKeys(key, p.cursor, o.req.List.Reverse) <= 0 }
-	if len(m.Cursor) > 0 && seen(m.Cursor) {
+	if len(m.Cursor) > 0 && o.seen(p, m.Cursor) {
 		return
 	}
+	if m.Behind {
+		p.behind = append(p.behind, m)
+		o.retry(int(m.Partition))
+	} else {
+		o.take(p, m)
+	}
+	o.settle()
+}
+
+// seen reports whether the partition's earlier slices have covered key.
+func (o *listOp) seen(p *listPart, key []byte) bool {
+	return p.cursor != nil && compareKeys(key, p.cursor, o.req.List.Reverse) <= 0
+}
+
+// take accepts m as the partition's next slice.
+func (o *listOp) take(p *listPart, m *Message) {
+	for _, passedOver := range p.behind {
+		p.owners = append(p.owners, passedOver.From) // as a last resort for the next slice
+	}
+	p.behind = nil
 	p.from = hashring.SID{}
 	o.open--
 	rows := m.Rows
-	for len(rows) > 0 && seen(rows[0].Key) {
+	for len(rows) > 0 && o.seen(p, rows[0].Key) {
 		rows = rows[1:]
 	}
 	for i := range rows {
@@ -219,7 +250,6 @@ func (o *listOp) onMessage(m *Message) {
 			p.cursor = []byte(StripePrefix)
 		}
 	}
-	o.settle()
 }
 
 // retry asks the partition's next owner, from the same cursor.
@@ -346,7 +376,9 @@ func (o *listOp) onTimer(k timerKind) {
 	o.c.timers.add(o.c.now.Mono+patience, o.id, timerLate)
 	last := o.c.now.Mono+patience >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.parts {
-		if p := &o.parts[i]; !p.from.IsZero() && o.c.now.Mono >= p.since+patience && (last || o.c.pickStore(p.owners[1:]) >= 0) {
+		p := &o.parts[i]
+		late := !p.from.IsZero() && o.c.now.Mono >= p.since+patience
+		if late && (last || len(p.behind) >= p.majority || o.c.pickStore(p.owners[1:]) >= 0) {
 			o.retry(i)
 		}
 	}

@@ -23,7 +23,7 @@ const (
 	MsgForward     Kind = 6  // Request for an owner to coordinate
 	MsgForwarded   Kind = 7  // Reply to a forward; or Reason: declined without effect
 	MsgScan        Kind = 8  // one slice of a partition's live keys
-	MsgScanReply   Kind = 9  // Rows, More; or Reason
+	MsgScanReply   Kind = 9  // Rows, More, Behind; or Reason
 	MsgHintNotice  Kind = 10 // "I hold hints of this partition for you"
 	MsgHintPull    Kind = 11 // send me the hints after Cursor
 	MsgHintPage    Kind = 12 // Rows with Gen, More
@@ -104,6 +104,10 @@ type Message struct {
 
 	End     []byte // scan: exclusive upper bound; empty: none
 	Reverse bool   // scan: from End downwards
+
+	// Behind in a scan reply means that the sender may lack acknowledged writes (E18). Rows of an eventual bucket
+	// then include tombstones. For a strong bucket, Gen is the sender's applied index.
+	Behind bool
 
 	Scan  *ScanRequest // slice
 	Slice *Slice       // slice reply

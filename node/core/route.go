@@ -84,6 +84,7 @@ func (c *Core) placesAlike(m *Message, bucket *hashring.Bucket) bool {
 func (c *Core) onMessage(m *Message) {
 	delete(c.suspects, m.From)
 	delete(c.strong.downs, m.From)
+	c.lag.onHeard(m.From)
 	if c.ring == nil || m.RingVersion > c.ring.Version {
 		c.newestRing = max(c.newestRing, m.RingVersion)
 		c.wantRing(m.RingVersion, m.From)

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -22,6 +23,7 @@ func (c *Core) Stats() Stats {
 		s.Bytes += n.Bytes
 		s.Expiring += n.Expiring
 	}
+	s.Keys += s.Strong.Keys
 	for _, id := range c.hintIndex.Partitions() {
 		lines := c.hintIndex.Lines(id)
 		s.Owed = append(s.Owed, PartitionHints{id, lines})
@@ -31,6 +33,23 @@ func (c *Core) Stats() Stats {
 	}
 	return s
 }
+
+// Behind counts the shard's partitions in which this store may lack acknowledged writes, in either mode (E18).
+// now is in Now.Mono. known is false if the shard cannot tell, because it does not serve yet or was just paused.
+func (c *Core) Behind(now time.Duration) (partitions int, known bool) {
+	if c.ring == nil || !c.confirmed || c.lag.pausedUntil(now) {
+		return 0, false
+	}
+	for p := uint32(c.cfg.Shard); int(p) < len(c.ring.Partitions); p += uint32(c.cfg.Shards) {
+		if c.eventualBehind(p) || c.strong.isBehind(p, now) {
+			partitions++
+		}
+	}
+	return partitions, true
+}
+
+// eventualBehind reports whether this store has yet to compare p, or to fetch hints of it.
+func (c *Core) eventualBehind(p uint32) bool { return c.lag.isBehind(p) || c.handoff.owed[p] > 0 }
 
 // RepairStatus returns the state of the shard's exchanges. It is too slow for the hot path.
 func (c *Core) RepairStatus() RepairStatus { return c.repair.status() }

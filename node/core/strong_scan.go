@@ -1,6 +1,19 @@
 package core
 
-import "github.com/quoratedb/quorate/quorum"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/quorum"
+)
+
+// isBehind reports whether this store is a member of strong partition p and may lack committed entries (E18).
+func (c *strongDriver) isBehind(p uint32, now time.Duration) bool {
+	sp := c.partitions[p]
+	if sp == nil || !sp.seen.IsMember(c.cfg.Self) {
+		return false
+	}
+	return sp.r == nil || !sp.r.Current(now)
+}
 
 // onScan replies with one slice of the live keys that this member has applied. Slices come from
 // disk, so it first syncs deferred and staged writes. The listing then includes every write that this
@@ -11,7 +24,7 @@ func (c *strongDriver) onScan(m *Message) {
 	switch {
 	case sp == nil || sp.r == nil || !c.ring.Partitions[m.Partition].Strong.Holds(c.cfg.Self):
 		reply.Reason = quorum.ReasonNotOwner
-	case c.out:
+	case c.out || !sp.r.Trusted():
 		reply.Reason = quorum.ReasonSuspect
 	case len(c.loads) >= MaxLoads:
 		reply.Reason = quorum.ReasonOverloaded
@@ -21,6 +34,10 @@ func (c *strongDriver) onScan(m *Message) {
 		return
 	}
 	generation := sp.r.Generation()
+	if !sp.r.Current(c.now.Mono) {
+		reply.Behind = true
+		reply.Gen = sp.r.Applied()
+	}
 	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
 		l := scanLoad(LoadStrongLive, m)

@@ -31,6 +31,7 @@ type StrongStats struct {
 	Installing int    // snapshots being installed
 	Diverged   int    // partitions with wrong values that are being fetched again
 	LogBytes   uint64 // of all logs
+	Keys       uint64 // live keys
 	// Lags holds each other store's lag behind the local primaries.
 	Lags map[hashring.SID]StrongLag
 }
@@ -65,6 +66,7 @@ func (c *strongDriver) currentStats() StrongStats {
 func (s *StrongStats) add(st *strong.Status) {
 	s.Partitions++
 	s.LogBytes += uint64(st.LogBytes)
+	s.Keys += st.Keys
 	s.Scrubs += st.Scrubs
 	s.Conflicts += st.Conflicts
 	s.Rebuilds += st.Rebuilds

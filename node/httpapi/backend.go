@@ -48,6 +48,11 @@ type Backend interface {
 	Refound(ctx context.Context, apply bool) (*Refound, error)
 	// Ready returns the checks for /readyz.
 	Ready() []Check
+	// NoQuorum returns why this node has reached no quorum for some seconds, or "" if it has.
+	NoQuorum() string
+	// Behind counts the partitions in which this node may lack acknowledged writes. It returns within a
+	// bounded time.
+	Behind(ctx context.Context) int
 	// Self identifies this node.
 	Self() Self
 	// Gatherer returns the source of /metrics.

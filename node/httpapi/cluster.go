@@ -59,11 +59,15 @@ type NodeStatus struct {
 	Voter     bool       `json:"voter"` // has a vote in the Raft group
 	// Partitions is how many replica lists hold the store.
 	Partitions int    `json:"partitions"`
-	Keys       uint64 `json:"keys"`  // live keys of eventual buckets that it holds
-	Bytes      uint64 `json:"bytes"` // approximate size of their records
+	Keys       uint64 `json:"keys"`  // live keys that it holds, in buckets of both modes
+	Bytes      uint64 `json:"bytes"` // approximate size of the records of eventual buckets
 	Hints      uint64 `json:"hints"` // held for others
 	HintBytes  uint64 `json:"hint_bytes"`
 	DebtKeys   uint64 `json:"debt_keys"` // approximate keys known to differ from its peers and not yet repaired
+	// Behind counts the partitions in which it may lack acknowledged writes, after a restart, a pause or a cut.
+	Behind int `json:"behind_partitions,omitempty"`
+	// Silent means that it has not been found down, but did not answer. Its figures are unknown, not zero.
+	Silent bool `json:"silent,omitempty"`
 	// Room is the free disk space that moves may use, Disk the store's size, and Rate the bytes per second
 	// currently allowed for moves and repair. They are absent if the node did not report them.
 	Room *int64 `json:"room_bytes,omitempty"`
@@ -81,7 +85,11 @@ type NodeStatus struct {
 
 	Foreign  []ForeignCluster `json:"-"` // reported in ClusterStatus.Foreign
 	Activity *Activity        `json:"-"` // reported in /v1/overview
+	Lost     string           `json:"-"` // the part of Note about records that cannot be repaired
 }
+
+// inSync reports whether the node is known to serve, and to have caught up.
+func (n *NodeStatus) inSync() bool { return n.State.Serves() && !n.Silent && n.Behind == 0 }
 
 // PartitionHealth counts partitions by how many owners serve them. Building replicas do not count.
 type PartitionHealth struct {
@@ -175,6 +183,7 @@ func NodesFromRing(r *hashring.Ring, see func(hashring.SID) Liveness) []NodeStat
 				}
 			}
 		}
+		n.Silent = seen.Unanswered && n.State.Serves()
 		if seen.OneWay != "" {
 			n.AddNote("it can reach the other nodes, but they cannot reach it at " + seen.OneWay + ": check its --advertise and --peer, and firewalls")
 		}
@@ -214,13 +223,18 @@ func (n *NodeStatus) AddNote(text string) {
 
 // Serving returns a function that reports whether a store answers as an owner.
 func Serving(nodes []NodeStatus) func(hashring.SID) bool {
-	serves := make(map[hashring.SID]bool, len(nodes))
+	return storesWhere(nodes, func(n *NodeStatus) bool { return n.State.Serves() })
+}
+
+// storesWhere returns a function that reports whether a store's node meets a condition.
+func storesWhere(nodes []NodeStatus, meets func(*NodeStatus) bool) func(hashring.SID) bool {
+	found := make(map[hashring.SID]bool, len(nodes))
 	for i := range nodes {
 		if sid, err := hashring.ParseSID(nodes[i].SID); err == nil {
-			serves[sid] = nodes[i].State.Serves()
+			found[sid] = meets(&nodes[i])
 		}
 	}
-	return func(sid hashring.SID) bool { return serves[sid] }
+	return func(sid hashring.SID) bool { return found[sid] }
 }
 
 // suspectNote explains what a suspect store is waiting for.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -21,8 +22,13 @@ type forecast struct {
 	records      int64 // records per replica
 	rate         int64 // lowest bytes per second that any node reported it may use; 0 if unknown
 	nodes        []nodeForecast
-	manual       bool // rebalancing waits for "ring apply"
-	silent       int  // nodes that hold data but are not serving
+	manual       bool     // rebalancing waits for "ring apply"
+	silent       []string // nodes that hold data but are not serving
+
+	serves      func(hashring.SID) bool
+	away        []NodeStatus // see NodeStatus.isAway
+	raftStalled bool         // the ring cannot change
+	lost        string       // a node's note on records that cannot be repaired, which hold up their partitions
 }
 
 // nodeForecast is one node's share of a forecast.
@@ -40,11 +46,17 @@ type nodeForecast struct {
 
 // forecast computes the forecast for s, which may be a hypothetical ring state.
 func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
-	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual}
+	f := &forecast{r: hashring.NewRing(s), manual: a.b.Self().Manual, serves: Serving(nodes), raftStalled: raftStalled(nodes)}
 	freeBySID, disk, keys, places := map[string]*int64{}, int64(0), int64(0), 0
 	for i := range nodes {
 		n := &nodes[i]
 		freeBySID[n.SID] = n.Room
+		if n.isAway() {
+			f.away = append(f.away, *n)
+		}
+		if n.Lost != "" {
+			f.lost = n.Name + " has " + n.Lost
+		}
 		if n.Room != nil {
 			disk, keys, places = disk+n.Disk-n.Dead, keys+int64(n.Keys), places+n.Partitions
 		}
@@ -53,8 +65,7 @@ func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 		}
 	}
 	f.replicaBytes, f.records = disk/int64(max(1, places)), keys/int64(max(1, places))
-	alive := Serving(nodes)
-	f.Forecast = hashring.ForecastBalance(s, hashring.Aims{Alive: alive}, hashring.Disks{
+	f.Forecast = hashring.ForecastBalance(s, hashring.Aims{Alive: f.serves, Gone: f.gone}, hashring.Disks{
 		Bytes: func(uint32) int64 { return f.replicaBytes },
 		Free: func(sid hashring.SID) (int64, bool) {
 			if free := freeBySID[sid.String()]; free != nil {
@@ -74,14 +85,25 @@ func (a *apiHandler) forecast(s *hashring.State, nodes []NodeStatus) *forecast {
 		f.busiest = max(f.busiest, st.Out, st.In+builds[st.SID])
 		if st.Before+st.After > 0 {
 			n, _ := f.r.Store(st.SID)
-			if st.Before > 0 && !alive(st.SID) {
-				f.silent++
+			if st.Before > 0 && !f.serves(st.SID) {
+				f.silent = append(f.silent, n.Node)
 			}
 			f.nodes = append(f.nodes, nodeForecast{n.Node, n.Zone, st.Before, st.After, st.In, st.Out, st.Free})
 		}
 	}
 	slices.SortFunc(f.nodes, func(a, b nodeForecast) int { return cmp.Compare(a.Name, b.Name) })
 	return f
+}
+
+// gone reports whether the forecast leaves a store out: it does not serve, and it has no places or the cluster has
+// begun to rebuild them elsewhere. While lists are too short, though, they wait for any store.
+func (f *forecast) gone(sid hashring.SID) bool {
+	if f.serves(sid) {
+		return false
+	}
+	short := slices.ContainsFunc(f.r.Partitions, func(p hashring.Partition) bool { return len(p.Replicas) < f.r.Replicas })
+	h := f.r.Holding(sid)
+	return h.Absent > 0 || h.Places+h.Coming == 0 && !short
 }
 
 // duration returns how long the busiest node needs at the current rate, or false if the rate is unknown.
@@ -115,6 +137,9 @@ func (f *forecast) objection(fewerZones bool) string {
 	}
 	if len(refusals) == 0 {
 		return ""
+	}
+	if f.End.Stuck > 0 && len(f.away) > 0 {
+		return refusals[0].Detail + "; no replica moves to a node that is down, and these do not serve: " + strings.Join(namesOf(f.away), ", ")
 	}
 	if why := refusals[0].Detail; len(refusals) > 1 || len(f.FewerZones) == 0 {
 		return why

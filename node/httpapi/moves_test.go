@@ -105,7 +105,7 @@ func TestRemoveALostNode(t *testing.T) {
 	if a := r.want(409, "conflict", "POST", "/v1/nodes/n2:decommission", ""); !strings.Contains(a.problem(t).Detail, "8 partitions depend on it") {
 		t.Errorf("%s", a.body)
 	}
-	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); !strings.Contains(o.Note, "nodes with data that are not serving: 1") {
+	if o := decodeInto[operationJSON](t, r.want(200, "", "GET", "/v1/operations/moves", "")); !strings.Contains(o.Note, "nodes with data that are not serving: n2") {
 		t.Errorf("nothing moves, and it does not say why: %+v", o)
 	}
 	r.want(200, "", "POST", "/v1/nodes/n2:decommission", `{"accept_loss":true}`)

@@ -38,6 +38,8 @@ type Liveness struct {
 	Silent   string // no peer connection to it can be made
 	// OneWay is the node's address if it can connect to others but they cannot connect to it.
 	OneWay string
+	// Unanswered means that it was asked for its status and did not answer in time.
+	Unanswered bool
 }
 
 // state returns a store's state and a note for the operator. building is the number of its partitions
@@ -71,4 +73,9 @@ func (s *Liveness) state(r *hashring.Ring, st *hashring.Store, building int) (st
 // BuildingNote describes a store's fill progress.
 func BuildingNote(building, owned int) string {
 	return fmt.Sprintf("building: %d of its %d partitions are not full yet", building, owned)
+}
+
+// BehindNote describes a store that has yet to catch up.
+func BehindNote(partitions int) string {
+	return fmt.Sprintf("catching up: %d of its partitions may lack recent writes", partitions)
 }

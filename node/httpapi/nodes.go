@@ -169,7 +169,7 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *api.Fault {
 		if c.a.b.Alive(st.SID) {
 			what := "drain it first"
 			if st.State == hashring.StoreDraining {
-				what = "wait until it is drained"
+				what = `wait until it is drained; "quorate ring moves" shows what that waits for`
 			}
 			return api.Refuse(api.Conflict, fmt.Sprintf("node %s is running, or was seconds ago, and %d partitions depend on it: %s", st.Node, h.Counted, what))
 		}

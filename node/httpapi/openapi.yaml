@@ -1131,6 +1131,8 @@ paths:
                   bytes: {type: integer, description: Estimated from the average replica size.}
                   rate_bytes: {type: integer, description: Bytes per second currently allowed per node; 0 if unknown.}
                   takes_ms: {type: integer, description: Estimated time at that rate.}
+                  waiting_for: {type: array, items: {type: string}, description: Nodes that are away and for which further moves wait.}
+                  note: {type: string, description: How to end that wait.}
                   nodes:
                     type: array
                     items:
@@ -1557,7 +1559,8 @@ paths:
       summary: Readiness probe
       parameters:
         - *verbose
-        - {name: sync, in: query, description: Also require all of the node's replicas to be full. Use this before restarting the next node., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+        - {name: sync, in: query, description: Also require all of the node's replicas to be full and to have caught up. Use this before restarting the next node., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
+        - {name: quorum, in: query, description: Also require that the node has reached a majority of the replicas of most partitions in the last seconds. Use this in load balancers., allowEmptyValue: true, schema: {type: string, enum: ['true', 'false', '']}}
       responses:
         '200':
           description: The node is ready for requests.
@@ -2169,7 +2172,8 @@ components:
         moving: {type: integer, description: Replicas that are moving now.}
         bytes_left: {type: integer, description: Estimated from the average replica size.}
         rate_bytes: {type: integer, description: Bytes per second currently allowed per node; 0 if unknown.}
-        eta_ms: {type: integer, description: Estimated time at that rate.}
+        eta_ms: {type: integer, description: Estimated time at that rate. Absent while it waits for a node.}
+        waiting_for: {type: array, items: {type: string}, description: Nodes that are away and without which it cannot finish. `note` says how to end the wait.}
         note: {type: string}
     Operations:
       type: object
@@ -2270,11 +2274,13 @@ components:
               api: {type: string}
               voter: {type: boolean, description: Has a vote in the Raft group.}
               partitions: {type: integer, description: Replica lists that hold it.}
-              keys: {type: integer, description: Live keys of eventual buckets that it holds.}
-              bytes: {type: integer, description: Approximate size of their records.}
+              keys: {type: integer, description: 'Live keys that it holds, in buckets of both modes.'}
+              bytes: {type: integer, description: Approximate size of the records of eventual buckets.}
               hints: {type: integer, description: Held for others.}
               hint_bytes: {type: integer}
               debt_keys: {type: integer, description: Approximate number of keys known to differ between replicas and not yet repaired.}
+              behind_partitions: {type: integer, description: 'Partitions in which it has yet to catch up after a restart, a pause or a cut. Absent if there are none.'}
+              silent: {type: boolean, description: 'It has not been found down, but did not answer. Its figures are unknown, not zero.'}
               room_bytes: {type: integer, description: 'Free disk space that moves may use: all but the reserve and a tenth of the size that the store could reach. Absent if not reported.'}
               disk_bytes: {type: integer, description: Size of its store on disk.}
               dead_bytes: {type: integer, description: 'The part of `disk_bytes` that held deleted or overwritten data when last counted; the rest is live.'}

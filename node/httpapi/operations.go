@@ -16,7 +16,10 @@ import (
 // are derived from the ring state, so every node reports the same ones and they survive the loss of a
 // node.
 
-const movesID = "moves"
+const (
+	movesID    = "moves"
+	pausedNote = `no moves start and no lost replicas are rebuilt until "quorate ring resume"`
+)
 
 func drainID(node string) string { return "drain-" + node }
 
@@ -30,8 +33,10 @@ type operationJSON struct {
 	Moving    int    `json:"moving"`
 	BytesLeft int64  `json:"bytes_left"`
 	RateBytes int64  `json:"rate_bytes"`       // bytes per second currently allowed per node
-	ETAMS     *int64 `json:"eta_ms,omitempty"` // at that rate
-	Note      string `json:"note,omitempty"`
+	ETAMS     *int64 `json:"eta_ms,omitempty"` // at that rate; absent while it waits for a node
+	// WaitingFor names the nodes that are away and without which it cannot finish. Note says how to end the wait.
+	WaitingFor []string `json:"waiting_for,omitempty"`
+	Note       string   `json:"note,omitempty"`
 }
 
 type moveJSON struct {
@@ -101,22 +106,31 @@ func (f *forecast) moves() operationJSON {
 			o.Moving++
 		}
 	}
+	awaited := f.awaitedByMoves()
+	if len(awaited) > 0 {
+		o.Left += f.End.Later // the forecast has no moves for these
+	}
 	left, known := f.duration()
 	bucket, resizing := f.r.ResizingBucket()
 	noRoom := f.noRoom()
 	o = f.progress(o, left, known && !resizing && noRoom == "") // the size of a single bucket is unknown
 	switch {
 	case f.r.Paused:
-		o.Note = `no moves start and no lost replicas are rebuilt until "quorate ring resume"`
+		o.Note = pausedNote
 	case resizing:
 		o.Note = fmt.Sprintf("bucket %s is changing to n=%d: %d partitions are left, and each needs all its nodes to be up", bucket.Name, bucket.N, f.r.ResizeLeft())
 	case f.manual && !f.r.Accepted && o.Left > 0 && o.Moving == 0 && !slices.ContainsFunc(f.r.Stores, func(s hashring.Store) bool { return s.State == hashring.StoreDraining }):
 		o.State, o.Note = "paused", `with --rebalance manual, moves wait for "quorate ring apply"; "quorate ring plan" shows what would move`
 	case noRoom != "":
 		o.Note = noRoom
-	case f.silent > 0:
-		o.Note = fmt.Sprintf("nodes with data that are not serving: %d. Their replicas are rebuilt after --replace-after, unless so many are down that the network may be at fault", f.silent)
+	case f.End.Stuck > 0:
+		o.Note = fmt.Sprintf(`%d replicas have no node to go to: add a node, or lower their number with "quorate ring replicas"`, f.End.Stuck)
+	case len(f.silent) > 0:
+		o.Note = fmt.Sprintf("nodes with data that are not serving: %s. Their replicas are rebuilt after --replace-after, "+
+			"unless so many are down that the network may be at fault", strings.Join(f.silent, ", "))
 	}
+	f.waitFor(&o, awaited)
+	f.noteLost(&o)
 	return o
 }
 
@@ -129,6 +143,11 @@ func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 	if o.Left == 0 && hints > 0 {
 		o.Left, o.Note = 1, fmt.Sprintf(`its replicas have moved; it still keeps %d hints for other nodes, see "quorate repair hints"`, hints)
 	}
+	awaited := f.awaitedByDrain(st.SID)
+	silent := slices.ContainsFunc(awaited, func(n NodeStatus) bool { return n.Silent && n.Name == st.Node })
+	if o.Left == 0 && silent {
+		o.Left, o.Note = 1, "its replicas have moved, but it may still keep hints"
+	}
 	for p := range f.r.Partitions {
 		if m := f.r.Partitions[p].Moving; m != nil && m.From == st.SID {
 			o.Moving++
@@ -138,7 +157,25 @@ func (f *forecast) drain(st *hashring.Store, hints uint64) operationJSON {
 	if noRoom := f.noRoom(); noRoom != "" && h.Places > 0 {
 		o.Note, known = noRoom, false
 	}
-	return f.progress(o, left, known)
+	if stay := f.placesThatStay(st.SID); stay > 0 && f.End.Stuck > 0 && len(awaited) == 0 {
+		o.Note = fmt.Sprintf(`%d replicas have no node to go to: add a node, or cancel with "quorate node undrain %s"`, stay, st.Node)
+		known = false
+	}
+	o = f.progress(o, left, known && h.Places > 0) // what follows the moves does not depend on bytes
+	if o.State == "paused" {
+		o.Note = joinNotes(pausedNote, o.Note)
+	}
+	f.waitFor(&o, awaited)
+	f.noteLost(&o)
+	return o
+}
+
+// noteLost makes an unfinished operation mention records without an intact copy, since it may wait for them.
+func (f *forecast) noteLost(o *operationJSON) {
+	if o.Left > 0 && f.lost != "" {
+		o.ETAMS = nil
+		o.Note = joinNotes(o.Note, f.lost)
+	}
 }
 
 // progress sets an operation's state, rate and estimated time.

@@ -85,7 +85,7 @@ func layoutTag(r *hashring.Ring, nodes []NodeStatus) string {
 	fmt.Fprint(h, r.Cluster, r.Version)
 	for i := range nodes {
 		n := &nodes[i]
-		fmt.Fprintln(h, n.State, n.Alive, n.Voter, n.State == NodeDraining && n.Hints > 0)
+		fmt.Fprintln(h, n.State, n.Alive, n.Voter, n.inSync(), n.State == NodeDraining && n.Hints > 0)
 	}
 	return strconv.FormatUint(h.Sum64(), 36)
 }
@@ -94,9 +94,14 @@ func (a *apiHandler) layout(tag string, r *hashring.Ring, nodes []NodeStatus) *l
 	l := &layoutJSON{Tag: tag, Stores: map[string]*storeLayout{}, Operations: a.operationsOf(r, nodes)}
 	serves := Serving(nodes)
 	stores, suffer := map[hashring.SID]*storeLayout{}, r.StopEach(serves)
+	doubtful := suffer
+	if slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.State.Serves() && !n.inSync() }) {
+		doubtful = r.StopEach(storesWhere(nodes, (*NodeStatus).inSync))
+	}
 	for i := range r.Stores {
 		st := &r.Stores[i]
 		var verdict safeJSON
+		verdict.doubt(suffer[st.SID] == 0 && doubtful[st.SID] > 0)
 		verdict.voters(nodes, []string{st.Node})
 		s := &storeLayout{Safe: suffer[st.SID] == 0 && verdict.Why == nil, Suffer: suffer[st.SID], Why: verdict.Why}
 		stores[st.SID], l.Stores[st.SID.String()] = s, s

@@ -37,6 +37,9 @@ type planJSON struct {
 	FewerZones int     `json:"fewer_zones"`
 	Exposed    int     `json:"exposed"`
 	Refused    *string `json:"refused"` // why the plan cannot be applied; null if it can
+	// WaitingFor names the nodes that are away and for which further moves wait. Note says how to end the wait.
+	WaitingFor []string `json:"waiting_for,omitempty"`
+	Note       string   `json:"note,omitempty"`
 }
 
 type plannedJSON struct {
@@ -79,13 +82,21 @@ func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Sto
 	ahead := c.a.forecast(withDraining(r.State, sids...), c.clusterNodes())
 	out := &planJSON{RingVersion: r.Version, Moves: []plannedJSON{}, Bytes: ahead.Bytes, RateBytes: ahead.rate, Nodes: ahead.nodes, FewerZones: len(ahead.FewerZones), Exposed: len(ahead.Exposed)}
 	for _, s := range ahead.Moves {
+		if !ahead.serves(s.To) {
+			continue // it began earlier, and now waits
+		}
 		m := plannedJSON{Partition: s.Partition, To: c.a.self.NodeName(r, s.To)}
 		if !s.From.IsZero() {
 			m.From = c.a.self.NodeName(r, s.From)
 		}
 		out.Moves = append(out.Moves, m)
 	}
-	if d, known := ahead.duration(); known {
+	awaited := ahead.awaitedByMoves()
+	if len(awaited) > 0 {
+		out.WaitingFor = namesOf(awaited)
+		out.Note = ahead.waitNote(awaited)
+	}
+	if d, known := ahead.duration(); known && len(awaited) == 0 {
 		ms := d.Milliseconds()
 		out.TakesMS = &ms
 	}

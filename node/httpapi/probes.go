@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
 )
 
@@ -38,10 +40,18 @@ func (c *call) readyz() {
 		c.fail(f)
 		return
 	}
+	quorum, f := c.q.boolean(paramQuorum)
+	if f != nil {
+		c.fail(f)
+		return
+	}
 	checks := c.a.b.Ready()
 	if r := c.a.b.Ring(); sync && r != nil {
-		building, owned := r.Owned(c.a.self.SID)
-		checks = append(checks, Check{Name: "sync", OK: building == 0, Detail: fmt.Sprintf("%d of its %d partitions are not full yet", building, owned)})
+		checks = append(checks, c.syncCheck(r))
+	}
+	if quorum {
+		why := c.a.b.NoQuorum()
+		checks = append(checks, Check{Name: "quorum", OK: why == "", Detail: cmp.Or(why, "it reaches a majority of the replicas of most partitions")})
 	}
 	if !c.seesDetails() {
 		checks = []Check{{Name: "node", OK: !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK }), Detail: "the details need credentials that allow metrics"}}
@@ -63,6 +73,19 @@ func (c *call) readyz() {
 		Status string  `json:"status"`
 		Checks []Check `json:"checks,omitempty"`
 	}{"ready", checks})
+}
+
+// syncCheck passes once all of this node's replicas are full and have caught up.
+func (c *call) syncCheck(r *hashring.Ring) Check {
+	building, owned := r.Owned(c.a.self.SID)
+	if building > 0 {
+		return Check{Name: "sync", Detail: fmt.Sprintf("%d of its %d partitions are not full yet", building, owned)}
+	}
+	behind := c.a.b.Behind(c.ctx)
+	if behind > 0 {
+		return Check{Name: "sync", Detail: BehindNote(behind)}
+	}
+	return Check{Name: "sync", OK: true, Detail: fmt.Sprintf("all of its %d partitions are full and have caught up", owned)}
 }
 
 func (a *apiHandler) metricsPage() func(*call) {

@@ -25,6 +25,7 @@ const (
 	paramPartition
 	paramPrefix
 	paramPW
+	paramQuorum
 	paramR
 	paramResolve
 	paramReverse
@@ -38,8 +39,8 @@ const (
 	paramCount
 )
 
-var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "initial", "key", "key64", "layout", "limit", "nodes", "partition", "prefix", "pw", "r",
-	"resolve", "reverse", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
+var paramNames = [paramCount]string{"bucket", "consistency", "cursor", "end", "initial", "key", "key64", "layout", "limit", "nodes", "partition", "prefix", "pw",
+	"quorum", "r", "resolve", "reverse", "sloppy", "start", "sync", "ttl", "values", "verbose", "w"}
 
 // params is a set of parameters.
 type params uint32

@@ -173,6 +173,8 @@ func (b *fakeBackend) MovePrimary(ctx context.Context, partition uint32, to hash
 	return b.propose
 }
 func (b *fakeBackend) Cluster(context.Context) ClusterStatus { return b.status }
+func (b *fakeBackend) NoQuorum() string                      { return "" }
+func (b *fakeBackend) Behind(context.Context) int            { return 0 }
 func (b *fakeBackend) Ready() []Check                        { return b.checks }
 func (b *fakeBackend) Gatherer() prometheus.Gatherer         { return b.reg }
 func (b *fakeBackend) Self() Self {

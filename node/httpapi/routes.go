@@ -140,7 +140,7 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/console/{page:.*}", page)
 	m.Handle("/console", page)
 	m.Handle("/livez", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose), needs: needNothing, run: (*call).livez, exempt: true}}))
-	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync), needs: needNothing, run: (*call).readyz, exempt: true}}))
+	m.Handle("/readyz", a.endpoint(endpoint{get: &operation{name: opProbe, params: paramSet(paramVerbose, paramSync, paramQuorum), needs: needNothing, run: (*call).readyz, exempt: true}}))
 	m.Handle("/metrics", a.endpoint(endpoint{get: &operation{name: opMetrics, needs: needMetrics, run: a.metricsPage(), exempt: true}}))
 	m.Handle("/openapi.json", a.endpoint(endpoint{get: &operation{name: opOther, needs: needCredentials, run: (*call).openAPI}}))
 	if a.Profile {

@@ -56,10 +56,14 @@ func (c *call) safeToStop() {
 	}
 	nodes := c.clusterNodes()
 	out.check(r.StopCheck(Serving(nodes), stop))
+	if out.Suffer == 0 {
+		found := r.StopCheck(storesWhere(nodes, (*NodeStatus).inSync), stop)
+		out.doubt(!found.Safe())
+	}
 	out.voters(nodes, out.Nodes)
 	out.Safe = out.Suffer == 0 && len(out.Why) == 0
 	for i := range nodes {
-		if n := &nodes[i]; !out.Safe && (!n.State.Serves() || n.State == NodeBuilding) && !slices.Contains(out.Nodes, n.Name) {
+		if n := &nodes[i]; !out.Safe && (!n.inSync() || n.State == NodeBuilding) && !slices.Contains(out.Nodes, n.Name) {
 			out.Until = append(out.Until, n.Name)
 		}
 	}
@@ -86,12 +90,20 @@ func (out *safeJSON) check(found hashring.StopCheck) {
 	}
 }
 
+// doubt adds an objection if some quorum would depend on a node that is not known to be in sync.
+func (out *safeJSON) doubt(depends bool) {
+	if depends {
+		out.Why = append(out.Why, "some partitions would depend on a node that is still catching up, or does not answer")
+	}
+}
+
 // voters adds an objection if the Raft group would lose its majority.
 func (out *safeJSON) voters(nodes []NodeStatus, stop []string) {
 	all, left := 0, 0
 	for i := range nodes {
 		if nodes[i].Voter {
-			if all++; nodes[i].Alive && !slices.Contains(stop, nodes[i].Name) {
+			all++
+			if nodes[i].Alive && !nodes[i].Silent && nodes[i].State != NodeDown && !slices.Contains(stop, nodes[i].Name) {
 				left++
 			}
 		}

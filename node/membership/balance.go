@@ -84,6 +84,11 @@ func (l *Lifecycle) balance(ctx context.Context, t *term, st *hashring.State) er
 		return nil
 	}
 	aims := hashring.Aims{Alive: view.Alive, Gone: func(sid hashring.SID) bool { return l.gone(t, view, st, sid) }, Full: t.disks.full}
+	if l.cfg.Reaches != nil {
+		// Gossip takes seconds to give up a node, and never notices a blocked peer port. A move to such a node
+		// would wait for it, so it gets no new places, as if its disk were full.
+		aims.Full = func(sid hashring.SID) bool { return t.disks.full(sid) || !l.cfg.Reaches(sid) }
+	}
 	plan := hashring.PlanBalance(st, aims)
 	if plan.Held {
 		l.logStatus(slog.LevelError, "so many nodes are silent that the network may be at fault: their data is not rebuilt elsewhere; bring them back, or remove those that are lost",

@@ -304,6 +304,36 @@ func TestLifeASmallDiskGetsOnlyWhatFits(t *testing.T) {
 	lifeEventually(t, "with more space it takes its share", has(12))
 }
 
+func TestLifeNoMoveBeginsTowardsAStoreThatOnlyGossipReaches(t *testing.T) {
+	var blocked atomic.Bool
+	var refusals atomic.Int64
+	blocked.Store(true)
+	nodes := lifeCluster(t, 4, 3)
+	for _, n := range nodes {
+		n.change = func(c *Config) {
+			moving(c)
+			c.Reaches = func(sid hashring.SID) bool {
+				founder := slices.ContainsFunc(nodes[:3], func(n *lifeNode) bool { return n.sid == sid })
+				if founder || !blocked.Load() {
+					return true
+				}
+				refusals.Add(1)
+				return false
+			}
+		}
+	}
+	startAll(nodes[:3])
+	awaitRing(t, nodes[:3], 3, 3)
+	nodes[3].start()
+	places := func() int { return heldOrComing(nodes[0].life.Ring().State, nodes[3].sid) }
+	lifeEventually(t, "the leader has planned several times", func() bool { return refusals.Load() > 3 || places() > 0 })
+	if got := places(); got > 0 {
+		t.Fatalf("%d places move to a store that the leader cannot reach", got)
+	}
+	blocked.Store(false)
+	lifeEventually(t, "moves begin once it is reached", func() bool { return places() > 0 })
+}
+
 func heldOrComing(st *hashring.State, sid hashring.SID) (places int) {
 	for p := range st.Partitions {
 		if part := &st.Partitions[p]; slices.Contains(part.Replicas, sid) || part.Moving != nil && part.Moving.To == sid {

@@ -175,6 +175,8 @@ type Config struct {
 	RoundTrip func() distance.RoundTrip
 	// Room returns how many more places fit on each store's disk, if that is known. It may be nil.
 	Room func(context.Context, *hashring.State) map[hashring.SID]int64
+	// Reaches reports whether this node has a connection to a store. If nil, gossip alone decides.
+	Reaches func(hashring.SID) bool
 	// Spare is reserved space that the Raft log may use on a full disk. It may be nil.
 	Spare *store.Spare
 	// RaftPaused cuts this node's Raft streams while it returns true. It may be nil.

@@ -109,7 +109,7 @@ func init() {
 		{name: "quit", arity: -1, op: OpOther, open: true, run: quit},
 		{name: "select", arity: 2, op: OpOther, run: selectDB},
 		{name: "ping", arity: -1, op: OpOther, run: ping},
-		{name: "echo", arity: 2, op: OpOther, run: ping},
+		{name: "echo", arity: 2, op: OpOther, run: echo},
 		{name: "client", arity: -2, op: OpOther, run: client},
 		{name: "info", arity: -1, op: OpOther, run: info},
 		{name: "config", arity: -2, op: OpOther, run: config},

@@ -69,6 +69,7 @@ func (r *rig) RefreshRing(context.Context) {}
 func (r *rig) ClusterTime() clustertime.Time {
 	return clustertime.Alone(time.Duration(time.Now().UnixNano()))
 }
+func (r *rig) NoQuorum() string { return "" }
 
 func (r *rig) Do(_ context.Context, req *core.Request) *core.Reply {
 	r.mu.Lock()

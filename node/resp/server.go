@@ -42,6 +42,8 @@ type Backend interface {
 	RefreshRing(ctx context.Context)
 	// ClusterTime returns the current cluster time (E8).
 	ClusterTime() clustertime.Time
+	// NoQuorum returns why this node has reached no quorum for some seconds, or "" if it has.
+	NoQuorum() string
 }
 
 // Served is one answered command, for metrics.

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
 )
 
@@ -95,16 +96,38 @@ func selectDB(c *call, args [][]byte) *failure {
 	return nil
 }
 
-// PING [message], and ECHO message
+// PING [message]. Load balancers and connection pools take the reply for health, so it fails where the selected
+// database can serve no key.
 func ping(c *call, args [][]byte) *failure {
-	switch len(args) {
-	case 0:
-		c.out.status("PONG")
-	case 1:
-		c.out.bulk(args[0])
-	default:
+	if len(args) > 1 {
 		return badArity("ping")
 	}
+	if why := c.cannotServe(); why != "" {
+		return fromFault(api.Refuse(api.QuorumUnavailable, why), false)
+	}
+	if len(args) == 1 {
+		return echo(c, args)
+	}
+	c.out.status("PONG")
+	return nil
+}
+
+// cannotServe returns why the selected database is unusable at this node, or "". An eventual bucket may work
+// without a majority. A missing bucket is missing at every node, so it is no reason to avoid this one.
+func (c *call) cannotServe() string {
+	ring := c.s.Backend.Ring()
+	if ring != nil && ring.HasRing() {
+		bucket, exists := ring.Bucket(c.s.Databases[c.db])
+		if !exists || bucket.Mode != hashring.Strong {
+			return ""
+		}
+	}
+	return c.s.Backend.NoQuorum()
+}
+
+// ECHO message
+func echo(c *call, args [][]byte) *failure {
+	c.out.bulk(args[0])
 	return nil
 }
 

@@ -238,6 +238,10 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 	case core.MsgScanReply, core.MsgHintPage:
 		if k == core.MsgScanReply {
 			m.Cursor = bytesOf(t, "last", 0, 30)
+			m.Behind = rapid.Bool().Draw(t, "behind")
+		}
+		if m.Behind {
+			m.Gen = rapid.Uint64().Draw(t, "applied")
 		}
 		m.Rows, m.More = genRows(t, true), rapid.Bool().Draw(t, "more")
 		for i := range m.Rows {

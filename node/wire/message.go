@@ -149,6 +149,10 @@ func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
 	case core.MsgWriteAck:
 		return append(dst, m.Target[:]...)
 	case core.MsgScanReply:
+		dst = append(dst, bitIf(m.Behind, 1))
+		if m.Behind {
+			dst = binary.AppendUvarint(dst, m.Gen)
+		}
 		return sp.appendRows(appendBytes(dst, m.Cursor), m.Rows, true)
 	case core.MsgHintPage:
 		return sp.appendRows(dst, m.Rows, true)
@@ -291,6 +295,10 @@ func (d *decoder) body(m *core.Message, strong bool) {
 	case core.MsgWriteAck:
 		m.Target = d.sid()
 	case core.MsgScanReply:
+		m.Behind = d.flags(1) != 0
+		if m.Behind {
+			m.Gen = d.uvarint()
+		}
 		m.Cursor = d.bytes(MaxCursor)
 		m.Rows = d.rows(true, strong)
 	case core.MsgHintPage:

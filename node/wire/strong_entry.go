@@ -277,18 +277,23 @@ const (
 	hardDiverged byte = 1 << iota
 	hardLease         // an upper bound on granted leases follows, in nanoseconds
 	hardExpires       // since hashring.FeatureExpiry
+	hardKeys          // the number of live keys follows
 )
 
 // AppendHard appends the stored form of a partition's hard row.
 func AppendHard(dst []byte, h *strong.Hard) []byte {
 	from := len(dst)
-	dst = append(dst, StrongFormat, bitIf(h.Diverged, hardDiverged)|bitIf(h.Lease != 0, hardLease)|bitIf(h.Expires, hardExpires))
+	flags := bitIf(h.Diverged, hardDiverged) | bitIf(h.Lease != 0, hardLease) | bitIf(h.Expires, hardExpires) | bitIf(h.Keys != 0, hardKeys)
+	dst = append(dst, StrongFormat, flags)
 	for _, v := range [...]uint64{h.Promised, h.Base.Epoch, h.Base.Index, h.Commit, h.Applied, h.Generation} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	dst = binary.BigEndian.AppendUint64(binary.AppendVarint(dst, h.LogTimeMS), h.Sum)
 	if h.Lease != 0 {
 		dst = binary.AppendUvarint(dst, uint64(h.Lease))
+	}
+	if h.Keys != 0 {
+		dst = binary.AppendUvarint(dst, h.Keys)
 	}
 	return sealRow(dst, from)
 }
@@ -300,11 +305,14 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	if err != nil {
 		return strong.Hard{}, err
 	}
-	f := d.flags(hardDiverged | hardLease | hardExpires)
+	f := d.flags(hardDiverged | hardLease | hardExpires | hardKeys)
 	h := strong.Hard{Diverged: f&hardDiverged != 0, Expires: f&hardExpires != 0, Promised: d.uvarint(), Base: strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
 		Commit: d.uvarint(), Applied: d.uvarint(), Generation: d.uvarint(), LogTimeMS: d.varint(), Sum: d.u64()}
 	if f&hardLease != 0 {
 		h.Lease = d.positiveDuration()
+	}
+	if f&hardKeys != 0 {
+		h.Keys = d.nonZero(d.uvarint())
 	}
 	return h, d.closeRow(what, len(b))
 }

@@ -274,7 +274,8 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 		}
 		e, v, c := genEntry(t, genPosition(t)), genStrongValue(t), genCompletion(t)
 		h := strong.Hard{Promised: 7, Base: genPosition(t), Commit: rapid.Uint64().Draw(t, "commit"), Applied: 3, LogTimeMS: rapid.Int64().Draw(t, "time"), Generation: 9,
-			Sum: rapid.Uint64().Draw(t, "sum"), Diverged: rapid.Bool().Draw(t, "diverged"), Lease: genLasting(t, "lease"), Expires: rapid.Bool().Draw(t, "expires")}
+			Keys: rapid.Uint64().Draw(t, "keys"),
+			Sum:  rapid.Uint64().Draw(t, "sum"), Diverged: rapid.Bool().Draw(t, "diverged"), Lease: genLasting(t, "lease"), Expires: rapid.Bool().Draw(t, "expires")}
 		row(AppendStrongEntry(nil, e), e, func(b []byte) (any, error) { return DecodeStrongEntry(b) })
 		row(AppendStrongValue(nil, v), v, func(b []byte) (any, error) { return DecodeStrongValue(b) })
 		row(AppendCompletion(nil, c), c, func(b []byte) (any, error) { return DecodeCompletion(b) })
@@ -337,7 +338,7 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 10}, {strong.Condition{}, 4},
+		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
 		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3}, {core.Position{}, 8},
 		{core.Request{}, 33}, {core.Reply{}, 21}, {core.StrongReply{}, 9}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 38},
 	} {

@@ -39,6 +39,7 @@ func (r *Replica) apply() {
 		r.hard.LogTimeMS = max(r.hard.LogTimeMS, e.TimeMS)
 		for c := range e.Changes {
 			r.hard.Sum += SumOf(e.Bucket, c.Key, c.Value) - c.Old
+			r.hard.Keys = uint64(max(0, int64(r.hard.Keys)+c.liveDelta()))
 			r.scrubApplied(e.Bucket, c)
 			r.sweepApplied(c.Value)
 		}

@@ -52,6 +52,9 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	r.accept(m.Prev, m.Entries)
 	known := m.Prev.Index + uint64(len(m.Entries))
 	r.raiseCommit(min(m.Commit, known))
+	if r.hard.Commit >= m.Commit {
+		r.caughtUpAt = r.now.Mono
+	}
 	if plant.Is(plant.StrongCommitUnmatched) {
 		r.raiseCommit(min(m.Commit, r.log.lastIndex()))
 	}

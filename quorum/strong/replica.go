@@ -39,6 +39,8 @@ type Replica struct {
 	handing    bool     // asking for a successor (handTo, if set) while still leading
 	handTo     hashring.SID
 	heardAt    time.Duration
+	caughtUpAt time.Duration // when this follower last held all that its primary had committed; 0: never
+	wokeAt     time.Duration // when the last pause ended; 0: there was none
 	reportedAt time.Duration // last Silent or AskOut
 	stalledAt  time.Duration // last Stalled
 	wakeAt     time.Duration // when the next step was due; 0: never
@@ -128,6 +130,7 @@ func (r *Replica) Begin(now Now, seq uint64) {
 	r.before, r.now, r.seq, r.postponed = r.now, now, seq, false
 	r.out, r.spare = Out{Sends: r.spare.Sends, Replies: r.spare.Replies}, Out{}
 	if r.wakeAt != 0 && now.Mono >= r.wakeAt+r.opts.Silence/2 && !plant.Is(plant.StrongSleeperSpeaks) {
+		r.wokeAt = now.Mono
 		r.resetSilence()
 	}
 }

@@ -16,6 +16,7 @@ type scrub struct {
 	after      []byte // the storage's cursor
 	cursor     []byte // bucket and key of the last value in sum
 	sum        uint64
+	keys       int64  // live values in sum
 	hurry      bool   // run to the end without pacing
 	rounds     uint64 // completed passes
 }
@@ -53,6 +54,7 @@ func (r *Replica) scrubApplied(b hashring.BucketID, c Change) {
 	var buf [keyBufSize]byte
 	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(buf[:0], b, c.Key), s.cursor) <= 0 {
 		s.sum += SumOf(b, c.Key, c.Value) - c.Old
+		s.keys += c.liveDelta()
 	}
 }
 
@@ -83,6 +85,7 @@ func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	for _, row := range rows {
 		if !changed[string(appendKey(nil, row.Bucket, row.Key))] {
 			s.sum += SumOf(row.Bucket, row.Key, row.Value)
+			s.keys += countOf(row.Value)
 		}
 	}
 	s.after, s.cursor = next, upto
@@ -116,6 +119,7 @@ func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 			}
 			out[string(key)] = true
 			s.sum += SumOf(e.Bucket, c.Key, v)
+			s.keys += countOf(v)
 		}
 	}
 	return out, true
@@ -127,6 +131,7 @@ func (r *Replica) finishScrub() {
 	if off := s.sum - r.hard.Sum; !plant.Is(plant.StrongScrubBlind) {
 		r.correctSum(off)
 	}
+	r.hard.Keys = uint64(max(0, s.keys)) // saved with the next change
 	s.rounds++
 	s.hurry = false
 	r.restartScrub()

@@ -118,6 +118,7 @@ type install struct {
 	cursor     []byte
 	at         Position // applied to the new generation
 	sum        uint64   // of the values written
+	keys       int64    // live values written
 	until      uint64   // the slices may reflect entries up to this index
 	logTimeMS  int64
 	askNow     bool
@@ -198,6 +199,7 @@ func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 		}
 		r.write(Write{Kind: kind, Generation: in.generation, Row: row})
 		in.sum += SumOf(row.Bucket, row.Key, row.Value)
+		in.keys += countOf(row.Value)
 	}
 	in.until, in.logTimeMS = max(in.until, m.Commit), max(in.logTimeMS, m.LogTimeMS)
 	if in.cursor = m.Next; !m.More {
@@ -222,6 +224,7 @@ func (r *Replica) installLog(m *Message) {
 				return
 			}
 			in.sum += SumOf(e.Bucket, c.Key, c.Value) - SumOf(e.Bucket, c.Key, old)
+			in.keys += countOf(c.Value) - countOf(old)
 			c.OldExpiryMS = old.Expiry()
 			r.changeIn(in.generation, e.Bucket, c)
 		}
@@ -267,6 +270,7 @@ func (r *Replica) switchOver() {
 	r.logSeq = r.seq
 	r.valuesRebuilt(in)
 	r.hard.Sum = in.sum
+	r.hard.Keys = uint64(max(0, in.keys))
 	r.hard.Base, r.hard.Applied, r.hard.Generation, r.hardDirty = r.log.base, in.at.Index, in.generation, true
 	r.hard.Commit, r.hard.LogTimeMS = max(r.hard.Commit, in.at.Index), max(r.hard.LogTimeMS, in.logTimeMS)
 	r.sendAfter(in.source, &Message{Kind: MsgAppendAck, Epoch: in.epoch, Match: in.at.Index, Full: !r.suspect, Applied: r.kept()})

@@ -15,6 +15,7 @@ type Status struct {
 	Base, Last      Position
 	Commit, Applied uint64
 	LogBytes        int
+	Keys            uint64 // live values at Applied
 	Waiting         int    // unanswered writes and reads
 	Rounds          uint64 // confirmation rounds as primary of this epoch
 	Installing      bool
@@ -40,7 +41,7 @@ type Lag struct {
 func (r *Replica) Status() Status {
 	s := Status{Epoch: r.cfg.Epoch, Promised: r.hard.Promised, Base: r.log.base, Last: r.log.last(), Commit: r.hard.Commit, Applied: r.hard.Applied,
 		LogBytes: r.log.bytes, Waiting: len(r.reads.waits), Installing: r.install != nil, Suspect: r.suspect,
-		Diverged: r.hard.Diverged, Scrubs: r.scrub.rounds, Conflicts: r.trust.conflicts, Rebuilds: r.trust.rebuilds}
+		Keys: r.hard.Keys, Diverged: r.hard.Diverged, Scrubs: r.scrub.rounds, Conflicts: r.trust.conflicts, Rebuilds: r.trust.rebuilds}
 	l := r.lead
 	if l == nil {
 		return s

@@ -217,6 +217,8 @@ type Hard struct {
 	Generation uint64
 	// Sum is the sum over the live values at Applied, updated by each effect (D5).
 	Sum uint64
+	// Keys counts those values, for operators. Like Sum it may be off after damage, until the next scrub.
+	Keys uint64
 	// Diverged means that the values are wrong, though the log is intact. The store neither serves reads
 	// nor leads until it has pulled them again.
 	Diverged bool

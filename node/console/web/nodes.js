@@ -8,7 +8,7 @@ export const serves = (node) => ["up", "building", "draining"].includes(node.sta
 // A silent node has not answered in time, but gossip has not given it up yet.
 export const silent = (node) => serves(node) && !node.version;
 
-export const stateOf = (node) => (silent(node) ? "not answering" : node.state);
+export const stateOf = (node) => (silent(node) ? "not answering" : node.state === "up" && node.behind_partitions ? "catching up" : node.state);
 
 export function levelOf(node) {
   if (!serves(node)) return node.state === "starting" ? "warn" : "bad";
@@ -32,9 +32,10 @@ function doing(node, control) {
 
 function safeToStop(node, held, nodes) {
   if (!serves(node) || !held) return h("span.muted", {}, "–");
-  if (held.safe && nodes.some((n) => n !== node && silent(n))) return [status("idle", "unknown"), h("small", {}, "a node is not answering")];
+  if (!held.suffer && nodes.some((n) => n !== node && silent(n))) return [status("idle", "unknown"), h("small", {}, "a node is not answering")];
   if (held.safe) return status("good", "yes");
-  return [status("warn", "no"), h("small", { title: held.why?.join("; ") }, held.suffer ? `${format.plural(held.suffer, "partition")} at stake` : "Raft needs its vote")];
+  const unsure = nodes.some((n) => n !== node && n.behind_partitions);
+  return [status("warn", "no"), h("small", { title: held.why?.join("; ") }, held.suffer ? `${format.plural(held.suffer, "partition")} at stake` : unsure ? "another node is not in sync" : "Raft needs its vote")];
 }
 
 // showNodes draws the table. rates holds requests per second by store id; controls exist only in the demo.

@@ -8,7 +8,7 @@ import { serves, silent, stateOf } from "./nodes.js";
 const otherConsoles = 8;
 
 function nodeTrouble(nodes) {
-  const troubled = nodes.filter((n) => !serves(n) || silent(n));
+  const troubled = nodes.filter((n) => !serves(n) || silent(n) || stateOf(n) === "catching up");
   return [...Map.groupBy(troubled, stateOf)].map(([state, some]) => `${format.names(some.map((n) => n.name))} ${some.length > 1 ? "are" : "is"} ${state}`).join("; ");
 }
 

@@ -24,20 +24,27 @@ function job(name, done, text, note) {
 }
 
 function operation(o) {
-  const text = [`${format.plural(o.left, "replica")} left`, o.state === "paused" && "paused", o.bytes_left > 0 && format.bytes(o.bytes_left),
+  const text = [`${format.plural(o.left, "replica")} left`, o.state === "paused" && "paused",
+    o.waiting_for && `waiting for ${format.names(o.waiting_for)}`, o.bytes_left > 0 && format.bytes(o.bytes_left),
     o.eta_ms >= 1000 && `about ${format.duration(o.eta_ms)}`].filter(Boolean).join(" · ");
   const idle = o.node ? "drained" : "nothing to move";
   return job(o.node ? `Drain ${o.node}` : "Moves", progress(o.id, o.left), o.left ? text : idle, o.note);
 }
 
-function hints({ pending, bytes, dirty_partitions: dirty }) {
-  return job("Hints", progress("hints", pending), pending ? `${format.count(pending)} to deliver · ${format.bytes(bytes)}` : "none to deliver",
+// unheard qualifies a total to which some nodes have not contributed.
+function unheard(nodes) {
+  const names = nodes.filter((n) => !n.version && n.state !== "retired").map((n) => n.name);
+  return names.length > 0 ? ` · no reply from ${format.names(names)}` : "";
+}
+
+function hints({ pending, bytes, dirty_partitions: dirty }, caveat) {
+  return job("Hints", progress("hints", pending), (pending ? `${format.count(pending)} to deliver · ${format.bytes(bytes)}` : "none to deliver") + caveat,
     dirty > 0 && `${format.plural(dirty, "partition")} missed writes without hints, and will be compared in full`);
 }
 
 function backup({ activity, cluster }) {
   const [last] = Object.values(activity).flatMap((a) => a.backup ?? []).sort((a, b) => a.ago_ms - b.ago_ms);
-  if (!last) return job("Backup", undefined, "none since the nodes started");
+  if (!last) return job("Backup", undefined, "none since the nodes started" + unheard(cluster.nodes));
   const where = `bucket ${last.bucket}, partition ${format.count(last.partition + 1)} of ${format.count(cluster.partitions.total)}`;
   if (last.ago_ms < backupQuietMS) return job("Backup", (last.partition + 1) / cluster.partitions.total, where);
   return job("Backup", undefined, `last read ${format.duration(last.ago_ms)} ago`, where);
@@ -45,10 +52,11 @@ function backup({ activity, cluster }) {
 
 export function showWork(overview, layout) {
   const debt = overview.cluster.repair.debt_keys;
+  const caveat = unheard(overview.cluster.nodes);
   show($("work"), h("ul.jobs", {},
     layout?.operations.map(operation),
-    job("Repair", progress("repair", debt), debt ? `about ${format.plural(debt, "key")} to repair` : "no known differences"),
-    hints(overview.cluster.hints),
+    job("Repair", progress("repair", debt), (debt ? `about ${format.plural(debt, "key")} to repair` : "no known differences") + caveat),
+    hints(overview.cluster.hints, caveat),
     backup(overview),
     layout?.restores?.map((r) => job("Restore", progress(`restore ${r.bucket}`, r.left), `bucket ${r.bucket}, ${format.plural(r.left, "part")} left`))));
 }
@@ -65,7 +73,9 @@ function hotRow(k) {
 // showHotKeys takes the response of /v1/hotkeys, or the problem of that call.
 export function showHotKeys(hot, problem) {
   if (problem) return show($("hot"), h("p.muted", {}, problem.refused ? "This list shows keys of all buckets, so it needs a token with the verb admin." : problem.message));
-  if (hot.keys.length === 0) return show($("hot"), h("p.muted", {}, "No key stands out."));
-  show($("hot"), table(["Key", "State.state", "Reads/s.number", "Writes/s.number", "Share.number"], hot.keys.slice(0, keysShown).map(hotRow)),
+  const silent = hot.nodes.filter((n) => !n.answered).map((n) => n.node);
+  const caveat = silent.length > 0 && h("p.muted", {}, `No reply from ${format.names(silent)}.`);
+  if (hot.keys.length === 0) return show($("hot"), h("p.muted", {}, "No key stands out."), caveat);
+  show($("hot"), table(["Key", "State.state", "Reads/s.number", "Writes/s.number", "Share.number"], hot.keys.slice(0, keysShown).map(hotRow)), caveat,
     hot.advice.map((a) => h("p", {}, h("code", {}, a.command), h("small", {}, `${a.gain} ${a.price}`))));
 }
