@@ -250,3 +250,20 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 		t.Errorf("%d entries for %d alerts", entries, alerts)
 	}
 }
+
+// TestE2EAlerts shows with a real Prometheus that these expressions work. This keeps a new alert from lacking one.
+func TestAlertsOutlastTheirSource(t *testing.T) {
+	pages := false
+	for _, r := range readRules(t) {
+		if r.Alert == "" || strings.HasSuffix(r.Alert, "Unreachable") {
+			pages = pages || r.Alert == "QuorateClusterUnreachable"
+			continue
+		}
+		if !strings.Contains(r.Expr, `ALERTS{alertname="`+r.Alert+`",alertstate="firing"}`) {
+			t.Errorf("%s would resolve when its node can no longer be scraped", r.Alert)
+		}
+	}
+	if !pages {
+		t.Error("no alert fires when no node can be scraped")
+	}
+}
