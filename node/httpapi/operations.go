@@ -106,6 +106,7 @@ func (f *forecast) moves() operationJSON {
 			o.Moving++
 		}
 	}
+	o.Left += f.stuckInDrains()
 	awaited := f.awaitedByMoves()
 	if len(awaited) > 0 {
 		o.Left += f.End.Later // the forecast has no moves for these
@@ -113,7 +114,7 @@ func (f *forecast) moves() operationJSON {
 	left, known := f.duration()
 	bucket, resizing := f.r.ResizingBucket()
 	noRoom := f.noRoom()
-	o = f.progress(o, left, known && !resizing && noRoom == "") // the size of a single bucket is unknown
+	o = f.progress(o, left, known && !resizing && noRoom == "" && f.stuckInDrains() == 0) // the size of a single bucket is unknown
 	switch {
 	case f.r.Paused:
 		o.Note = pausedNote

@@ -30,6 +30,9 @@ func (f *forecast) awayAmong(needed func(hashring.SID) bool) (away []NodeStatus)
 
 // awaitedByMoves returns the nodes without which the moves, taken together, cannot finish.
 func (f *forecast) awaitedByMoves() []NodeStatus {
+	if f.stuckInDrains() > 0 {
+		return f.away // any of them could take those places
+	}
 	if f.End.Later+f.r.TooLong()+f.r.ResizeLeft() > 0 || f.raftStalled {
 		return f.awayAmong(f.hasShare)
 	}
@@ -74,6 +77,16 @@ func (f *forecast) awaitedByDrain(drained hashring.SID) []NodeStatus {
 		}
 	}
 	return f.awayAmong(func(sid hashring.SID) bool { return targets[sid] })
+}
+
+// stuckInDrains counts the places of draining stores that no store can take.
+func (f *forecast) stuckInDrains() (places int) {
+	for i := range f.r.Stores {
+		if st := &f.r.Stores[i]; st.State == hashring.StoreDraining {
+			places += f.placesThatStay(st.SID)
+		}
+	}
+	return min(places, f.End.Stuck)
 }
 
 // placesThatStay counts the places that a store still has when all possible moves are done.
