@@ -238,8 +238,8 @@ func (r redisRig) noMajority() {
 	key := url.PathEscape(string(r.nodes[0].led("alone")))
 	r.nodes[1].kill()
 	began := time.Now()
-	got := r.dial(r.nodes[0]).Do("SET "+key+" v", "INCR n", "GET k", "PING")
-	if !slices.EqualFunc(got, []string{"-UNKNOWN ...", "-UNAVAILABLE ...", "-UNAVAILABLE ...", "+PONG"}, resptest.Matches) || time.Since(began) >= 4*time.Second {
+	got := r.dial(r.nodes[0]).Do("SET "+key+" v", "INCR n", "GET k", "ECHO alive")
+	if !slices.EqualFunc(got, []string{"-UNKNOWN ...", "-UNAVAILABLE ...", "-UNAVAILABLE ...", `"alive"`}, resptest.Matches) || time.Since(began) >= 4*time.Second {
 		r.t.Errorf("after %v: %q", time.Since(began), got)
 	}
 }
