@@ -15,7 +15,7 @@ const coreDir = "node/core"
 var coreGroups = map[string][]string{
 	"Core":        {"core", "route", "status", "reclaim"},
 	"requests":    {"client", "plan", "replan", "put", "increment", "mint", "skew", "get", "hedge", "forward", "late", "list", "scan", "restore", "inspect", "replica", "hints", "changes"},
-	"convergence": {"repair", "exchange", "handoff", "purge", "fill", "leave"},
+	"convergence": {"repair", "exchange", "handoff", "purge", "fill", "leave", "behind"},
 	"strong":      {"strong"},
 	"watchers":    {"watch"},
 }
