@@ -30,6 +30,9 @@ type Item struct {
 	ETag        ETag
 	ContentType string // of the newest sibling
 	Siblings    int    // number of values, usually 1
+	// Stripes is above 0 for a striped counter, if values were asked for. A watch then has no Data, because
+	// the sum is spread over other keys: read it with Counter.
+	Stripes int
 
 	// The remaining fields are set only if values were asked for.
 	Data    []byte  // the value; of several siblings, the newest
@@ -52,6 +55,7 @@ type rowJSON struct {
 	Value       []byte        `json:"value"`
 	Values      []siblingJSON `json:"values"`
 	Context     Context       `json:"context"`
+	Stripes     int           `json:"stripes"`
 }
 
 type pageJSON struct {
@@ -150,6 +154,7 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 
 func (row *rowJSON) item() (Item, error) {
 	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: row.Context}
+	item.Stripes = row.Stripes
 	if len(row.Values) > 0 {
 		item.Conflict = newSiblingsError(opMulti, "", len(row.Values))
 		item.Conflict.Siblings = siblingList(row.Values)

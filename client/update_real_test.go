@@ -1,12 +1,14 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // withSiblings gives the key "k" the concurrent values "bread" and "milk".
@@ -125,6 +127,25 @@ func TestAnEmptyContextIsRejected(t *testing.T) {
 	for call, err := range failures {
 		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: got %v, want ErrInvalid", call, err)
+		}
+	}
+}
+
+func TestAWatchExplainsAMissingOrAmbiguousValue(t *testing.T) {
+	ctx, b := t.Context(), bucketOf(t, realClient(t), BucketConfig{})
+	withSiblings(t, b)
+	must(b.Increment(ctx, "striped", 5, Stripes(4), All()))
+	var conflict, striped bool
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for e, err := range b.Watch(ctx, WatchOptions{Initial: true}) {
+		if err != nil {
+			t.Fatalf("%v; saw the siblings: %v, the stripes: %v", err, conflict, striped)
+		}
+		conflict = conflict || e.Conflict != nil && len(e.Data) > 0 && e.Context == ""
+		striped = striped || e.Stripes == 4
+		if conflict && striped {
+			return
 		}
 	}
 }
