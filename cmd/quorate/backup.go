@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +18,8 @@ import (
 
 const locationHelp = `LOCATION is a directory on this machine, or s3://BUCKET/PREFIX. It holds any number of
 backups. For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials
-or an IAM role; AWS_ENDPOINT_URL names another provider.`
+or an IAM role; AWS_ENDPOINT_URL names another provider, and AWS_CA_BUNDLE its private CA.
+The profile in ~/.aws/config is read as the AWS tools read it.`
 
 func newBackup(a *app) *cobra.Command {
 	return group("backup", "Create, check and restore backups", newBackupCreate(a), newBackupList(a), newBackupCheck(a), newRestore(a), newBackupPrune(a))
@@ -27,19 +30,25 @@ func newBackupCreate(a *app) *cobra.Command {
 	var full bool
 	c := &cobra.Command{Use: "create LOCATION", Short: "Back up a running cluster", Args: cobra.ExactArgs(1),
 		Long: `Back up a running cluster. Only what has changed since the last backup in LOCATION is
-copied. If a backup is interrupted, the next one continues its work.
+copied. If a backup is interrupted, the next one continues its work. If some partitions cannot
+be read, it copies the others, names what is missing and exits with code 1.
 
 ` + locationHelp,
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.backupJob(c.Context(), args[0], true, func(ctx context.Context, j *backupJob) error {
 				m, err := j.Create(ctx, buckets, full)
-				if err != nil {
+				if m == nil {
 					return err
 				}
-				j.finish("backup %s is complete: %d keys were copied", m.ID, j.Keys.Load())
+				if err == nil {
+					j.finish("backup %s is complete: %d keys were copied", m.ID, j.Keys.Load())
+				} else {
+					j.finish("")
+					err = fmt.Errorf("backup %s lacks the following; the rest can be restored:%w", m.ID, err)
+				}
 				row := backupRowOf(m)
 				row.Keys, row.Traffic = new(j.Keys.Load()), j.Traffic.Load()
-				return a.showBackups(row, row)
+				return cmp.Or(a.showBackups(row, row), err)
 			})
 		}}
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "back up only these buckets")
@@ -57,16 +66,21 @@ type backupRow struct {
 	Bytes    int64    `json:"bytes"`       // of all files that it needs
 	Added    int64    `json:"added_bytes"` // of those that it wrote itself
 	Problem  string   `json:"problem,omitempty"`
+	// Missing has the parts that a finished backup lacks, by bucket.
+	Missing map[string][]int `json:"missing,omitempty"`
 	// Only "backup create" knows these.
 	Keys    *int64 `json:"keys_copied,omitempty"`
 	Traffic int64  `json:"traffic_bytes,omitempty"`
 }
 
 func backupRowOf(m *backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, Cluster: m.Cluster.Short(), Complete: m.Complete(), Buckets: []string{}}
+	row := backupRow{ID: m.ID, Cluster: m.Cluster.Short(), Complete: m.Complete(), Buckets: []string{}, Missing: map[string][]int{}}
 	for _, b := range m.Buckets {
 		all, added := b.Sizes(m.ID)
 		row.Buckets, row.Bytes, row.Added = append(row.Buckets, b.Name), row.Bytes+all, row.Added+added
+		if missing := b.MissingParts(); m.IsFinished() && len(missing) > 0 {
+			row.Missing[b.Name] = missing
+		}
 	}
 	return row
 }
@@ -75,9 +89,15 @@ func (a *app) showBackups(doc any, rows ...backupRow) error {
 	g, lines := grid{head: []string{"id", "cluster", "state", "size", "added", "buckets"}, nums: []int{4, 5}}, []any{}
 	for _, r := range rows {
 		state := "incomplete"
-		if r.Complete {
+		switch {
+		case r.Complete:
 			state = "complete"
-		} else if r.Problem != "" {
+		case len(r.Missing) > 0:
+			state = "partial"
+			for _, name := range slices.Sorted(maps.Keys(r.Missing)) {
+				fmt.Fprintf(a.stderr, "backup %s lacks %d parts of bucket %s\n", r.ID, len(r.Missing[name]), name)
+			}
+		case r.Problem != "":
 			state = "unreadable"
 			fmt.Fprintln(a.stderr, r.Problem)
 		}
@@ -101,9 +121,12 @@ func newBackupList(a *app) *cobra.Command {
 					rows = append(rows, backupRow{ID: id, Problem: err.Error()})
 				case err != nil:
 					return err
-				case len(m.Buckets) > 0: // otherwise it was pruned, and only holds files of later backups
+				case !m.IsPruned():
 					rows = append(rows, backupRowOf(m))
 				}
+			}
+			if len(rows) == 0 {
+				j.note("%v holds no backup", j.Store)
 			}
 			j.finish("")
 			return a.showBackups(map[string]any{"backups": rows}, rows...)
@@ -125,18 +148,27 @@ func newBackupCheck(a *app) *cobra.Command {
 				j.Parts.Add(int64(len(b.Parts)))
 			}
 			var rows []contentsRow
+			var gaps backup.Gaps
 			for i := range m.Buckets {
 				contents, err := j.Check(ctx, &m.Buckets[i])
+				if more, ok := errors.AsType[backup.Gaps](err); ok {
+					gaps = append(gaps, more...)
+					continue
+				}
 				if err != nil {
 					return err
 				}
 				rows = append(rows, contentsRow{Bucket: m.Buckets[i].Name, Contents: contents})
 			}
+			if len(gaps) > 0 {
+				j.finish("")
+				return cmp.Or(a.showContents(m, rows), fmt.Errorf("backup %s has faults; the rest of it can be restored:%w", m.ID, gaps))
+			}
 			j.finish("backup %s is intact", m.ID)
 			return a.showContents(m, rows)
 		})
 	}}
-	c.Flags().StringVar(&id, "id", "", "the backup to check (default: the newest complete one)")
+	c.Flags().StringVar(&id, "id", "", "the backup to check (default: the newest finished one)")
 	a.outputFlag(c, asTable)
 	return c
 }
@@ -170,7 +202,8 @@ func newBackupPrune(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "prune LOCATION --keep N", Short: "Remove old backups", Args: cobra.ExactArgs(1),
 		Long: `Keep the newest N complete backups of each bucket of each cluster, with the files that they
 build on, and remove the rest. Backups of another cluster, or without a bucket, never replace
-those that have it. It is safe to run this during a backup.`,
+those that have it. It is safe to run this during a backup. It removes only files that a
+backup has written, follows no links, and says what it has removed.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if keep < 1 {
 				return usagef("--keep must be at least 1")
@@ -180,10 +213,7 @@ those that have it. It is safe to run this during a backup.`,
 				return err
 			}
 			return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
-				removed, err := j.Prune(ctx, keep, keepMissing)
-				for _, id := range removed {
-					j.Note("removed backup %s", id)
-				}
+				_, err := j.Prune(ctx, keep, keepMissing)
 				return err
 			})
 		}}
@@ -226,8 +256,10 @@ func (a *app) backupJob(ctx context.Context, location string, cluster bool, run 
 		return errors.New("interrupted; run the same command again to continue")
 	case errors.Is(err, backup.ErrNotFound):
 		return &coded{exitNotFound, err}
-	case errors.Is(err, backup.ErrConflict):
+	case errors.Is(err, backup.ErrConflict), errors.Is(err, backup.ErrDiffers):
 		return &coded{exitConflict, err}
+	case errors.As(err, new(backup.Gaps)): // the codes of the causes would say that nothing was done
+		return &coded{exitOther, err}
 	}
 	return err
 }
@@ -241,7 +273,7 @@ func (a *app) lookupEnv(name string) string {
 	return ""
 }
 
-// find returns the backup with the id, or else the newest complete one.
+// find returns the backup with the id, or else the newest finished one.
 func (j *backupJob) find(ctx context.Context, id string) (*backup.Manifest, error) {
 	m, skipped, err := backup.Find(ctx, j.Store, id)
 	if err == nil && len(skipped) > 0 {

@@ -22,7 +22,8 @@ func newRestore(a *app) *cobra.Command {
 		Long: `Restore a backup into a cluster of any size. It creates the buckets, or fills empty ones,
 and never overwrites a value. It refuses the bucket that was backed up, and any that has keys,
 because it would bring back what was deleted there; --undelete asks for exactly that.
-If it is interrupted, run it again: it continues.
+If it is interrupted, run it again: it continues. If files are damaged, it restores the rest,
+names what is missing and exits with code 1.
 
 It takes the newest complete backup. If an older one has a bucket that this one lacks, or is of
 another cluster, it restores nothing and lists the backups to choose from with --id.
@@ -38,13 +39,18 @@ another cluster, it restores nothing and lists the backups to choose from with -
 					return err
 				}
 				targets, err := restoreTargets(m, buckets)
-				if err == nil {
-					err = j.Restore(ctx, m, targets, undelete)
+				if err != nil {
+					return err
+				}
+				err = j.Restore(ctx, m, targets, undelete)
+				if gaps, ok := errors.AsType[backup.Gaps](err); ok {
+					return j.reportGaps(ctx, m, targets, gaps, verify)
 				}
 				if err != nil {
 					return err
 				}
-				if j.note("backup %s is restored", m.ID); verify {
+				j.note("backup %s is restored", m.ID)
+				if verify {
 					return j.verify(ctx, m, targets)
 				}
 				j.finish("")
@@ -65,8 +71,21 @@ another cluster, it restores nothing and lists the backups to choose from with -
 	return c
 }
 
-// choose returns the backup with the id, or else the newest complete one of the buckets. It does not guess
-// between backups of which neither replaces the other (R6).
+// reportGaps returns the error of a restore that has left something out. With verify, it first compares the buckets
+// of which nothing is known to be missing.
+func (j *backupJob) reportGaps(ctx context.Context, m *backup.Manifest, targets []backup.Target, gaps backup.Gaps, verify bool) error {
+	err := fmt.Errorf("backup %s is restored except for the following:%w", m.ID, gaps)
+	whole := slices.DeleteFunc(slices.Clone(targets), func(t backup.Target) bool {
+		return slices.ContainsFunc(gaps, func(g backup.Gap) bool { return g.Bucket == t.Name && !errors.Is(g.Err, backup.ErrDiffers) })
+	})
+	if verify && len(whole) > 0 {
+		return errors.Join(err, j.verify(ctx, m, whole))
+	}
+	return err
+}
+
+// choose returns the backup with the id, or else the newest complete one of the buckets, or else the newest partial
+// one. It does not guess between backups of which neither replaces the other (R6).
 func (j *backupJob) choose(ctx context.Context, id string, buckets []string) (*backup.Manifest, error) {
 	if id != "" {
 		return j.find(ctx, id)
@@ -82,9 +101,12 @@ func (j *backupJob) choose(ctx context.Context, id string, buckets []string) (*b
 	} else if err != nil {
 		return nil, err
 	}
-	complete := slices.DeleteFunc(slices.Clone(all), func(m *backup.Manifest) bool { return !m.Complete() })
+	complete := slices.DeleteFunc(slices.Clone(all), func(m *backup.Manifest) bool { return !m.Complete(names...) })
 	switch len(complete) {
 	case 0:
+		if i := slices.IndexFunc(all, (*backup.Manifest).IsFinished); i >= 0 {
+			return all[i], nil
+		}
 		return j.find(ctx, "") // for its error, or that of restoreTargets
 	case 1:
 		if all[0] != complete[0] {
@@ -132,8 +154,13 @@ func (j *backupJob) verify(ctx context.Context, m *backup.Manifest, targets []ba
 		j.Parts.Add(int64(len(t.From.Parts)))
 	}
 	var rows []contentsRow
+	var gaps backup.Gaps
 	for _, t := range targets {
 		stored, live, err := j.Verify(ctx, t)
+		if more, ok := errors.AsType[backup.Gaps](err); ok {
+			gaps = append(gaps, more...)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -145,6 +172,9 @@ func (j *backupJob) verify(ctx context.Context, m *backup.Manifest, targets []ba
 	}
 	if slices.ContainsFunc(rows, func(r contentsRow) bool { return *r.Cluster != r.Contents }) {
 		return &coded{exitConflict, errors.New("the cluster differs from the backup; that is expected if clients have written to it")}
+	}
+	if len(gaps) > 0 {
+		return fmt.Errorf("not all buckets could be compared:%w", gaps)
 	}
 	return nil
 }

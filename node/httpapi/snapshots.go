@@ -79,6 +79,9 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 		return nil, api.Refuse(api.InvalidArgument, "the body is not a message of quorate backup; nothing was written")
 	}
 	c.catchUp(uint64(m.Bucket))
+	if ring := c.a.b.Ring(); ring != nil && ring.Version < uint64(m.Bucket) { // it must not say that the bucket was deleted
+		return nil, api.Refuse(api.Starting, "this node does not know the bucket yet")
+	}
 	b, _, f := c.find(name)
 	if f != nil {
 		return nil, f

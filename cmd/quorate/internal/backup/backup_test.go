@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/testcluster"
 	"github.com/quoratedb/quorate/node"
@@ -263,6 +265,7 @@ func TestInterruptedRestore(t *testing.T) {
 		t.Fatalf("the bucket does not show it: %s", got)
 	}
 	r.do("POST", "/v1/buckets", `{"name":"s2","mode":"strong"}`) // as an application would
+	r.do("PUT", "/v1/kv/s2/other", "a client's")
 	r.do("PUT", "/v1/kv/s2/k1", "a client's")
 	r.do("DELETE", "/v1/kv/s2/k1", "")
 	r.do("DELETE", "/v1/kv/e2/k1", "")
@@ -375,5 +378,6 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
+	minio.MaxRetry = 1 // its pauses would only slow the tests of failures down
 	m.Run()
 }

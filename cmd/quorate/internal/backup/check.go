@@ -2,11 +2,14 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,35 +70,60 @@ func (r *root) from(first int) Contents {
 	return Contents{all.values, fmt.Sprintf("%016x%016x", all.sum[0], all.sum[1])}
 }
 
-// Check reads every file of a bucket of a backup, and returns its contents, including expired values.
+// Check reads every file of a bucket of a backup, and returns its contents, including expired values. If parts are
+// missing or damaged, the error is Gaps and names them all.
 func (j *Job) Check(ctx context.Context, b *Bucket) (Contents, error) {
 	r := &root{start: time.Now()}
 	err := j.sumBackup(ctx, b, r)
 	return r.from(0), err
 }
 
-// sumBackup adds b's values to r. It also checks that the files of keys match them, because the next backup
-// relies on that.
+// sumBackup adds b's values to r.
 func (j *Job) sumBackup(ctx context.Context, b *Bucket, r *root) error {
-	return eachPart(ctx, b.Name, 0, len(b.Parts), func(ctx context.Context, p int) error {
-		defer j.Done.Add(1)
-		data, keys := readPart(j.Store, b.Parts[p], dataSuffix), readPart(j.Store, b.Parts[p], keysSuffix)
-		for {
-			record, err := data.next(ctx)
-			if err != nil {
-				return err
-			}
-			key, err := keys.next(ctx)
-			switch {
-			case err != nil, record == nil && key == nil:
-				return err
-			case record == nil || key == nil || !bytes.Equal(record.Key, key.Key) || record.Fingerprint != key.Fingerprint:
-				return fmt.Errorf("%w: its files of keys and of data differ", ErrDamaged)
-			}
-			j.Keys.Add(1)
-			_ = r.add(*record) // it cannot fail
+	gaps, err := j.everyPart(ctx, b.Name, 0, len(b.Parts), func(ctx context.Context, p int) error {
+		if b.Parts[p] == nil {
+			return errNotCopied
 		}
+		err := j.sumPart(ctx, b.Parts[p], r)
+		if errors.Is(err, ErrDamaged) {
+			return cmp.Or(j.damagedFiles(ctx, b.Parts[p]), err)
+		}
+		return err
 	})
+	return cmp.Or(err, gaps.orNil())
+}
+
+// sumPart adds a part's values to r. It also checks that the files of keys match them, because the next backup
+// relies on that.
+func (j *Job) sumPart(ctx context.Context, part *Part, r *root) error {
+	data, keys := readPart(j.Store, part, dataSuffix), readPart(j.Store, part, keysSuffix)
+	for {
+		record, err := data.next(ctx)
+		if err != nil {
+			return err
+		}
+		key, err := keys.next(ctx)
+		switch {
+		case err != nil, record == nil && key == nil:
+			return err
+		case record == nil || key == nil || !bytes.Equal(record.Key, key.Key) || record.Fingerprint != key.Fingerprint:
+			return fmt.Errorf("%w: its files of keys and of data differ", ErrDamaged)
+		}
+		j.Keys.Add(1)
+		_ = r.add(*record) // it cannot fail
+	}
+}
+
+// damagedFiles returns the errors of all files of a part that cannot be read.
+func (j *Job) damagedFiles(ctx context.Context, part *Part) error {
+	var all faults
+	for _, c := range slices.Concat(part.Layers...) {
+		for _, suffix := range []string{dataSuffix, keysSuffix} {
+			_, err := readChunk(ctx, j.Store, c, suffix)
+			all = append(all, err)
+		}
+	}
+	return all.orNil()
 }
 
 // clockMargin is the difference that Verify tolerates between its clock and the cluster's.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,10 @@ const Workers = 4
 const (
 	// patience is how long one request is retried. It covers a failover or the restart of a node.
 	patience = 2 * time.Minute
+	// Once that has run out, waiting as long for each further part could take days. For impatientFor times the
+	// patience, requests are then retried only for patience/impatientShare.
+	impatientFor   = 10
+	impatientShare = 120
 	// The pause between attempts doubles from pauseMin to pauseMax.
 	pauseMin = 20 * time.Millisecond
 	pauseMax = time.Second
@@ -34,36 +39,65 @@ type Job struct {
 	Note func(format string, args ...any)
 	// SaveEvery is the least time between two records of progress.
 	SaveEvery time.Duration
+	// Patience is how long a request is retried; 0 means two minutes.
+	Patience time.Duration
 
 	Parts, Done atomic.Int64 // parts to do, and done
 	Keys        atomic.Int64 // records stored, restored or checked
 	Traffic     atomic.Int64 // bytes exchanged with the cluster
 
-	reached atomic.Bool // a node has answered
+	reached atomic.Bool               // a node has answered
+	gaveUp  atomic.Pointer[time.Time] // when the full patience last ran out
+	batch   batchSize
 }
 
 // do makes a request that may be repeated, until it succeeds, is refused or patience runs out.
-func (j *Job) do(ctx context.Context, method, path, contentType string, body []byte) ([]byte, error) {
-	r := rest.Request{Method: method, Path: path, Body: body, Header: http.Header{"Content-Type": {contentType}}}
+func (j *Job) do(ctx context.Context, method, path, contentType string, body []byte) (reply []byte, err error) {
+	err = j.retry(ctx, func() error {
+		reply, err = j.doOnce(ctx, method, path, contentType, body)
+		return err
+	})
+	return reply, err
+}
+
+// doOnce asks each node at most once.
+func (j *Job) doOnce(ctx context.Context, method, path, contentType string, body []byte) ([]byte, error) {
+	reply, err := j.Client.Do(ctx, rest.Request{Method: method, Path: path, Body: body, Header: http.Header{"Content-Type": {contentType}}})
+	if err != nil {
+		return nil, err
+	}
+	j.reached.Store(true)
+	j.Traffic.Add(int64(len(body) + len(reply.Body)))
+	return reply.Body, nil
+}
+
+// retry calls attempt until it succeeds, is refused or patience runs out.
+func (j *Job) retry(ctx context.Context, attempt func() error) error {
+	full := cmp.Or(j.Patience, patience)
 	began := time.Now()
-	for pause, noted := pauseMin, false; ; pause = min(2*pause, pauseMax) {
-		reply, err := j.Client.Do(ctx, r)
-		if err == nil {
-			j.reached.Store(true)
-			j.Traffic.Add(int64(len(body) + len(reply.Body)))
-			return reply.Body, nil
+	noted := false
+	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+		err := attempt()
+		if err == nil || !j.passes(err) {
+			return err
 		}
-		if !j.passes(err) || time.Since(began) > patience {
-			return nil, err
+		gaveUp := j.gaveUp.Load()
+		impatient := gaveUp != nil && time.Since(*gaveUp) < impatientFor*full
+		if impatient && time.Since(began) > full/impatientShare {
+			return err
+		}
+		if time.Since(began) > full {
+			j.gaveUp.Store(new(time.Now()))
+			return err
 		}
 		if pause == pauseMax && !noted {
-			j.Note("retrying for up to %v: %v", patience, err)
+			j.Note("retrying for up to %v: %v", full, err)
 			noted = true
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
@@ -71,7 +105,8 @@ func (j *Job) do(ctx context.Context, method, path, contentType string, body []b
 // passes reports whether waiting may help against err. It does not against a wrong address.
 func (j *Job) passes(err error) bool {
 	if p, ok := errors.AsType[*rest.Problem](err); ok {
-		return p.Retryable
+		wrongAddress := p.Status == http.StatusNotFound && !j.reached.Load()
+		return p.Retryable && !wrongAddress
 	}
 	return j.reached.Load() && (errors.As(err, new(*rest.Unreachable)) || errors.As(err, new(*rest.Lost)))
 }
@@ -99,14 +134,59 @@ func (j *Job) sendJSON(ctx context.Context, method, path string, v any) error {
 // caller returns the snapshot.Copy.Call for a bucket.
 func (j *Job) caller(ctx context.Context, bucket string) func(snapshot.Call, *snapshot.Message) (*snapshot.Message, error) {
 	return func(call snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
-		body, err := j.do(ctx, http.MethodPost, fmt.Sprintf("/v1/snapshots/%s/%s", bucket, call), "application/octet-stream", m.Encode())
-		if p, ok := errors.AsType[*rest.Problem](err); ok && call == snapshot.Scan && p.Status == http.StatusConflict {
+		if call != snapshot.Scan {
+			reply, _, err := j.callWithRecords(ctx, bucket, call, *m) // the response to a Read may have only the first keys
+			return reply, err
+		}
+		body, err := j.do(ctx, http.MethodPost, callPath(bucket, call), octets, m.Encode())
+		if hasStatus(err, http.StatusConflict) {
 			return nil, snapshot.ErrRestart
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		return snapshot.Decode(body)
 	}
+}
+
+const octets = "application/octet-stream"
+
+func callPath(bucket string, call snapshot.Call) string {
+	return fmt.Sprintf("/v1/snapshots/%s/%s", bucket, call)
+}
+
+func hasStatus(err error, status int) bool {
+	p, ok := errors.AsType[*rest.Problem](err)
+	return ok && p.Status == status
+}
+
+// callWithRecords makes a call with as many of m's first records as get through, and returns their number. It fails
+// with status 413 only if the first record alone is too large.
+func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.Call, m snapshot.Message) (*snapshot.Message, int, error) {
+	var body []byte
+	attempt := func() (err error) {
+		m.Records = j.batch.take(m.Records)
+		began := time.Now()
+		body, err = j.doOnce(ctx, http.MethodPost, callPath(bucket, call), octets, m.Encode())
+		// Some proxies close the connection in place of a 413, so a lost reply counts however soon it is lost.
+		overtaxed := errors.As(err, new(*rest.Lost)) || j.passes(err) && time.Since(began) > j.Client.Timeout/2
+		if err == nil {
+			j.batch.succeeded()
+		} else if overtaxed {
+			j.batch.tooSlow()
+		}
+		return err
+	}
+	err := j.retry(ctx, attempt)
+	for hasStatus(err, http.StatusRequestEntityTooLarge) && len(m.Records) > 1 {
+		j.batch.tooLarge(m.Records)
+		err = j.retry(ctx, attempt)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	reply, err := snapshot.Decode(body)
+	return reply, len(m.Records), err
 }
 
 // eachPart calls do for the parts from to to-1 of a bucket, several at a time, until one fails.

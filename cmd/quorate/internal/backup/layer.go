@@ -64,11 +64,11 @@ func (w *layerWriter) flush(ctx context.Context) error {
 
 // readChunk returns the records of one of a chunk's files, after checking all of it.
 func readChunk(ctx context.Context, s Store, c Chunk, suffix string) ([]byte, error) {
-	want := c.Data
-	if suffix == keysSuffix {
-		want = c.Keys
-	}
+	want := c.file(suffix)
 	data, err := s.Get(ctx, c.Name+suffix)
+	if errors.Is(err, fs.ErrNotExist) { // R8
+		data, err = s.Get(ctx, c.Name+suffix)
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = errors.New("is missing")
@@ -92,6 +92,10 @@ type partReader struct {
 	store  Store
 	suffix string
 	layers []layerReader
+	// With skipDamage, a damaged file of data is replaced by its file of keys. That tells which records to leave out,
+	// so that no older layer's value takes their place. damage then has the errors of such files.
+	skipDamage bool
+	damage     faults
 }
 
 type layerReader struct {
@@ -100,6 +104,7 @@ type layerReader struct {
 	rest   []byte  // of its records
 	head   snapshot.Record
 	taken  bool // head is used up
+	values bool // the current chunk's records have their values
 }
 
 // readPart returns a reader of the part's files with the given suffix.
@@ -131,7 +136,8 @@ func (r *partReader) next(ctx context.Context) (*snapshot.Record, error) {
 			l := &r.layers[i]
 			l.taken = l.taken || bytes.Equal(l.head.Key, least.Key)
 		}
-		if least.Fingerprint != 0 {
+		lost := r.suffix == dataSuffix && len(least.Values) == 0
+		if least.Fingerprint != 0 && !lost {
 			return &least, nil
 		}
 	}
@@ -140,21 +146,35 @@ func (r *partReader) next(ctx context.Context) (*snapshot.Record, error) {
 // advance reads the layer's next record if its head is used up and it has one.
 func (r *partReader) advance(ctx context.Context, l *layerReader) (err error) {
 	for l.taken && len(l.rest) == 0 && len(l.chunks) > 0 {
-		if l.rest, err = readChunk(ctx, r.store, l.chunks[0], r.suffix); err != nil {
+		if err := r.nextChunk(ctx, l); err != nil {
 			return err
 		}
-		l.name, l.chunks = l.chunks[0].Name, l.chunks[1:]
 	}
 	if !l.taken || len(l.rest) == 0 {
 		return nil
 	}
 	last := l.head
 	l.head, l.rest, err = snapshot.DecodeRecord(l.rest)
-	hasValues := l.head.Fingerprint != 0 && r.suffix == dataSuffix
+	hasValues := l.head.Fingerprint != 0 && l.values
 	if l.taken = false; err != nil || snapshot.ByKey(last, l.head) >= 0 || hasValues != (len(l.head.Values) > 0) {
 		return fmt.Errorf("%w: %v/%s%s has an invalid record", ErrDamaged, r.store, l.name, r.suffix)
 	}
 	return nil
+}
+
+// nextChunk reads the layer's next chunk.
+func (r *partReader) nextChunk(ctx context.Context, l *layerReader) (err error) {
+	c := l.chunks[0]
+	l.chunks = l.chunks[1:]
+	l.name = c.Name
+	l.values = r.suffix == dataSuffix
+	l.rest, err = readChunk(ctx, r.store, c, r.suffix)
+	if r.skipDamage && errors.Is(err, ErrDamaged) {
+		r.damage = append(r.damage, err)
+		l.values = false
+		l.rest, err = readChunk(ctx, r.store, c, keysSuffix)
+	}
+	return err
 }
 
 // each calls f with every live record.

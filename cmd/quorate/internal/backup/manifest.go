@@ -19,8 +19,8 @@ import (
 // format is the version of a backup's files.
 const format = 1
 
-// A backup is a directory, named by the time in UTC at which it began. It is complete once it has a
-// manifest, which is written last.
+// A backup is a directory, named by the time in UTC at which it began. It is finished once it has a
+// manifest, which is written last. It is then complete, or else partial: it lacks parts that could not be copied.
 const (
 	idLayout     = "20060102-150405.000"
 	manifestName = "manifest.json"
@@ -28,6 +28,8 @@ const (
 	// baseName is the manifest of the earlier parts that the backup builds on. It is written once, before
 	// anything else, and Prune removes it before anything else (R7).
 	baseName = "base.json"
+	// claimPrefix begins the name of a file by which one run of Create claims the directory.
+	claimPrefix = "claim."
 )
 
 // Reasons why a backup cannot be read or restored.
@@ -37,6 +39,7 @@ var (
 	ErrNewer      = errors.New("the backup was written by a newer quorate")
 	ErrIncomplete = errors.New("the backup is incomplete")
 	ErrConflict   = errors.New("nothing was restored")
+	ErrDiffers    = errors.New("differs from the backup")
 )
 
 // Manifest lists the contents of a backup.
@@ -50,7 +53,7 @@ type Manifest struct {
 // Bucket is one bucket of a backup.
 type Bucket struct {
 	snapshot.Bucket
-	// Parts have no key in common. There is one for each partition; it is nil until that is copied.
+	// Parts have no key in common. There is one for each partition; it is nil unless that was copied.
 	Parts []*Part `json:"parts"`
 }
 
@@ -76,8 +79,40 @@ type File struct {
 
 func fileOf(data []byte) File { return File{len(data), fmt.Sprintf("%x", sha256.Sum256(data))} }
 
-// Complete reports whether the backup has finished.
-func (m *Manifest) Complete() bool { return !m.Finished.IsZero() }
+// file returns the description of the file with the given suffix.
+func (c Chunk) file(suffix string) File {
+	if suffix == keysSuffix {
+		return c.Keys
+	}
+	return c.Data
+}
+
+// IsFinished reports whether the backup has come to its end, so that what it has can be restored.
+func (m *Manifest) IsFinished() bool { return !m.Finished.IsZero() }
+
+// IsPruned reports whether the directory holds no backup, but at most files that later ones build on.
+func (m *Manifest) IsPruned() bool { return !m.IsFinished() && len(m.Buckets) == 0 }
+
+// Complete reports whether the backup is finished and has all parts of the named buckets. No names means all buckets.
+func (m *Manifest) Complete(names ...string) bool {
+	lacksParts := func(b Bucket) bool { return selected(names, b.Name) && len(b.MissingParts()) > 0 }
+	return m.IsFinished() && !slices.ContainsFunc(m.Buckets, lacksParts)
+}
+
+// selected reports whether a bucket is among names, where none means all.
+func selected(names []string, bucket string) bool {
+	return len(names) == 0 || slices.Contains(names, bucket)
+}
+
+// MissingParts returns the numbers of the parts that were not copied.
+func (b *Bucket) MissingParts() (missing []int) {
+	for p, part := range b.Parts {
+		if part == nil {
+			missing = append(missing, p)
+		}
+	}
+	return missing
+}
 
 // Chunks returns all chunks of the bucket.
 func (b *Bucket) Chunks() (all []Chunk) {
@@ -132,13 +167,13 @@ func decodeManifest(data []byte) (*Manifest, error) {
 func (m *Manifest) valid() bool {
 	outside := func(c Chunk) bool { return !fs.ValidPath(c.Name) || !isID(path.Dir(c.Name)) }
 	return isID(m.ID) && !slices.ContainsFunc(m.Buckets, func(b Bucket) bool {
-		return !hashring.ValidBucketName(b.Name) || len(b.Parts) == 0 || m.Complete() && slices.Contains(b.Parts, nil) || slices.ContainsFunc(b.Chunks(), outside)
+		return !hashring.ValidBucketName(b.Name) || len(b.Parts) == 0 || slices.ContainsFunc(b.Chunks(), outside)
 	})
 }
 
 func isID(name string) bool {
-	_, err := time.Parse(idLayout, name)
-	return err == nil
+	t, err := time.Parse(idLayout, name)
+	return err == nil && t.Format(idLayout) == name // Parse accepts other spellings too
 }
 
 // timeOf returns the time at which a backup began.
@@ -149,64 +184,112 @@ func timeOf(id string) time.Time {
 
 // IDs returns the backups in a store, oldest first.
 func IDs(ctx context.Context, s Store) ([]string, error) {
-	names, err := s.List(ctx, "")
-	if slices.Contains(names, "identity") {
+	top, err := listTop(ctx, s)
+	return top.ids(), err
+}
+
+func listTop(ctx context.Context, s Store) (Listing, error) {
+	top, err := s.List(ctx, "")
+	if top.has("identity") {
 		return nil, fmt.Errorf("%v is a node's data directory, not a place for backups; make one with `quorate backup create`", s)
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !isID(name) })
-	slices.Sort(names)
-	return names, err
+	return top, err
 }
 
-// Load reads the manifest of a backup, which may be incomplete. One that was pruned has no buckets.
+// ids returns the entries that may be backups, oldest first.
+func (l Listing) ids() (ids []string) {
+	for name, e := range l {
+		if isID(name) && (e.Kind == Directory || e.Kind == Link || e.Kind == BrokenLink) {
+			ids = append(ids, name)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Load reads the manifest of a backup, which may be unfinished or pruned.
 func Load(ctx context.Context, s Store, id string) (*Manifest, error) {
-	m, err := loadFirst(ctx, s, id, manifestName)
-	if m != nil || err != nil {
-		return m, err
+	name, data, err := fetchFirst(ctx, s, id, manifestName, baseName)
+	switch {
+	case err != nil:
+		return nil, err
+	case name == "": // even if it has saved its progress again since
+		return &Manifest{ID: id}, nil
+	case name == manifestName:
+		return decodeFile(s, id, name, data)
 	}
-	// A backup that was pruned while it ran may have saved its progress again.
-	begun, err := hasBase(ctx, s, id)
-	if begun {
-		m, err = loadFirst(ctx, s, id, progressName)
+	// The progress is the only file that is ever overwritten, and rclone removes the old object when that fails.
+	// Without it, the base still tells which buckets the backup is about.
+	progress, err := s.Get(ctx, path.Join(id, progressName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	if m == nil && err == nil {
-		m = &Manifest{ID: id}
-	}
-	return m, err
-}
-
-// loadFirst reads the first of the named manifests that a backup has, or returns nil.
-func loadFirst(ctx context.Context, s Store, id string, names ...string) (*Manifest, error) {
-	for _, name := range names {
-		data, err := s.Get(ctx, path.Join(id, name))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		m, err := decodeManifest(data)
-		if err == nil && m.ID != id {
-			err = fmt.Errorf("%w: this is the manifest of %s", ErrDamaged, m.ID)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%v/%s/%s: %w", s, id, name, err)
-		}
+	if m, err := decodeFile(s, id, progressName, progress); err == nil {
 		return m, nil
 	}
-	return nil, nil
+	m, err := decodeFile(s, id, name, data)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range m.Buckets {
+		clear(b.Parts) // they belong to earlier backups, which may have been pruned before the base was written
+	}
+	return m, nil
+}
+
+// fetchAttempts is how often fetchFirst looks. A file may be written or removed between its two questions.
+const fetchAttempts = 3
+
+// fetchFirst reads the first of the named files that a backup has, and returns its name, or "" if there is none. A
+// file counts as absent only if the store also leaves it out of a listing (R8).
+func fetchFirst(ctx context.Context, s Store, id string, names ...string) (name string, data []byte, err error) {
+	var disputed string
+	for range fetchAttempts {
+		var absent []string
+		for _, name = range names {
+			data, err = s.Get(ctx, path.Join(id, name))
+			if !errors.Is(err, fs.ErrNotExist) {
+				break
+			}
+			absent = append(absent, name)
+			name, err = "", nil
+		}
+		if err != nil || len(absent) == 0 {
+			return name, data, err
+		}
+		listing, err := s.List(ctx, id)
+		if err != nil {
+			return "", nil, err
+		}
+		i := slices.IndexFunc(absent, listing.has)
+		if i < 0 {
+			return name, data, nil
+		}
+		disputed = absent[i]
+	}
+	return "", nil, fmt.Errorf("%v/%s/%s is listed, but reading it says that it does not exist", s, id, disputed)
+}
+
+// decodeFile decodes one of the three manifests of a backup.
+func decodeFile(s Store, id, name string, data []byte) (*Manifest, error) {
+	m, err := decodeManifest(data)
+	if err == nil && m.ID != id {
+		err = fmt.Errorf("%w: this is the manifest of %s", ErrDamaged, m.ID)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%v/%s/%s: %w", s, id, name, err)
+	}
+	return m, nil
 }
 
 // hasBase reports whether a backup has begun and has not been pruned.
 func hasBase(ctx context.Context, s Store, id string) (bool, error) {
-	_, err := s.Get(ctx, path.Join(id, baseName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
+	name, _, err := fetchFirst(ctx, s, id, baseName)
+	return name != "" && err == nil, err
 }
 
-// Find returns the complete backup with the given id, or the newest one if id is empty. skipped lists the
-// incomplete backups that are newer than that.
+// Find returns the finished backup with the given id, or the newest one if id is empty. skipped lists the
+// unfinished backups that are newer than that.
 func Find(ctx context.Context, s Store, id string) (m *Manifest, skipped []string, err error) {
 	ids, err := IDs(ctx, s)
 	if err != nil {
@@ -216,10 +299,11 @@ func Find(ctx context.Context, s Store, id string) (m *Manifest, skipped []strin
 		if id != "" && next != id {
 			continue
 		}
-		if m, err = Load(ctx, s, next); err != nil || m.Complete() {
+		m, err = Load(ctx, s, next)
+		if err != nil || m.IsFinished() {
 			return m, skipped, err
 		}
-		if len(m.Buckets) > 0 {
+		if !m.IsPruned() {
 			skipped = append(skipped, next)
 		}
 	}

@@ -151,10 +151,14 @@ func TestPruneDuringABackup(t *testing.T) {
 // checkAll reads every complete backup.
 func (r *rig) checkAll() {
 	r.Helper()
-	r.must(eachBackup(r.ctx, r.store, func(m *Manifest, _ []rank) {
+	ids, err := IDs(r.ctx, r.store)
+	r.must(err)
+	for _, id := range ids {
+		m, err := Load(r.ctx, r.store, id)
+		r.must(err)
 		for i := 0; i < len(m.Buckets) && m.Complete(); i++ {
 			_, err := r.job().Check(r.ctx, &m.Buckets[i])
 			r.must(err)
 		}
-	}))
+	}
 }

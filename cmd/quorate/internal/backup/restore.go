@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,13 +16,8 @@ import (
 	"github.com/quoratedb/quorate/node/snapshot"
 )
 
-const (
-	// A call restores at most batchRecords records and about batchBytes.
-	batchRecords = 500
-	batchBytes   = 1 << 20
-	// incarnationGap is the range, in microseconds, from which a restore draws its incarnation if the clock is behind.
-	incarnationGap = 1_000_000
-)
+// incarnationGap is the range, in microseconds, from which a restore draws its incarnation if the clock is behind.
+const incarnationGap = 1_000_000
 
 // Target is a bucket of a backup, and the name under which it is restored.
 type Target struct {
@@ -29,9 +25,12 @@ type Target struct {
 	Name string
 }
 
-// Restore restores buckets of a backup, or continues to. It changes nothing unless all of them can be restored,
+// Restore restores buckets of a backup, or continues to. It changes nothing unless all of them may be restored,
 // and otherwise returns ErrConflict. A merge adds every key that a bucket lacks, even one that was deleted.
 // Otherwise a bucket must be absent, or else be empty and not the one that was backed up (R4).
+//
+// It goes on after a part or a bucket has failed, and then returns Gaps. Such a bucket stays marked as partly
+// restored. A bucket that was restored from this backup before is compared with it, and is a gap if it differs.
 func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge bool) error {
 	src, err := j.source(ctx)
 	if err != nil {
@@ -55,29 +54,92 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 			return fmt.Errorf("bucket %s: %w", t.Name, err)
 		}
 	}
-	if src, err = j.source(ctx); err != nil {
-		return err
-	}
+	var gaps Gaps
 	for i, t := range targets {
-		b := findBucket(src, t.Name)
-		if b == nil {
-			return fmt.Errorf("bucket %s was %w in the cluster after it was created", t.Name, ErrNotFound)
-		}
-		wanted := func(context.Context, []byte) (bool, error) { return true, nil }
-		if merge {
-			if err := j.mergeStripes(ctx, b, t.From, states[i].Incarnation); err != nil {
-				return err
-			}
-			wanted = func(_ context.Context, key []byte) (bool, error) {
-				_, _, stripe := core.SplitStripeKey(key)
-				return !stripe, nil
-			}
-		}
-		if err := j.fill(ctx, b, t.From, states[i], wanted); err != nil {
+		more, err := j.restoreBucket(ctx, t, states[i], merge)
+		gaps = append(gaps, more...)
+		if bucketIsGone(err) || errors.Is(err, errSuperseded) {
+			gaps = append(gaps, Gap{t.Name, wholeBucket, errSuperseded})
+		} else if err != nil {
 			return err
 		}
 	}
-	return nil
+	for i, t := range targets { // last, because it reads all of a bucket
+		if states[i].Left > 0 {
+			continue
+		}
+		if err := j.compareRestored(ctx, t); err != nil {
+			gaps = append(gaps, Gap{t.Name, wholeBucket, err})
+		}
+	}
+	return cmp.Or(ctx.Err(), gaps.orNil())
+}
+
+var errSuperseded = errors.New("it was deleted during the restore, or another restore into it has begun")
+
+// restoreBucket restores the parts that state has left.
+func (j *Job) restoreBucket(ctx context.Context, t Target, state hashring.Restore, merge bool) (Gaps, error) {
+	if state.Left == 0 {
+		return nil, nil
+	}
+	b, err := j.bucketOf(ctx, t.Name, state)
+	if err != nil {
+		return nil, err
+	}
+	if !merge {
+		return j.fill(ctx, b, t.From, state, func(context.Context, snapshot.Record) (bool, error) { return true, nil })
+	}
+	gaps, err := j.mergeStripes(ctx, b, t.From, state.Incarnation)
+	if err != nil {
+		return gaps, err
+	}
+	if len(gaps) == 0 {
+		return j.fill(ctx, b, t.From, state, func(_ context.Context, r snapshot.Record) (bool, error) { return !core.IsStripe(r.Key), nil })
+	}
+	// A counter that lacks a stripe would keep its wrong sum for good. So striped counters wait for the next attempt,
+	// and no part counts as done.
+	unstriped := func(_ context.Context, r snapshot.Record) (bool, error) {
+		striped := slices.ContainsFunc(r.Values, func(v snapshot.Value) bool { return v.Stripes != 0 })
+		return !core.IsStripe(r.Key) && !striped, nil
+	}
+	more, err := j.everyPart(ctx, b.Name, 0, len(t.From.Parts), func(ctx context.Context, p int) error {
+		return j.restorePart(ctx, b, t.From.Parts[p], state.Incarnation, unstriped)
+	})
+	if len(more) > 0 { // the same files were read again
+		gaps = more
+	}
+	return append(gaps, Gap{b.Name, wholeBucket, errors.New("its striped counters were left out, because stripes may be missing")}), err
+}
+
+// bucketOf returns the bucket in which a restore has begun. It waits for a node that is behind.
+func (j *Job) bucketOf(ctx context.Context, name string, state hashring.Restore) (*snapshot.Bucket, error) {
+	for pause := pauseMin; pause < 2*pauseMax; pause *= 2 {
+		src, err := j.source(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if b := findBucket(src, name); b != nil && b.Restore.Incarnation == state.Incarnation {
+			return b, nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return nil, errSuperseded
+}
+
+// compareRestored returns an error unless a bucket that was restored before still holds what the backup does.
+func (j *Job) compareRestored(ctx context.Context, t Target) error {
+	j.Note("bucket %s has already been restored from this backup; comparing them", t.Name)
+	j.Parts.Add(int64(len(t.From.Parts)))
+	stored, live, err := j.Verify(ctx, t)
+	if err != nil || stored == live {
+		return err
+	}
+	return fmt.Errorf("it was restored before and now %w, with %d values instead of %d; it was left as it is. "+
+		"--undelete adds the keys that it lacks; to roll it back, delete it first", ErrDiffers, live.Values, stored.Values)
 }
 
 // plan returns the state from which t is to be restored: a new one, or that of an earlier attempt.
@@ -96,28 +158,30 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 		return state, fmt.Errorf("bucket %s %s; %w. Restore it under another name with --bucket %s=NAME, or delete it first", t.Name, why, ErrConflict, t.From.Name)
 	}
 	const orMerge = " (--undelete adds the keys that it lacks, including those deleted since the backup)"
-	switch old := b.Restore; {
+	old := b.Restore
+	begun := old.Source == state.Source && old.Left <= state.Left
+	switch {
 	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict || t.From.Tags && !b.Tags:
 		return refuse("has another mode, conflict or tags setting than the backup")
-	case old.Source == state.Source && old.Left > 0 && old.Left <= state.Left:
-		j.Note("bucket %s: continuing with %d of %d parts left", t.Name, old.Left, state.Left)
-		return old, nil
-	case merge:
+	case merge && (!begun || old.Left == 0):
 		return state, nil
-	case old.Source == state.Source:
-		j.Note("bucket %s has already been restored from this backup", t.Name)
-		return old, nil
-	case src.Cluster == m.Cluster && b.ID == t.From.ID:
+	case !merge && src.Cluster == m.Cluster && b.ID == t.From.ID:
 		return refuse("is the one that was backed up" + orMerge)
 	}
 	walked, err := j.eachRecord(ctx, src, b, func(snapshot.Record) error { return errNotEmpty })
 	switch {
 	case !errors.Is(err, errNotEmpty):
-		// The tombstones of an emptied bucket must not keep keys out. A strong bucket does not report its own.
-		state.Merge = walked || b.Mode == hashring.Strong
+		// Whatever an earlier attempt has restored is gone, so this one begins anew. The tombstones of an emptied bucket
+		// must not keep keys out. A strong bucket does not report its own.
+		state.Merge = merge || walked || b.Mode == hashring.Strong
 		return state, err
-	case b.Restore.Left > 0:
-		return refuse("is partly restored from " + b.Restore.Source + " (to continue, name that backup with --id and repeat the other flags)")
+	case begun:
+		if old.Left > 0 {
+			j.Note("bucket %s: continuing with %d of %d parts left", t.Name, old.Left, state.Left)
+		}
+		return old, nil
+	case old.Left > 0:
+		return refuse("is partly restored from " + old.Source + " (to continue, name that backup with --id and repeat the other flags)")
 	}
 	return refuse("is not empty" + orMerge)
 }
@@ -129,7 +193,9 @@ var errNotEmpty = errors.New("not empty")
 func newIncarnation(from *Bucket, own uint64, now time.Time) uint64 {
 	highest := max(own, from.Restore.Incarnation)
 	for _, p := range from.Parts {
-		highest = max(highest, p.Cut.Incarnation/uint64(time.Microsecond))
+		if p != nil {
+			highest = max(highest, p.Cut.Incarnation/uint64(time.Microsecond))
+		}
 	}
 	if clock := uint64(max(0, now.UnixMicro())); clock > highest+incarnationGap {
 		return clock
@@ -172,14 +238,15 @@ func (j *Job) fit(b *snapshot.Bucket, from *Bucket, src *snapshot.Source) {
 	}
 }
 
-// filter reports whether a key is to be restored.
-type filter func(ctx context.Context, key []byte) (bool, error)
+// filter reports whether a record is to be restored.
+type filter func(ctx context.Context, r snapshot.Record) (bool, error)
 
 // mergeStripes restores the stripes of the counters that the bucket lacks. An old stripe would change the sum
 // of one that it has. It runs before the counters' own keys are restored, so it can be repeated.
-func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket, incarnation uint64) error {
-	lacked := func(ctx context.Context, key []byte) (bool, error) {
-		counter, _, stripe := core.SplitStripeKey(key)
+func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket, incarnation uint64) (Gaps, error) {
+	j.Parts.Add(int64(len(from.Parts)))
+	lacked := func(ctx context.Context, r snapshot.Record) (bool, error) {
+		counter, _, stripe := core.SplitStripeKey(r.Key)
 		if !stripe {
 			return false, nil
 		}
@@ -189,59 +256,112 @@ func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket
 		}
 		return err == nil && len(m.Records[0].Values) == 0, err
 	}
-	return eachPart(ctx, b.Name, 0, len(from.Parts), func(ctx context.Context, p int) error {
+	return j.everyPart(ctx, b.Name, 0, len(from.Parts), func(ctx context.Context, p int) error {
 		return j.restorePart(ctx, b, from.Parts[p], incarnation, lacked)
 	})
 }
 
-// fill writes the parts that are left, and records its progress in the bucket.
-func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state hashring.Restore, wanted filter) error {
+// fill writes the parts that are left, and records its progress in the bucket. The progress stops at the first part
+// that fails, so the next attempt begins there.
+func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state hashring.Restore, wanted filter) (Gaps, error) {
 	n := len(from.Parts)
 	var mu sync.Mutex // guards state, done and progress
 	done, progress := make([]bool, n), j.newSaver()
 	save := func() error {
+		// The request names the bucket, and must not mark another one that has taken the name.
+		if _, err := j.bucketOf(ctx, b.Name, state); err != nil {
+			return err
+		}
 		return j.sendJSON(ctx, http.MethodPatch, "/v1/buckets/"+b.Name, map[string]any{"restore": state})
 	}
-	return eachPart(ctx, b.Name, n-int(state.Left), n, func(ctx context.Context, p int) error {
+	gaps, err := j.everyPart(ctx, b.Name, n-int(state.Left), n, func(ctx context.Context, p int) error {
 		if err := j.restorePart(ctx, b, from.Parts[p], state.Incarnation, wanted); err != nil {
 			return err
 		}
-		j.Done.Add(1)
 		mu.Lock()
 		defer mu.Unlock()
-		for done[p] = true; state.Left > 0 && done[n-int(state.Left)]; {
+		done[p] = true
+		for state.Left > 0 && done[n-int(state.Left)] {
 			state.Left--
 		}
 		if state.Left == 0 {
-			return save()
+			return nil
 		}
 		return progress.maybe(save)
 	})
+	if err != nil {
+		return gaps, err
+	}
+	return gaps, save()
 }
 
+// tooLargeShown limits the keys of one part that are named as too large.
+const tooLargeShown = 100
+
+// restorePart restores all wanted records of a part that can be read and sent. part may be nil.
 func (j *Job) restorePart(ctx context.Context, b *snapshot.Bucket, part *Part, incarnation uint64, wanted filter) error {
-	call, size := j.caller(ctx, b.Name), 0
-	batch := &snapshot.Message{Bucket: b.ID, Incarnation: incarnation}
-	send := func() (err error) {
-		if len(batch.Records) > 0 {
-			_, err = call(snapshot.Restore, batch)
-			j.Keys.Add(int64(len(batch.Records)))
-		}
-		batch.Records, size = slices.Delete(batch.Records, 0, len(batch.Records)), 0
-		return err
+	if part == nil {
+		return errNotCopied
 	}
-	err := readPart(j.Store, part, dataSuffix).each(ctx, func(r snapshot.Record) error {
-		if ok, err := wanted(ctx, r.Key); !ok {
+	w := &recordWriter{job: j, bucket: b, incarnation: incarnation}
+	reader := readPart(j.Store, part, dataSuffix)
+	reader.skipDamage = true
+	err := reader.each(ctx, func(r snapshot.Record) error {
+		if ok, err := wanted(ctx, r); !ok {
 			return err
 		}
-		batch.Records, size = append(batch.Records, r), size+r.Size()
-		if len(batch.Records) < batchRecords && size < batchBytes {
-			return nil
-		}
-		return send()
+		return w.add(ctx, r)
 	})
-	if err != nil {
-		return err
+	if err == nil || errors.Is(err, ErrDamaged) { // what was read before the damage is intact
+		err = cmp.Or(w.flush(ctx), err)
 	}
-	return send()
+	return slices.Concat(faults{err}, reader.damage, w.tooLarge).orNil()
+}
+
+// recordWriter restores records in batches.
+type recordWriter struct {
+	job         *Job
+	bucket      *snapshot.Bucket
+	incarnation uint64
+
+	pending  []snapshot.Record
+	bytes    int    // of pending
+	tooLarge faults // the records that were refused even on their own
+}
+
+func (w *recordWriter) add(ctx context.Context, r snapshot.Record) error {
+	if len(w.pending) == batchRecords || w.bytes+r.Size() > batchBytes {
+		if err := w.flush(ctx); err != nil {
+			return err
+		}
+	}
+	w.pending = append(w.pending, r)
+	w.bytes += r.Size()
+	return nil
+}
+
+func (w *recordWriter) flush(ctx context.Context) error {
+	for rest := w.pending; len(rest) > 0; {
+		m := snapshot.Message{Bucket: w.bucket.ID, Incarnation: w.incarnation, Records: rest}
+		_, sent, err := w.job.callWithRecords(ctx, w.bucket.Name, snapshot.Restore, m)
+		switch {
+		case hasStatus(err, http.StatusRequestEntityTooLarge):
+			if len(w.tooLarge) < tooLargeShown {
+				w.tooLarge = append(w.tooLarge, fmt.Errorf("key %q needs a request of about %d bytes; raise the proxy's limit, "+
+					"or give the address of a node: %w", rest[0].Key, rest[0].Size(), err))
+			}
+			rest = rest[1:]
+		case hasStatus(err, http.StatusConflict):
+			return fmt.Errorf("%w: %w", errSuperseded, err)
+		case err != nil:
+			return err
+		default:
+			w.job.Keys.Add(int64(sent))
+			rest = rest[sent:]
+		}
+	}
+	clear(w.pending)
+	w.pending = w.pending[:0]
+	w.bytes = 0
+	return nil
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -21,8 +22,31 @@ func TestRestoreIntoEmptiedBuckets(t *testing.T) {
 
 	r.do("DELETE", "/v1/kv/e2/k1", "")
 	r.do("DELETE", "/v1/kv/s2/k1", "")
-	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false)) // it has finished before
+	err := r.job().Restore(r.ctx, m, targets(m, "2"), false) // it has finished before
+	if !errors.Is(err, ErrDiffers) {
+		t.Errorf("a second restore into buckets that lack a key: %v", err)
+	}
 	r.want("2", "k1", "absent")
+}
+
+// R4: a bucket's record of a restore does not count once all its keys are deleted.
+func TestSecondRestoreIntoEmptiedBuckets(t *testing.T) {
+	r := newRig(t)
+	m := r.create(40)
+	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
+	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false)) // nothing has changed
+	for _, left := range []string{`"left":0`, `"left":1`} {   // the first restore has finished, or was interrupted
+		for _, b := range buckets {
+			r.do("PATCH", "/v1/buckets/"+b+"2", strings.Replace(r.restoreOf(b+"2"), `"left":0`, left, 1))
+			for i := range 20 {
+				r.do("DELETE", fmt.Sprint("/v1/kv/", b, "2/k", i), "")
+			}
+		}
+		r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
+		if !r.equal(m, "2") {
+			t.Errorf("with %s, the second restore has left keys out", left)
+		}
+	}
 }
 
 // R4: a merge restores a striped counter as a whole, or leaves it as it is.
@@ -42,6 +66,17 @@ func TestMergeOfStripedCounters(t *testing.T) {
 	r.each("DELETE", "deleted", "")
 	r.each("DELETE", "renewed", "")
 	add("renewed", `{"delta":1,"stripes":4}`)
+	for _, b := range m.Buckets[0].Parts { // R9: an attempt that lacks a part leaves no counter with a wrong sum
+		kept := *b
+		*b = Part{Layers: [][]Chunk{{{Name: m.ID + "/missing"}}}}
+		if err := r.job().Restore(r.ctx, m, targets(m, "")[:1], true); !errors.Is(err, ErrDamaged) {
+			t.Errorf("a merge with a missing file: %v", err)
+		}
+		*b = kept
+		if got := r.do("GET", "/v1/kv/e/deleted", ""); got != "absent" {
+			t.Fatalf("the counter was restored as %s while stripes may be missing", got)
+		}
+	}
 	r.must(r.job().Restore(r.ctx, m, targets(m, ""), true))
 	r.want("", "deleted", "80")
 	r.want("", "renewed", "1")

@@ -13,8 +13,8 @@ import (
 // backup of a series, under the same name, continues that series.
 type series struct {
 	newest string // the id of its newest backup, complete or not
-	// The complete backups, without and with a restore of the bucket under way.
-	whole, partial int
+	// The backups that have all of the bucket, without and with a restore of it under way.
+	whole, restoring int
 }
 
 type seriesKey struct {
@@ -36,26 +36,38 @@ type history struct {
 	heirs  map[string]*series // by hashring.Restore.Source
 }
 
-func (h *history) add(m *Manifest) (ranks []rank) {
+func newHistory() *history { return &history{map[seriesKey]*series{}, map[string]*series{}} }
+
+// copies returns the number of whole copies so far in the series of a bucket of m.
+func (h *history) copies(m *Manifest, b *Bucket) int {
+	if s := h.series[seriesKey{m.Cluster, b.ID, b.Name}]; s != nil {
+		return s.whole
+	}
+	return 0
+}
+
+// add returns the ranks of m's buckets. Only those in usable replace older copies.
+func (h *history) add(m *Manifest, usable map[string]bool) (ranks []rank) {
 	for _, b := range m.Buckets {
-		key, whole := seriesKey{m.Cluster, b.ID, b.Name}, m.Complete() && b.Restore.Left == 0
+		key := seriesKey{m.Cluster, b.ID, b.Name}
+		whole := usable[b.Name] && b.Restore.Left == 0
 		s := h.series[key]
 		if s == nil {
 			s = &series{newest: m.ID}
 		}
-		if heir := h.heirs[restoreSource(m.ID, b.Name)]; heir != nil && s.whole+s.partial == 0 {
+		if heir := h.heirs[restoreSource(m.ID, b.Name)]; heir != nil && s.whole+s.restoring == 0 {
 			s = heir
 		}
 		h.series[key] = s
 		r := rank{b.Name, s.whole, s.newest}
-		if !whole {
-			r.newer += s.partial
+		if !m.IsFinished() || b.Restore.Left > 0 {
+			r.newer += s.restoring
 		}
 		ranks = append(ranks, r)
 		if whole {
 			s.whole++
-		} else if m.Complete() {
-			s.partial++
+		} else if usable[b.Name] {
+			s.restoring++
 		}
 		if whole && path.Base(b.Restore.Source) == b.Name {
 			h.heirs[b.Restore.Source] = s
@@ -67,30 +79,28 @@ func (h *history) add(m *Manifest) (ranks []rank) {
 // restoreSource is what a bucket records of the backup and bucket from which it is restored.
 func restoreSource(id, bucket string) string { return id + "/" + bucket }
 
-// eachBackup calls visit with every backup in a store, newest first, and with the ranks of its buckets.
-func eachBackup(ctx context.Context, s Store, visit func(*Manifest, []rank)) error {
+// Current returns the backups, newest first, in which one of the named buckets is not replaced by a newer backup
+// that is complete in all of them. No names means all buckets. The result may include backups that are not complete.
+func Current(ctx context.Context, s Store, names []string) (current []*Manifest, err error) {
 	ids, err := IDs(ctx, s)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	h := history{map[seriesKey]*series{}, map[string]*series{}}
+	h := newHistory()
 	for _, id := range slices.Backward(ids) {
 		m, err := Load(ctx, s, id)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		visit(m, h.add(m))
-	}
-	return nil
-}
-
-// Current returns the backups, newest first, in which one of the named buckets is not replaced by a newer
-// complete backup. No names means all buckets. The result may include incomplete backups.
-func Current(ctx context.Context, s Store, names []string) (current []*Manifest, err error) {
-	err = eachBackup(ctx, s, func(m *Manifest, ranks []rank) {
-		if slices.ContainsFunc(ranks, func(r rank) bool { return r.newer == 0 && (len(names) == 0 || slices.Contains(names, r.bucket)) }) {
+		complete := m.Complete(names...)
+		usable := map[string]bool{}
+		for _, b := range m.Buckets {
+			usable[b.Name] = complete
+		}
+		unreplaced := func(r rank) bool { return r.newer == 0 && selected(names, r.bucket) }
+		if slices.ContainsFunc(h.add(m, usable), unreplaced) {
 			current = append(current, m)
 		}
-	})
-	return current, err
+	}
+	return current, nil
 }
