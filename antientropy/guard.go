@@ -24,7 +24,7 @@ func Strip(in, local *version.Object, clock version.Vector) *version.Object {
 	case gone == 0:
 		return in
 	}
-	out := &version.Object{Context: in.Context, Siblings: make([]version.Sibling, 0, len(in.Siblings)-gone)}
+	out := &version.Object{Context: in.Context, Siblings: make([]version.Sibling, 0, len(in.Siblings)-gone), Replaced: in.Replaced}
 	for i := range in.Siblings {
 		if s := &in.Siblings[i]; !stale(s, local, clock) {
 			out.Siblings = append(out.Siblings, *s)
@@ -38,15 +38,7 @@ func stale(s *version.Sibling, local *version.Object, clock version.Vector) bool
 }
 
 func holds(o *version.Object, d version.Dot) bool {
-	if o == nil {
-		return false
-	}
-	for i := range o.Siblings {
-		if o.Siblings[i].Dot == d {
-			return true
-		}
-	}
-	return false
+	return o != nil && o.Sibling(d) != nil
 }
 
 // Purgeable reports whether an owner may drop a key once the purge clock reaches clock: the key has only
@@ -70,11 +62,11 @@ func Expire(o *version.Object, atMS int64) *version.Object {
 	if o == nil || !expired(o, atMS) {
 		return o
 	}
-	out := &version.Object{Context: o.Context, Siblings: make([]version.Sibling, len(o.Siblings))}
+	out := &version.Object{Context: o.Context, Siblings: make([]version.Sibling, len(o.Siblings)), Replaced: o.Replaced}
 	copy(out.Siblings, o.Siblings)
 	for i := range out.Siblings {
 		if s := &out.Siblings[i]; expiredSibling(s, atMS) {
-			*s = version.Sibling{Dot: s.Dot, HLC: s.HLC, Tombstone: true, Request: s.Request}
+			*s = version.Sibling{Dot: s.Dot, HLC: s.HLC, Tombstone: true, Request: s.Request, RetryUntilMS: s.RetryUntilMS}
 		}
 	}
 	return out

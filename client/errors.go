@@ -15,7 +15,7 @@ type Outcome uint8
 // The possible outcomes.
 const (
 	OutcomeNone Outcome = iota // not a write
-	NotApplied                 // the write had no effect on any node
+	NotApplied                 // no attempt of this call had an effect; an earlier call with the same IdempotencyKey may have
 	Applied
 	Unknown // the write may have taken effect, or may do so later
 )
@@ -87,8 +87,9 @@ type Error struct {
 	// "closed" or "bad_answer".
 	Code   string
 	Status int // HTTP status; 0 if no node responded
-	// Outcome covers all attempts of a write. Once an attempt may have been applied it stays Unknown,
-	// unless a strong bucket records that it rejected the write.
+	// Outcome covers all attempts of this call. Once an attempt may have been applied it stays Unknown,
+	// unless a strong bucket records that it rejected the write. A caller that repeats a call must do the
+	// same: NotApplied says nothing about the earlier call.
 	Outcome    Outcome
 	Retryable  bool          // the same call may succeed later
 	RetryAfter time.Duration // 0 if the cluster suggested no delay

@@ -82,7 +82,7 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 	}
 	order = append(order, rest...)
 	var answer resultsJSON
-	f := b.post(ctx, opMulti, c.to, ":get"+query, "", ask, &answer, len(order))
+	f := b.post(ctx, opMulti, c.to, ":get"+query, ask, &answer, len(order))
 	if f != nil {
 		for _, i := range c.items {
 			out[i].Err = f
@@ -127,8 +127,8 @@ func (r *resultJSON) value() *Value {
 }
 
 // post sends JSON to one of the bucket's routes and decodes exactly want results.
-func (b *Bucket) post(ctx context.Context, o op, to *node, route, idempotency string, ask any, answer *resultsJSON, want int) *Error {
-	k := &call{req: request{op: o, bucket: b.name, idempotency: idempotency}, prefer: to, once: o == opBatch && idempotency == ""}
+func (b *Bucket) post(ctx context.Context, o op, to *node, route string, ask any, answer *resultsJSON, want int) *Error {
+	k := &call{req: request{op: o, bucket: b.name}, prefer: to}
 	return b.postCall(ctx, k, route, ask, answer, want)
 }
 
@@ -196,8 +196,8 @@ type operationJSON struct {
 // Operations on the same key run in order. Options apply to all operations; With, IdempotencyKey, IfMatch
 // and IfAbsent are rejected (see Operation). A non-nil error means that nothing was sent.
 //
-// Operations that were not applied are retried. One with an unknown outcome is retried on its own only in
-// a strong bucket, where it takes effect once; otherwise only its whole request is retried.
+// Each operation has an idempotency key of its own, and is retried like a Put or Delete. The *Error of one
+// that fails has that key.
 func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption) ([]Done, error) {
 	k := b.call(opBatch, "")
 	for _, o := range opts {
@@ -212,7 +212,7 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	}
 	ctx, cancel := b.c.within(ctx)
 	defer cancel()
-	ids := b.batchIDs(k, ops)
+	ids := batchIDs(k, ops)
 	query := string(appendQuery(nil, '?', &k.req))
 	for _, items := range splitByKeyOrder(ops) {
 		b.rounds(ctx, items,
@@ -220,7 +220,7 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 				return b.chunks(opPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
 			},
 			func(ctx context.Context, c *chunk) ([]int, *Error) {
-				return b.writeChunk(ctx, c, query, ops, ids, k.once, out)
+				return b.writeChunk(ctx, c, query, ops, ids, out)
 			})
 	}
 	return out, nil
@@ -240,14 +240,9 @@ func splitByKeyOrder(ops []Operation) (parts [][]int) {
 	return parts
 }
 
-// batchIDs returns an idempotency key per operation, or nil unless the bucket is known to be strong and
-// retries are allowed.
-func (b *Bucket) batchIDs(k *call, ops []Operation) []string {
-	strong := b.known.strong.Load()
-	for i := range ops {
-		strong = strong || ops[i].IfMatch != "" || ops[i].IfAbsent
-	}
-	if !strong || k.once {
+// batchIDs returns an idempotency key per operation, or nil if retries are not allowed.
+func batchIDs(k *call, ops []Operation) []string {
+	if k.once {
 		return nil
 	}
 	ids := make([]string, len(ops))
@@ -257,7 +252,7 @@ func (b *Bucket) batchIDs(k *call, ops []Operation) []string {
 	return ids
 }
 
-func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []Operation, ids []string, once bool, out []Done) (again []int, why *Error) {
+func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []Operation, ids []string, out []Done) (again []int, why *Error) {
 	var ask struct {
 		Operations []operationJSON `json:"operations"`
 	}
@@ -269,14 +264,17 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 		ask.Operations = append(ask.Operations, j)
 	}
 	var answer resultsJSON
-	whole := ""
-	if !once {
-		whole = newIdempotencyKey()
+	whole := &call{req: request{op: opBatch, bucket: b.name}, prefer: c.to, once: ids == nil}
+	if ids != nil {
+		whole.req.idempotency = newIdempotencyKey()
 	}
-	f := b.post(ctx, opBatch, c.to, ":batch"+query, whole, ask, &answer, len(c.items))
+	f := b.postCall(ctx, whole, ":batch"+query, ask, &answer, len(c.items))
 	if f != nil {
 		for _, i := range c.items {
 			mine := *f
+			if ids != nil {
+				mine.IdempotencyKey = ids[i]
+			}
 			out[i].fail(&mine)
 		}
 		return nil, nil
@@ -291,10 +289,10 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 			if ids != nil {
 				f.IdempotencyKey = ids[i]
 			}
+			// The result speaks only of the attempt that was answered, and the request may have had others.
+			out[i].unknown = out[i].unknown || whole.unknown || whole.resp.repeated
 			out[i].fail(f)
-			// An unknown outcome can be retried only with the operation's own idempotency key. Without
-			// one, it would count as a new write in the next request.
-			if (f.Outcome == NotApplied || ids != nil) && decide(o, ids == nil, f).again {
+			if decide(o, ids == nil, f).again {
 				again, why = append(again, i), f
 			}
 			continue

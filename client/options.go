@@ -165,7 +165,8 @@ func (k keyOption) applyPut(c *call)    { c.req.idempotency = string(k) }
 func (k keyOption) applyDelete(c *call) { c.req.idempotency = string(k) }
 
 // IdempotencyKey sets the write's idempotency key, in the form <unix_ms>-<random>. To retry after an
-// unknown outcome, pass the IdempotencyKey of the *Error.
+// unknown outcome, pass the IdempotencyKey of the *Error. If that retry fails as NotApplied, the outcome of the
+// write is still unknown.
 func IdempotencyKey(k string) WriteOption { return keyOption(k) }
 
 type onceOption struct{}

@@ -494,3 +494,33 @@ func TestBatchRetriesInOrder(t *testing.T) {
 		t.Errorf("written in this order: %q", written)
 	}
 }
+
+// The request of a batch is sent again, by the client or by net/http. What the second answer refuses, the first
+// attempt may have applied.
+func TestALaterRefusalDoesNotSettleABatch(t *testing.T) {
+	for name, first := range map[string]func(http.ResponseWriter){
+		"the connection breaks": func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+		"the node times out": func(w http.ResponseWriter) {
+			w.WriteHeader(504)
+			_ = json.NewEncoder(w).Encode(&problemJSON{Code: "write_quorum_timeout", Outcome: "unknown", Retryable: true})
+		},
+	} {
+		f := newFake(t, 1)
+		f.set(func(_ *fakeNode, w http.ResponseWriter, _ *http.Request) {
+			if len(f.requests()) == 1 {
+				first(w)
+				return
+			}
+			refused := resultJSON{Status: 507, Problem: &problemJSON{Code: "insufficient_storage", Outcome: "not_applied"}}
+			_ = json.NewEncoder(w).Encode(&resultsJSON{Results: []resultJSON{refused}})
+		})
+		done := must(f.client().Bucket("b").Batch(context.Background(), []Operation{{Key: "k", Data: []byte("v")}}))
+		failure, _ := errors.AsType[*Error](done[0].Err)
+		if failure == nil || failure.Code != "insufficient_storage" || failure.Outcome != Unknown {
+			t.Fatalf("%s: got %v, want insufficient_storage with an unknown outcome", name, done[0].Err)
+		}
+		if body := f.requests()[0].body; failure.IdempotencyKey == "" || !strings.Contains(body, failure.IdempotencyKey) {
+			t.Errorf("%s: the error has the idempotency key %q, but the request was %s", name, failure.IdempotencyKey, body)
+		}
+	}
+}

@@ -104,8 +104,8 @@ type noKeyOption struct{}
 func (noKeyOption) applyPut(c *call)    { c.noIdempotency, c.once = true, true }
 func (noKeyOption) applyDelete(c *call) { c.noIdempotency, c.once = true, true }
 
-// NoIdempotencyKey sends a write without an idempotency key, which saves the cluster from recording its
-// outcome. It implies Once.
+// NoIdempotencyKey sends a write without an idempotency key, which saves the cluster from remembering
+// it. It implies Once.
 func NoIdempotencyKey() WriteOption { return noKeyOption{} }
 
 // PutIf writes a key in a strong bucket if its current ETag is etag, or if etag is "" and the key has no
@@ -273,8 +273,17 @@ func (k *call) settled(f *Error) bool {
 	if k.req.idempotency == "" {
 		return false
 	}
-	return f.Code == api.PreconditionFailed.String() || f.Code == api.KeyNotFound.String() && k.req.op == opExpire ||
-		f.Code == api.Conflict.String() && (k.req.op == opIncrement || k.atomic) && k.inStrongBucket()
+	switch f.Code {
+	case api.PreconditionFailed.String():
+		return true
+	case api.KeyNotFound.String():
+		return k.req.op == opExpire
+	case api.Conflict.String():
+		// A striped increment may be refused by the counter's own key, which records nothing, after a stripe has counted it.
+		unstriped := k.req.op == opIncrement && k.req.stripes <= 1
+		return (unstriped || k.atomic) && k.inStrongBucket()
+	}
+	return false
 }
 
 // appendIncrement appends the body of an increment.

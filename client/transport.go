@@ -122,6 +122,8 @@ type request struct {
 type response struct {
 	status int    // HTTP status: 200, 201, 204, 304, 300 or 409 for siblings, or an error
 	fault  *Error // set for an error status
+	// repeated is set if net/http had sent the request before, and got no answer.
+	repeated bool
 
 	value       []byte    // status 200, except for opHead
 	contentType string    // status 200

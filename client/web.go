@@ -126,6 +126,7 @@ func (w *web) exchange(q *webRequest, accept func(body []byte) error) func(conte
 			return err
 		}
 		p.status = res.StatusCode
+		p.repeated = httpsent.Repeated(res)
 		p.ring, _ = strconv.ParseUint(res.Header.Get("Quorate-Ring"), 10, 64)
 		p.servedBy, p.requestID = res.Header.Get("Quorate-Served-By"), res.Header.Get("Quorate-Request-Id")
 		switch {

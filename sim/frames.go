@@ -59,6 +59,7 @@ func (l *load) carry(w *World, c *call) *core.Request {
 		return req
 	}
 	out.Waiter = req.Waiter
+	out.Idempotent = req.Idempotent // the simulator gives eventual writes their ids directly
 	return out
 }
 

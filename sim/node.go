@@ -106,7 +106,7 @@ func (n *node) start() {
 	for i := range w.draw.Shards {
 		cfg := core.Config{Self: n.sid, Shard: i, Shards: w.draw.Shards, Rand: rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
 			HLCBound: n.eng.bound, HintBytes: w.draw.HintBytes / int64(w.draw.Shards), Starts: n.eng.boots, Nonce: n.nonce,
-			PurgeEvery: w.draw.PurgeEvery, ScrubEvery: w.draw.ScrubEvery, Strong: w.draw.Strong.options(),
+			PurgeEvery: w.draw.PurgeEvery, RetryWindow: retryWindow, ScrubEvery: w.draw.ScrubEvery, Strong: w.draw.Strong.options(),
 			KeyWrites: w.draw.KeyWrites, HotRate: w.draw.HotRate}
 		n.shards = append(n.shards, &shard{n: n, idx: i, core: core.New(cfg, n.eng), lines: map[uint32][]antientropy.HintLine{}})
 	}

@@ -350,7 +350,31 @@ var basicScenarios = []scenario{
 			s.acked(s.a, "sloppy", "v3", with(t))
 			s.expect(s.get(s.b, "sloppy"), "v2 v3")
 		}},
+	{name: "a retry after later writes", about: "an owner that saw the first attempt as a replica mints nothing, even after a restart",
+		bugs: []plant.Bug{plant.ReplacedForgotten}, steps: func(s *script) {
+			s.acked(s.a, "sloppy", "v1", idOf(7), idempotent, wOf(3))
+			s.acked(s.a, "sloppy", "v2", wOf(3))
+			s.b.kill(true)
+			s.b.start()
+			s.run(3 * time.Second)
+			s.acked(s.b, "sloppy", "v1", idOf(7), idempotent)
+			s.expect(s.get(s.b, "sloppy"), "v2")
+		}},
+	{name: "a retry after a purge round", about: "the tombstone stays for the retry window, so the deleted value does not return",
+		bugs: []plant.Bug{plant.PurgeForgetsRetries}, steps: func(s *script) {
+			s.acked(s.a, "sloppy", "v1", idOf(7), idempotent, wOf(3))
+			s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
+			s.w.runUntil(s.w.now+retryWindow/2, func() bool { return s.w.auth.purge(0).generation > 0 })
+			if s.w.auth.purge(0).generation == 0 {
+				s.fail("no purge round within half of the retry window")
+			}
+			s.run(2 * time.Second)
+			s.acked(s.a, "sloppy", "v1", idOf(7), idempotent)
+			s.expectMissing(s.get(s.b, "sloppy"))
+		}},
 }
+
+func idempotent(r *core.Request) { r.Idempotent = true }
 
 // read reads and returns the token.
 func (s *script) read(n *node, bucket string) *token {

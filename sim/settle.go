@@ -95,6 +95,7 @@ func (w *World) divergent(ring *hashring.Ring) []string {
 			}
 			same = same && version.Same(one, o)
 			dead, waits = dead || o != nil && isTombstone(o), waits || o.IsLive(n.clusterTime().EarliestMS)
+			waits = waits || o.RetryUntilMS() > n.clusterTime().EarliestMS+retryWindow.Milliseconds() // minted while the clocks were ahead
 		}
 		dead = dead && !waits
 		if !same || dead && purges {

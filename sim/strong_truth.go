@@ -313,11 +313,12 @@ func (t *strongTruth) commit(n *node, p uint32, sp *strongPart, v *strongView, e
 	t.checkBank(p, sp, e)
 	try := t.tries[valueName(e.Value.Data)]
 	if e.Done != nil {
-		if old := sp.requests[e.Done.ID]; old != 0 {
-			t.wrong(p, "S12", "request %v took effect at %d and %d", e.Done.ID, old, e.Index)
+		id := t.clientID(e.Done)
+		if old := sp.requests[id]; old != 0 {
+			t.wrong(p, "S12", "request %v took effect at %d and %d", id, old, e.Index)
 		}
-		sp.requests[e.Done.ID] = e.Index
-		try = t.byID[e.Done.ID]
+		sp.requests[id] = e.Index
+		try = t.byID[id]
 	}
 	t.expiry(p, sp, e, try)
 	if try != nil && !e.Value.Counter && try.at != (strong.Position{}) && try.at != e.At() {
@@ -382,3 +383,6 @@ func (sp *strongPart) valueAt(key string, index uint64) *strong.Value {
 	}
 	return nil
 }
+
+// clientID returns the request id of a completion record as the client sent it.
+func (t *strongTruth) clientID(c *strong.Completion) strong.RequestID { return c.ID.In(t.bucket) }

@@ -172,7 +172,7 @@ func (t *strongTruth) checkBank(p uint32, sp *strongPart, e *strong.Entry) {
 	if hashring.Tag(e.Key) == nil || e.Bucket != t.bucket { // a restore fills its bucket key by key
 		return
 	}
-	if e.Done != nil && sp.refused[e.Done.ID] {
+	if e.Done != nil && sp.refused[t.clientID(e.Done)] {
 		t.wrong(p, "S14", "a batch was refused but took effect at %v", e.At())
 	}
 	var sum int64

@@ -118,6 +118,7 @@ func (o *order) get() { o.req.Op = core.OpGet }
 func (o *order) put() {
 	o.req.Op = core.OpPut
 	o.w.load.valueSeq++
+	o.drawIdempotent()
 	v := fmt.Appendf(nil, "v%d", o.w.load.valueSeq)
 	if n := o.w.draw.ValueSize; n > 0 {
 		v = append(append(v, ' '), strings.Repeat("x", o.r.IntN(n))...)
@@ -125,7 +126,16 @@ func (o *order) put() {
 	o.req.Value = v
 }
 
-func (o *order) del() { o.req.Op = core.OpDelete }
+func (o *order) del() {
+	o.req.Op = core.OpDelete
+	o.drawIdempotent()
+}
+
+// retryWindow replaces core.RetryWindow, so that windows end during a run.
+const retryWindow = 20 * time.Second
+
+// drawIdempotent treats the id of about every other write as an Idempotency-Key (E16b).
+func (o *order) drawIdempotent() { o.req.Idempotent = o.w.load.valueSeq%2 == 0 }
 
 // with attaches the client's context for the key, if it has one.
 func (o *order) with(kt *keyTruth) {

@@ -22,8 +22,8 @@ const (
 )
 
 const exitHelp = `Exit codes: 0 ok, 1 other error, 2 usage error or invalid request, 3 not found,
-4 precondition failed or conflict, 5 unavailable (not applied), 6 outcome unknown,
-7 authentication failed.`
+4 precondition failed or conflict, 5 unavailable (not applied by this run),
+6 outcome unknown, 7 authentication failed.`
 
 // usageError reports an invalid command line.
 type usageError struct{ err error }

@@ -91,7 +91,8 @@ class Bucket:
     def request(self, method: str, key: bytes, value: bytes = None, headers: dict = None):
         """Returns the status, headers and body of the first node that answers.
 
-        Raises OSError if none does. The outcome of a write is then unknown.
+        Raises OSError if none does, or if a write is refused after an attempt that got no answer:
+        not_applied speaks only of its own attempt. The outcome of a write is then unknown.
         """
         headers = {"Quorate-Ring": str(self.ring["ring_version"]), **(headers or {})}
         if value is not None:
@@ -100,17 +101,22 @@ class Bucket:
             headers.setdefault("Idempotency-Key", f"{int(time.time() * 1000)}-{secrets.token_hex(12)}")
         path = f"/v1/kv/{self.name}/{quote(key, safe='')}"
         owners = [self.urls[name] for name in self.owners(key) if name in self.urls]
+        unanswered = None  # the error of a write that may have arrived
         for node in dict.fromkeys([*owners, *self.urls.values(), self.endpoint]):  # the others forward
             try:
                 status, reply, body = _send(Request(node + path, value, headers, method=method))
             except OSError as error:
                 failure = error
+                if method != "GET" and not isinstance(getattr(error, "reason", None), ConnectionRefusedError):
+                    unanswered = error
                 continue
             if int(reply.get("Quorate-Ring", 0)) not in (0, self.ring["ring_version"]):  # lower after a rollback
                 try:
                     self.refresh(node)
                 except OSError:
                     pass  # the old ring only costs a hop, and the next reply brings us here again
+            if unanswered and status >= 400 and status != 412:  # a failed condition holds for all attempts
+                raise unanswered
             return status, reply, body
         raise failure
 

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 )
 
@@ -66,5 +68,38 @@ func TestASecondTryHidesNothing(t *testing.T) {
 		if _, err := c.Get(base); !NotSent(err) {
 			t.Errorf("nobody listens: %v", err)
 		}
+	}
+}
+
+// The server takes a write and drops the connection. net/http sends the write again, and that attempt is refused.
+func TestARefusedRepeatIsNoRefusal(t *testing.T) {
+	var writes atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && writes.Add(1) == 1 {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	transport := Transport{&http.Transport{}}
+	defer transport.CloseIdleConnections()
+	send := func(method string) error {
+		req := httptest.NewRequest(method, server.URL, http.NoBody)
+		req.Header.Set("Idempotency-Key", "1-a")
+		res, err := transport.RoundTrip(req)
+		if err != nil {
+			return err
+		}
+		return res.Body.Close()
+	}
+	if err := send(http.MethodGet); err != nil { // net/http repeats only on a connection that it has used before
+		t.Fatal(err)
+	}
+	err := send(http.MethodPut)
+	if writes.Load() != 2 || err == nil || NotSent(err) {
+		t.Errorf("after %d attempts: got %v, want the error of a write that may have been applied", writes.Load(), err)
+	}
+	if err := send(http.MethodPut); err != nil {
+		t.Errorf("the refusal of a single attempt became the error %v", err)
 	}
 }

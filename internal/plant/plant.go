@@ -58,6 +58,8 @@ const (
 	NoWriteBack         Bug = "no-write-back"         // E11: a strict read answers before the write-back
 	NotAppliedForgets   Bug = "not-applied-forgets"   // E16: not_applied after an owner may have applied the write
 	ResentContext       Bug = "resent-context"        // E16: a resent write's context covers concurrent siblings
+	ReplacedForgotten   Bug = "replaced-forgotten"    // E16b: the retry of a write that was replaced gets a new dot
+	PurgeForgetsRetries Bug = "purge-forgets-retries" // E16b: a purge drops a tombstone within its retry window
 	ResentMintedAgain   Bug = "resent-minted-again"   // E16: a resent write that is already stored gets a new dot
 	LateForward         Bug = "late-forward"          // E16: an owner ignores the age of a forwarded write
 	LateIsGone          Bug = "late-is-gone"          // E2: a slow store is treated as dead
@@ -111,6 +113,7 @@ func eventual() []Bug {
 		UnconfirmedSelf, OldEpoch, RingRegresses, ActorSurvivesCrash, ActorAfterLostHint, FallbackKeepsActor, OneActor, ContextTooWide,
 		EmptyContext, StaleContextWins, JoinDropsConcurrent, JoinKeepsCovered, MergeReplaces, TombstoneDropped, SiblingDropped, LWWByDot,
 		ClockForgetsBound, StampBeforeBound, FallbackAbsence, SessionIgnored, NoWriteBack, NotAppliedForgets, ResentContext,
+		ReplacedForgotten, PurgeForgetsRetries,
 		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock,
 		DelayIsOffset, StampFromMiddle, DeadlineForgotten, CountersDrift, BuildingCounts,
 		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven, SkewTaken, DroppedUnmarked, SweptUnheld}

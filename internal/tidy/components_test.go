@@ -14,7 +14,7 @@ const coreDir = "node/core"
 // names. All other files belong to the kernel.
 var coreGroups = map[string][]string{
 	"Core":        {"core", "route", "status", "reclaim"},
-	"requests":    {"client", "plan", "replan", "put", "increment", "mint", "skew", "get", "hedge", "forward", "late", "list", "scan", "restore", "inspect", "replica", "hints", "changes"},
+	"requests":    {"client", "plan", "replan", "put", "retry", "increment", "mint", "skew", "get", "hedge", "forward", "late", "list", "scan", "restore", "inspect", "replica", "hints", "changes"},
 	"convergence": {"repair", "exchange", "handoff", "purge", "fill", "leave", "behind"},
 	"strong":      {"strong"},
 	"watchers":    {"watch"},

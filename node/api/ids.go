@@ -79,13 +79,22 @@ func HashID(text string) (id version.RequestID) {
 	return id
 }
 
-// BindID mixes the operation and the value's checksum into an id derived from an Idempotency-Key. Reads
-// show siblings with the same id as one value (E16), so reusing a key for different bytes could otherwise
-// hide an acknowledged write. Strong buckets do not need this: they record what each id was used for.
+// BatchKey returns the idempotency key of operation i in a batch whose header has the given valid key. The
+// result is valid too, and has the same timestamp.
+func BatchKey(header string, i int) string {
+	ms, _ := keyTime(header)
+	return strconv.FormatInt(ms, 10) + "-" + HashID(header).String() + "/" + strconv.Itoa(i)
+}
+
+// BindID completes a put or delete whose id was derived from an Idempotency-Key, so that it is remembered
+// (E16b). It mixes the operation and the value's checksum into the id: a write with a known id is taken for
+// a retry, so reusing a key for different bytes would otherwise lose an acknowledged write.
+// Strong buckets do not need this: they record what each id was used for.
 func BindID(req *core.Request, idempotencyKey string) {
 	if idempotencyKey == "" || !req.StrongID.IsZero() {
 		return
 	}
+	req.Idempotent = true
 	tail := req.ID[12:]
 	binary.BigEndian.PutUint32(tail, binary.BigEndian.Uint32(tail)^req.Sum^uint32(req.Op)<<24)
 }

@@ -37,3 +37,14 @@ func TestIdempotencyKeys(t *testing.T) {
 		t.Error("two keys of one millisecond are one request")
 	}
 }
+
+// The operations of a batch get valid keys with the header's time, whatever form the header has.
+func TestBatchKeys(t *testing.T) {
+	longest := "17-" + strings.Repeat("x", MaxIdempotencyKey-3)
+	for _, header := range []string{"1795388772846-4f2a9c", "019a3f5e-7b2e-7c11-8a40-3b9f1c2d4e5f", longest} {
+		first, second := BatchKey(header, 0), BatchKey(header, 1)
+		if !ValidIdempotencyKey(first) || first == second || StrongID(first).StampMS != StrongID(header).StampMS {
+			t.Errorf("the header %s gives the keys %s and %s", header, first, second)
+		}
+	}
+}

@@ -55,6 +55,8 @@ type Config struct {
 	Nonce uint64
 	// PurgeEvery is the minimum time between two purge rounds of a partition. 0: a minute.
 	PurgeEvery time.Duration
+	// RetryWindow is how long an eventual bucket remembers a write with an Idempotency-Key (E16b). 0: RetryWindow.
+	RetryWindow time.Duration
 
 	// RepairOff disables hash trees and exchanges, to measure what they cost.
 	RepairOff bool
@@ -96,6 +98,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.PurgeEvery == 0 {
 		cfg.PurgeEvery = purgeEvery
+	}
+	if cfg.RetryWindow == 0 {
+		cfg.RetryWindow = RetryWindow
 	}
 	if cfg.HotRate == 0 {
 		cfg.HotRate = defaultHotRate

@@ -67,7 +67,7 @@ const (
 // purgeable reports whether an owner may drop a record (E5). A deleted counter stays until its claims no
 // longer matter (E14b), which also gives increments that raced with the delete the time to meet it.
 func (k *kernel) purgeable(p uint32, o *version.Object) bool {
-	if !antientropy.Purgeable(o, k.purgeClock(p)) {
+	if !antientropy.Purgeable(o, k.purgeClock(p)) || k.awaitsRetries(p, o) {
 		return false
 	}
 	state := o.Counter()

@@ -455,7 +455,8 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 }
 
 // readThenWrite handles a delete without a context. It deletes what R owners hold, and writes nothing if
-// they hold nothing. A restore that merges does the opposite: it writes nothing if they hold a value.
+// they hold nothing, unless it has an Idempotency-Key: its retry must not delete what is written next (E16b).
+// A restore that merges does the opposite: it writes nothing if they hold a value.
 // The client's node does the read, so that a forwarded write can always be minted immediately (late.go).
 func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
@@ -476,7 +477,7 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 				reply.Code = QuorumUnavailable
 			}
 			c.answer(to, reply)
-		case r.Restore == nil && g.object == nil, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
+		case r.Restore == nil && g.object == nil && !r.Idempotent, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
 			reply := g.reply(OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
 			c.answer(to, reply)
@@ -484,6 +485,9 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 			rest := *r
 			// E9: the tombstone is newer than what it deletes.
 			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
+			if _, retry := r.earlierAttempt(g.object); retry { // the coordinator may not have been among those that were read
+				rest.Earlier = g.object
+			}
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)
 			if c.outdated(&pl) { // this store may no longer be an owner
 				c.route(to, &rest)

@@ -51,6 +51,11 @@ func (k *kernel) guard(p uint32, b *hashring.Bucket, in, local *version.Object) 
 	if k.incomplete(p, b) && !plant.Is(plant.BuilderStrips) {
 		return nil, quorum.ReasonBuilding
 	}
+	// This owner has purged a tombstone that another keeps for a write which only that one remembers (E16b).
+	// They would differ until the window ends, and a tombstone brings no value back.
+	if local == nil && onlyTombstones(in) && k.awaitsRetries(p, in) {
+		return in, quorum.ReasonNone
+	}
 	return out, quorum.ReasonNone
 }
 
@@ -59,4 +64,10 @@ func (k *kernel) guard(p uint32, b *hashring.Bucket, in, local *version.Object) 
 func (k *kernel) incomplete(p uint32, b *hashring.Bucket) bool {
 	_, building := k.ring.Building(p, k.cfg.Self)
 	return building || k.ring.Filling(b, p, k.cfg.Self) && !plant.Is(plant.ResizeStrips) || isIn(k.ring.Partitions[p].Absent, k.cfg.Self)
+}
+
+// awaitsRetries reports whether a purge must keep o, because a retry would otherwise pass for a new write (E16b).
+// Like expiry, it goes by the time of the purge, on which all owners agree.
+func (k *kernel) awaitsRetries(p uint32, o *version.Object) bool {
+	return o.RetryUntilMS() > max(0, k.ring.Purge(p).TimeMS) && !plant.Is(plant.PurgeForgetsRetries)
 }

@@ -47,7 +47,8 @@ func (c *requests) mergeHint(p uint32, b *hashring.Bucket, key []byte, target ha
 	if b.Conflict == hashring.LWW {
 		merged = c.reduce(merged)
 	}
-	if version.Same(old, merged) {
+	merged = c.forgetOld(merged)
+	if unchanged(old, merged) {
 		return seq, quorum.ReasonNone
 	}
 	c.stats.HintsKept++

@@ -78,11 +78,13 @@ func (c *requests) mintCounter(pl *plan, r *Request, local *version.Object) (*ve
 	case opClaim:
 		s.Counter = seen.Counter.Claim(version.Claim{Holder: c.claims.holder, UpToMS: r.StrongID.StampMS})
 	default:
+		s.Request = r.ID
+		s.RetryUntilMS = c.retryUntilMS(r)
 		if s.Counter = seen.Counter.Join(r.Context.Counter.Deletion()); plant.Is(plant.CounterDeletesUnseen) {
 			s.Counter = s.Counter.Join(s.Counter.Deletion())
 		}
 	}
-	object := version.WriteCounter(local, r.Context.Seen, s)
+	object := c.forgetOld(version.WriteCounter(local, r.Context.Seen, s))
 	return object, counterContext(pl, r, object), OK
 }
 

@@ -55,7 +55,8 @@ func (k *kernel) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in
 	if b.Conflict == hashring.LWW {
 		merged = k.reduce(merged)
 	}
-	if version.Same(local, merged) {
+	merged = k.forgetOld(merged)
+	if unchanged(local, merged) {
 		return seq, quorum.ReasonNone
 	}
 	return k.stageRecord(k.part(p), b.ID, key, hash, local, merged), quorum.ReasonNone
@@ -88,4 +89,14 @@ func (k *kernel) reduce(o *version.Object) *version.Object {
 	out, dropped := version.ReduceLWW(o)
 	k.stats.LWWDropped += uint64(dropped)
 	return out
+}
+
+// forgetOld returns o without the replaced writes whose window has ended (E16b).
+func (k *kernel) forgetOld(o *version.Object) *version.Object {
+	return o.Forget(k.now.Cluster.EarliestMS)
+}
+
+// unchanged reports whether merged has the version of local and remembers the same writes.
+func unchanged(local, merged *version.Object) bool {
+	return version.Same(local, merged) && slices.Equal(local.Replaced, merged.Replaced)
 }

@@ -31,6 +31,8 @@ type purgeWalk struct {
 	more       bool
 	rows       []Row  // the unprocessed rest of the slice
 	settled    uint64 // keys dropped or converted
+	// kept is set if a key stays only for retries (E16b). Rounds then keep their pace, for the sake of other keys.
+	kept bool
 }
 
 // needsWalk reports whether this store is a full owner with purgeable records, and a round has been
@@ -96,13 +98,20 @@ func (w *purgeWalk) loaded(l *Loaded) {
 		w.end()
 		return
 	}
+	w.kept = w.kept || slices.ContainsFunc(l.Rows, w.keptForRetries)
 	w.rows, w.after, w.more = slices.DeleteFunc(l.Rows, w.stays), l.Last, l.More
 	w.next()
 }
 
-// stays reports whether a row is a tombstone that this round does not cover. During a mass delete most are.
+// stays reports whether a row is a tombstone that this round cannot drop. During a mass delete most are.
 func (w *purgeWalk) stays(r Row) bool {
-	return onlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.purgeClock(w.part.id)) && !plant.Is(plant.PurgeUnproven)
+	uncovered := onlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.purgeClock(w.part.id))
+	return uncovered && !plant.Is(plant.PurgeUnproven) || w.keptForRetries(r)
+}
+
+// keptForRetries reports whether a row is a tombstone whose retry window has not ended (E16b).
+func (w *purgeWalk) keptForRetries(r Row) bool {
+	return onlyTombstones(r.Object) && w.c.awaitsRetries(w.part.id, r.Object)
 }
 
 // next processes only a few rows, because each may need a lookup and all owners walk at the same time.
@@ -173,7 +182,7 @@ func (w *purgeWalk) onDurable() {
 	}
 	w.part.walked = w.generation
 	if w.c.leads(w.part.id) {
-		w.c.scheduleNext(w.part, w.settled > 0)
+		w.c.scheduleNext(w.part, w.settled > 0 || w.kept)
 	}
 	w.end()
 	w.c.beginWalks(nil)

@@ -22,6 +22,7 @@ type putOp struct {
 	req      *Request // valid until the client is answered
 	key      []byte
 	object   *version.Object // the object to replicate
+	shown    *version.Object // for the client, if that is not object: see retryReply
 	context  version.Context // for the client
 	tally    *quorum.Put
 	shared   *sharedPut // carries its first messages; nil: it sends its own
@@ -65,27 +66,33 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		c.noQuorum(to, r, &pl, tally)
 		return
 	}
+	if owner && r.Earlier != nil && !c.mergeEarlier(&pl, r) {
+		c.refuse(to, r, pl.partition, Overloaded, "this node cannot store the result of the write's earlier attempt now")
+		return
+	}
 	local, err := c.localObject(&pl, r, owner)
 	if err != nil {
 		c.cannotMint(to, r, &pl)
 		return
 	}
-	if code, why := c.checkCounter(&pl, r, local); code != OK {
-		c.refuse(to, r, pl.partition, code, why)
+	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
+	first, retry := r.earlierAttempt(local)
+	switch {
+	case retry && local == nil: // a purge has dropped the earlier attempt since it was read, so every owner had it
+		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Context: contextOf(&pl, 0, nil), Partition: pl.partition})
 		return
+	case retry:
+		o.object = local
+		o.shown, o.context = retryReply(&pl, r, local, first)
+	default:
+		code, why := o.mint(local)
+		if code != OK {
+			c.refuse(to, r, pl.partition, code, why)
+			return
+		}
 	}
-	if why := c.skewed(&pl, r, local); why != "" {
-		c.refuse(to, r, pl.partition, ClockSkew, why)
-		return
-	}
-	object, context, code := c.mintWrite(&pl, r, local)
-	if code != OK {
-		c.refuse(to, r, pl.partition, code, tooMany(code))
-		return
-	}
-	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, object: object, context: context, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
 	o.id, o.local = c.addOp(o), o.localBuf[:0]
-	waiting := c.enterOp(&o.origin.queued, object.Size())
+	waiting := c.enterOp(&o.origin.queued, o.object.Size())
 	if owner {
 		o.stageOwn(local)
 		c.share(o, waiting)
@@ -95,6 +102,23 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	c.timers.add(o.started+c.lateAfter(), o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump()
+}
+
+// mint sets the object and the context of a new write, or returns why the write is refused.
+func (o *putOp) mint(local *version.Object) (code Code, why string) {
+	code, why = o.c.checkCounter(&o.plan, o.req, local)
+	if code != OK {
+		return code, why
+	}
+	why = o.c.skewed(&o.plan, o.req, local)
+	if why != "" {
+		return ClockSkew, why
+	}
+	o.object, o.context, code = o.c.mintWrite(&o.plan, o.req, local)
+	if code != OK {
+		return code, tooMany(code)
+	}
+	return OK, ""
 }
 
 // maxSeenActors limits how far client contexts can grow a key's context. Clients cannot send back more
@@ -133,13 +157,18 @@ func (c *requests) localObject(pl *plan, r *Request, owner bool) (*version.Objec
 		return o, err
 	}
 	o, _, err := c.hintsOf(pl, r.Key)
+	o = version.Join(o, r.Earlier)
+	if pl.bucket.Conflict == hashring.LWW {
+		o = c.reduce(o)
+	}
 	return o, err
 }
 
-// replaces reports whether mintWrite keeps no sibling of local.
+// replaces reports whether the write keeps no sibling of local.
 func (r *Request) replaces(local *version.Object) bool {
 	seen := version.Object{Context: r.Context.Seen}
-	return r.Restore == nil && findRequest(local, r.ID) == nil && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
+	_, retry := r.earlierAttempt(local)
+	return r.Restore == nil && !retry && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
 }
 
 // mintWrite returns the object that results from the request, and the context for the client.
@@ -151,22 +180,12 @@ func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*vers
 		return c.mintCounter(pl, r, local)
 	}
 	seen := r.Context.Seen
-	if again := findRequest(local, r.ID); again != nil { // E16: a resent write that was already minted
-		switch { // a retried delete may have read more than its first attempt deleted
-		case r.HasContext && !r.ReadFirst:
-		case len(local.Siblings) == 1 || plant.Is(plant.ResentContext):
-			seen = local.Context
-		default:
-			seen = nil
-		}
-		return local, contextOf(pl, again.HLC, seen.With(again.Dot)), OK
-	}
 	whole := local == nil && len(seen) == 0 // the writer has seen the whole object
 	if (!r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0) && r.Op == OpPut && local != nil {
 		seen, whole = local.Context, true
 	}
 	stamp := c.stamp(max(local.MaxHLC(), r.Context.HLC))
-	s := version.Sibling{HLC: stamp, Tombstone: r.Op == OpDelete, Request: r.ID}
+	s := version.Sibling{HLC: stamp, Tombstone: r.Op == OpDelete, Request: r.ID, RetryUntilMS: c.retryUntilMS(r)}
 	if r.Op == OpPut {
 		s.Value, s.ContentType, s.Sum = r.Value, r.ContentType, r.Sum
 		if ttl := ttlOf(pl.bucket, r); ttl > 0 {
@@ -183,6 +202,7 @@ func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*vers
 	case len(object.Siblings) > MaxSiblings && len(object.Siblings) > len(local.Siblings):
 		return nil, version.Context{}, SiblingLimit
 	}
+	object = c.forgetOld(object)
 	if object.Size() > MaxObject && r.Op == OpPut {
 		return nil, version.Context{}, ValueTooLarge
 	}
@@ -206,18 +226,6 @@ func ttlOf(b *hashring.Bucket, r *Request) time.Duration {
 		return 0
 	}
 	return r.TTL
-}
-
-func findRequest(o *version.Object, id version.RequestID) *version.Sibling {
-	if o == nil || id.IsZero() || plant.Is(plant.ResentMintedAgain) {
-		return nil
-	}
-	for i := range o.Siblings {
-		if o.Siblings[i].Request == id {
-			return &o.Siblings[i]
-		}
-	}
-	return nil
 }
 
 // stageOwn puts the object into this owner's record.
@@ -364,7 +372,10 @@ func (o *putOp) settle() {
 			}
 			o.answered = true
 			o.c.stats.Writes++
-			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.object.Brief(), Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition,
+			if o.shown == nil {
+				o.shown = o.object.Brief()
+			}
+			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.shown, Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition,
 				Shared: o.shared != nil && o.shared.writes > 1})
 		case quorum.Lost:
 			o.lost()

@@ -64,11 +64,11 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		for _, call := range w.writeBurst(c.at, OpPut, c.bucket, writes, c.opts...) {
 			r := w.wait(call)
 			w.expect("put", w.show(r), "applied")
-			own := findRequest(r.Object, call.req.ID)
-			if own == nil || dots[own.Dot] || !r.Context.Seen.Covers(own.Dot) || r.Receipt.Synced < 2 {
+			own, found := r.Object.Attempt(call.req.ID)
+			if !found || dots[own] || !r.Context.Seen.Covers(own) || r.Receipt.Synced < 2 {
 				t.Fatalf("%s: the reply %+v is not this write's own", c.bucket, r)
 			}
-			dots[own.Dot] = true
+			dots[own] = true
 		}
 		if want := 2 * shareFrom; messages != want || busy != writes-1 {
 			t.Errorf("%s at %s: %d messages, want %d; %d busy records", c.bucket, c.at, messages, want, busy)

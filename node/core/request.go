@@ -86,7 +86,10 @@ type Request struct {
 	Bucket string
 	Key    []byte // 1..MaxKey bytes
 	// ID identifies the write across resends (E16). The front end generates one if the client gave none.
-	ID          version.RequestID
+	ID version.RequestID
+	// Idempotent is set if the ID of a put or delete in an eventual bucket comes from an Idempotency-Key. The
+	// write is then remembered for RetryWindow (E16b).
+	Idempotent  bool
 	Value       []byte
 	ContentType string
 	Sum         uint32 // CRC-32C of Value
@@ -94,6 +97,7 @@ type Request struct {
 	HasContext bool
 	Context    version.Context // Quorate-Context of a write; bucket and key hash are checked here
 	ReadFirst  bool            // Context was read by this attempt of a delete, not sent by the client
+	Earlier    *version.Object // what that read found, if it shows an earlier attempt of the delete; otherwise nil
 	HasAfter   bool
 	After      version.Context // Quorate-Read-After
 
@@ -148,7 +152,7 @@ type Outcome uint8
 
 const (
 	OutcomeNone Outcome = iota // not a write
-	NotApplied
+	NotApplied                 // this attempt had no effect and will have none; an earlier one may have
 	Applied
 	Unknown
 )
@@ -219,7 +223,7 @@ type Reply struct {
 	Object *version.Object
 	// Context goes to the client even if it covers nothing. The zero value means no context.
 	Context version.Context
-	// NothingWritten marks a DELETE without a context that found the key on no replica.
+	// NothingWritten marks a DELETE without a context or an Idempotency-Key that found the key on no replica.
 	NothingWritten bool
 	// Shared marks a write that shared its messages with another write of its key (K1).
 	Shared bool

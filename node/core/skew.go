@@ -25,8 +25,8 @@ func (c *requests) clocksChecked(b *hashring.Bucket) bool {
 // object and the client's context. This store's earlier stamps are not checked: a clock that was set back
 // resumes from its durable bound, and only the replicas can tell whether that is ahead.
 func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
-	if !c.clocksChecked(pl.bucket) || findRequest(local, r.ID) != nil || r.Restore != nil && local.IsLive(c.now.Cluster.EarliestMS) {
-		return "" // a repeated write needs no new stamp
+	if !c.clocksChecked(pl.bucket) || r.Restore != nil && local.IsLive(c.now.Cluster.EarliestMS) {
+		return "" // a restore that writes nothing needs no new stamp
 	}
 	ms := c.aheadMS(max(local.MaxHLC(), r.Context.HLC))
 	if ms <= MaxSkew.Milliseconds() {

@@ -252,7 +252,7 @@ func (o *strongOp) submit() {
 	if r := o.req; r.isWrite() || r.Op == OpAtomic {
 		o.shared = o.c.sharesStep(o.origin.queued)
 		op := strongWrite(r, bucket)
-		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID, bucket.Incarnation, o.deadline, o
+		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID.In(o.bucket), bucket.Incarnation, o.deadline, o
 		if r.Restore != nil {
 			r.Restore.fill(&op)
 		}

@@ -58,7 +58,7 @@ func (c *call) checkQueue(req *core.Request) *api.Fault {
 // refuseBytes returns the fault for a request whose body does not fit the memory budget.
 func (c *call) refuseBytes() *api.Fault {
 	c.a.metrics.shed.Inc()
-	return api.Refuse(api.Overloaded, "the memory limit for request bodies has been reached; nothing was written")
+	return api.Refuse(api.Overloaded, "the memory limit for request bodies has been reached; this attempt wrote nothing")
 }
 
 // chargeAnswer charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier

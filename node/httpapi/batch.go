@@ -212,7 +212,8 @@ func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *api.Faul
 	case !api.ValidIdempotencyKey(key):
 		return nil, api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	default:
-		req.ID = api.HashID(key + "/" + o.Op + "/" + strconv.FormatUint(uint64(req.Sum), 16))
+		req.ID = api.HashID(key)
+		api.BindID(req, key)
 	}
 	return req, nil
 }
@@ -223,7 +224,7 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 		return o.IdempotencyKey
 	}
 	if key := b.c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		return key[0] + "/" + strconv.Itoa(i)
+		return api.BatchKey(key[0], i)
 	}
 	return ""
 }

@@ -88,9 +88,9 @@ func (c *call) growBody(b []byte, most int) ([]byte, error) {
 // readers differ in how they report EOF inside a trailer.
 func bodyReadFault(n int64, err error) *api.Fault {
 	if n >= 0 && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)) {
-		return api.Refuse(api.InvalidArgument, "the body is shorter than its Content-Length; nothing was written")
+		return api.Refuse(api.InvalidArgument, "the body is shorter than its Content-Length; this attempt wrote nothing")
 	}
-	return api.Refuse(api.InvalidArgument, "the body could not be read completely; nothing was written")
+	return api.Refuse(api.InvalidArgument, "the body could not be read completely; this attempt wrote nothing")
 }
 
 // checkDigest verifies the Content-Digest header (RFC 9530), if present. It must contain a sha-256 or
@@ -120,7 +120,7 @@ func checkDigest(h headers, body []byte) *api.Fault {
 			return api.Refuse(api.InvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
 		}
 		if !bytes.Equal(want, sum) {
-			return api.Refuse(api.DigestMismatch, "the body's "+name+" does not match Content-Digest; nothing was written")
+			return api.Refuse(api.DigestMismatch, "the body's "+name+" does not match Content-Digest; this attempt wrote nothing")
 		}
 	}
 	if !known {

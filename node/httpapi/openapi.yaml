@@ -50,7 +50,8 @@ info:
     without a context replaces whatever its coordinating owner holds.
 
     **Errors** are `application/problem+json`. `outcome` gives the fate of a write: `not_applied`, `applied` or `unknown`. An
-    `unknown` write may be retried with the same `Idempotency-Key` or the same `Quorate-Context`.
+    `unknown` write may be retried with the same `Idempotency-Key` or the same `Quorate-Context`. `not_applied` speaks of this
+    attempt only: after an `unknown` attempt, the write's outcome stays unknown.
 
     | code | status | outcome | retryable |
     |---|---|---|---|
@@ -211,7 +212,7 @@ paths:
       summary: Delete a key
       description: |
         Idempotent. With Quorate-Context, deletes exactly what the client saw. Without it, first reads from r owners and deletes
-        what they hold; if none has the key, nothing is written. In a strong bucket, If-Match deletes only the given version.
+        what they hold; if none has the key, a tombstone is written only with an Idempotency-Key. In a strong bucket, If-Match deletes only the given version.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
@@ -1682,7 +1683,7 @@ components:
     route: {name: Quorate-Route, in: header, description: '`owner`: answer 421 rather than forward.', schema: {type: string, enum: [owner]}}
     context: {name: Quorate-Context, in: header, description: The context from an earlier response for this key., schema: {$ref: '#/components/schemas/Token'}}
     readAfter: {name: Quorate-Read-After, in: header, description: 'The read must reflect this context, or it returns 503 stale_replica.', schema: {$ref: '#/components/schemas/Token'}}
-    idempotencyKey: {name: Idempotency-Key, in: header, description: 'A UUID of version 7, or `<unix_ms>-<random>`. In eventual buckets, retries with the same key and bytes read as one value. In strong buckets they are applied at most once, within ten minutes of the key''s timestamp.', schema: {type: string, maxLength: 256, pattern: '^([0-9]{1,15}-.+|[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-7[0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12})$'}}
+    idempotencyKey: {name: Idempotency-Key, in: header, description: 'A UUID of version 7, or `<unix_ms>-<random>`. It belongs to one bucket. In eventual buckets, a retry with the same key and bytes changes nothing if its coordinator has seen the first attempt; a key remembers its last 16 such writes for ten minutes. Otherwise the retry is written again. In strong buckets they are applied at most once, within ten minutes of the key''s timestamp.', schema: {type: string, maxLength: 256, pattern: '^([0-9]{1,15}-.+|[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-7[0-9a-fA-F]{3}-[89abAB][0-9a-fA-F]{3}-[0-9a-fA-F]{12})$'}}
     contentDigest: {name: Content-Digest, in: header, description: 'RFC 9530, sha-256 or sha-512; a body that does not match is 400 digest_mismatch.', schema: {type: string}}
     ifMatch: {name: If-Match, in: header, description: 'ETags, or * for any value. Strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, description: 'On a read, a match returns 304. On a write it must be *, which requires the key to be absent; strong buckets only (422 conditional_needs_strong).', schema: {type: string}}
@@ -2377,7 +2378,7 @@ components:
             value_too_large, key_too_long, not_owner, conditional_needs_strong, atomic_needs_tag, quorum_impossible, idempotency_mismatch, not_supported, rate_limited,
             hot_key_throttled, overloaded, draining, starting, quorum_unavailable, primary_unavailable, stale_replica, read_quorum_timeout,
             write_quorum_timeout, replica_failure, primary_changed, insufficient_storage, internal, clock_skew]
-        outcome: {type: string, enum: [not_applied, applied, unknown]}
+        outcome: {type: string, enum: [not_applied, applied, unknown], description: 'The fate of this attempt. not_applied says nothing about earlier attempts.'}
         retryable: {type: boolean}
         retry_after_ms: {type: integer, minimum: 1}
         quorum:

@@ -138,7 +138,7 @@ var inDoubt = map[string]*regexp.Regexp{
 	"both Content-Length and Transfer-Encoding are present":                    regexp.MustCompile(`(?is)content-length.*transfer-encoding|transfer-encoding.*content-length`),
 	"Transfer-Encoding in HTTP/1.0":                                            regexp.MustCompile(`(?is)HTTP/1\.0.*transfer-encoding`),
 	"a PUT in HTTP/1.0 needs a Content-Length":                                 regexp.MustCompile(`PUT .* HTTP/1\.0`),
-	"the body could not be read completely; nothing was written":               regexp.MustCompile(`(?is)chunked.*[^\r]\n`), // chunks and trailers whose lines end in LF alone
+	"the body could not be read completely; this attempt wrote nothing":        regexp.MustCompile(`(?is)chunked.*[^\r]\n`), // chunks and trailers whose lines end in LF alone
 	"a request with a body must not have folded headers or mixed line endings": regexp.MustCompile(`(?is)([^\r]\n|\n[ \t]).*(content-length|transfer-encoding)|(content-length|transfer-encoding).*([^\r]\n|\n[ \t])`),
 }
 

@@ -10,7 +10,7 @@ import (
 // go-redis sends the whole pipeline again (findings/go-redis-repeats-a-pipeline.sh).
 const (
 	wordRefused     = "ERR"         // not applied, and a retry would fail too
-	wordUnavailable = "UNAVAILABLE" // not applied; a retry is safe
+	wordUnavailable = "UNAVAILABLE" // this attempt was not applied, so a retry is safe
 	wordUnknown     = "UNKNOWN"     // may have been applied, wholly or in part
 )
 

@@ -145,10 +145,19 @@ func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
 		done.Code, done.Detail, done.Outcome, done.Object, done.Strong = core.OK, "", core.Applied, nil, nil
 		done.Context = version.Context{Bucket: head.Context.Bucket, KeyHash: head.Context.KeyHash}
 	} else {
+		listed := stripes
+		if !req.StrongID.IsZero() { // a retry may find a new counter with more stripes, and each must know its id
+			stripes = core.MaxStripes
+		}
 		if _, failed := call.askAll(stripes, asStep(1)); failed != nil {
 			return failure(failed, core.Unknown)
 		}
-		if done = *call.ask(req.Key, func(r *core.Request) { asStep(2)(r, stripes); r.Stripes = stripes }); done.Code != core.OK {
+		done = *call.ask(req.Key, func(r *core.Request) {
+			asStep(2)(r, 0)
+			r.ID = req.ID // in an eventual bucket, the head recognizes a retry before any step is taken
+			r.Stripes = listed
+		})
+		if done.Code != core.OK {
 			return failure(&done, core.Unknown)
 		}
 	}
@@ -161,9 +170,10 @@ func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
 	return &done
 }
 
-// asStep gives each write of a strong delete an id of its own, which is the same in a retry.
+// asStep gives each write of a delete an id of its own, which is the same in a retry.
 func asStep(step byte) func(*core.Request, uint8) {
 	return func(r *core.Request, stripe uint8) {
+		r.ID[0] ^= step
 		if !r.StrongID.IsZero() {
 			r.StrongID.Nonce[0] ^= step
 			r.StrongID.Nonce[1] ^= stripe

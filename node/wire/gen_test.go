@@ -57,6 +57,14 @@ func genObject(t *rapid.T) *version.Object {
 			o.Siblings = append(o.Siblings, genSibling(t, dot))
 		}
 	}
+	until := int64(1) << 41
+	for _, top := range o.Context {
+		if len(o.Replaced) < version.MaxReplaced && rapid.Bool().Draw(t, "replaced") {
+			until -= rapid.Int64Range(1, 1<<30).Draw(t, "earlier by")
+			dot := version.Dot{Actor: top.Actor, Counter: rapid.Uint64Range(1, top.Counter).Draw(t, "dot")}
+			o.Replaced = append(o.Replaced, version.Replaced{Request: rapid.Uint64().Draw(t, "request"), Dot: dot, RetryUntilMS: until})
+		}
+	}
 	return o
 }
 
@@ -66,6 +74,7 @@ func genSibling(t *rapid.T, dot version.Dot) version.Sibling {
 		ExpiryMS: rapid.Int64Min(0).Draw(t, "expiry"), Request: version.RequestID(genSID(t, "request")),
 		ContentType: rapid.SampledFrom([]string{"", "text/plain", "application/json", "image/png", "x/y; a=b"}).Draw(t, "type"),
 		Value:       bytesOf(t, "value", 0, 40), Sum: rapid.Uint32().Draw(t, "sum"), Counter: genCounter(t),
+		RetryUntilMS: rapid.Int64Min(0).Draw(t, "retry until"),
 	}
 }
 
@@ -108,6 +117,7 @@ func genRequest(t *rapid.T) *core.Request {
 		R: core.Count(rapid.Int8Min(-1).Draw(t, "r")), W: core.Count(rapid.Int8Min(-1).Draw(t, "w")), PW: core.Count(rapid.Int8Min(-1).Draw(t, "pw")),
 		Sloppy: core.Tri(rapid.IntRange(0, 2).Draw(t, "sloppy")), TTL: duration(t, "ttl"), Timeout: duration(t, "timeout"),
 		OwnerOnly: rapid.Bool().Draw(t, "owner only"), Hops: rapid.Byte().Draw(t, "hops"),
+		Idempotent: rapid.Bool().Draw(t, "idempotent"), Earlier: maybeObject(t),
 	}
 	if r.HasContext {
 		r.Context = genContext(t)

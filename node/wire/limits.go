@@ -110,6 +110,7 @@ func SizeHint(m *core.Message) int {
 	if q := m.Request; q != nil {
 		n += 128 + len(q.Bucket) + len(q.Key) + len(q.Value) + len(q.ContentType) + vectorSize(q.Context.Seen) + vectorSize(q.After.Seen) +
 			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
+		n += q.Earlier.Size()
 		for i := range q.Steps {
 			n += SizeHint(&core.Message{Request: &q.Steps[i]})
 		}

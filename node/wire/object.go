@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -15,23 +16,49 @@ const (
 	sibRequest
 	sibContentType
 	sibCounter // since hashring.FeatureHot
-	sibKnown   = sibTombstone | sibExpiry | sibRequest | sibContentType | sibCounter
+	sibRetryUntil
+	sibKnown = sibTombstone | sibExpiry | sibRequest | sibContentType | sibCounter | sibRetryUntil
 )
+
+// replacedFollow is added to the number of siblings if a list of replaced writes follows them. It exceeds
+// MaxSiblings. Most objects have no such list, and so do not pay a byte for it.
+const replacedFollow = 1 << 12
 
 const (
-	minDot     = 9                      // actor, counter
-	minSibling = 1 + minDot + 8 + 4 + 1 // flags, dot, HLC, sum, length of the value
+	minDot      = 9                      // actor, counter
+	minSibling  = 1 + minDot + 8 + 4 + 1 // flags, dot, HLC, sum, length of the value
+	minReplaced = 8 + 1 + 1 + 1          // request, actor's position in the context, counter, time
 )
 
-// AppendObject appends o, which must be valid and not nil: the context's dots, then the siblings. Each
-// list is length-prefixed.
+// AppendObject appends o, which must be valid and not nil: the context's dots, then the siblings, then
+// any replaced writes. Each list is length-prefixed.
 func AppendObject(dst []byte, o *version.Object) []byte { return unsplit.appendObject(dst, o) }
 
 func (sp *splitter) appendObject(dst []byte, o *version.Object) []byte {
 	dst = appendVector(dst, o.Context)
-	dst = binary.AppendUvarint(dst, uint64(len(o.Siblings)))
+	count := len(o.Siblings)
+	if len(o.Replaced) > 0 {
+		count += replacedFollow
+	}
+	dst = binary.AppendUvarint(dst, uint64(count))
 	for i := range o.Siblings {
 		dst = sp.appendSibling(dst, &o.Siblings[i])
+	}
+	if len(o.Replaced) > 0 {
+		dst = appendReplaced(dst, o)
+	}
+	return dst
+}
+
+// appendReplaced appends o's replaced writes. The context has their actors, so a position there names each.
+func appendReplaced(dst []byte, o *version.Object) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(o.Replaced)))
+	for _, r := range o.Replaced {
+		actor := slices.IndexFunc(o.Context, func(d version.Dot) bool { return d.Actor == r.Dot.Actor })
+		dst = binary.BigEndian.AppendUint64(dst, r.Request)
+		dst = binary.AppendUvarint(dst, uint64(actor))
+		dst = binary.AppendUvarint(dst, r.Dot.Counter)
+		dst = binary.AppendUvarint(dst, uint64(r.RetryUntilMS))
 	}
 	return dst
 }
@@ -51,7 +78,8 @@ func appendDot(dst []byte, d version.Dot) []byte {
 
 func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	f := bitIf(s.Tombstone, sibTombstone) | bitIf(s.ExpiryMS != 0, sibExpiry) |
-		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType) | bitIf(s.Counter != nil, sibCounter)
+		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType) | bitIf(s.Counter != nil, sibCounter) |
+		bitIf(s.RetryUntilMS != 0, sibRetryUntil)
 	dst = appendDot(append(dst, f), s.Dot)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(s.HLC))
 	if f&sibExpiry != 0 {
@@ -59,6 +87,9 @@ func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 	}
 	if f&sibRequest != 0 {
 		dst = append(dst, s.Request[:]...)
+	}
+	if f&sibRetryUntil != 0 {
+		dst = binary.AppendUvarint(dst, uint64(s.RetryUntilMS))
 	}
 	if f&sibContentType != 0 {
 		dst = appendString(dst, s.ContentType)
@@ -109,7 +140,8 @@ func (d *decoder) objectBody() *version.Object {
 	for i := range o.Context {
 		o.Context[i] = d.dot()
 	}
-	siblings := d.count(MaxSiblings, minSibling)
+	count := d.uvarint()
+	siblings := d.fitting(count&^replacedFollow, MaxSiblings, minSibling)
 	if siblings > len(space.sibling) {
 		o.Siblings = make([]version.Sibling, siblings)
 	} else if siblings > 0 {
@@ -118,11 +150,32 @@ func (d *decoder) objectBody() *version.Object {
 	for i := range o.Siblings {
 		d.sibling(&o.Siblings[i])
 	}
+	if count&replacedFollow != 0 {
+		o.Replaced = d.replaced(o.Context)
+	}
 	if d.bad || !o.Valid() {
 		d.fail()
 		return nil
 	}
 	return o
+}
+
+// replaced reads the replaced writes of an object with the given context. There must be at least one.
+func (d *decoder) replaced(context version.Vector) []version.Replaced {
+	n := d.count(version.MaxReplaced, minReplaced)
+	if n == 0 || len(context) == 0 {
+		d.fail()
+		return nil
+	}
+	list := make([]version.Replaced, n)
+	for i := range list {
+		r := &list[i]
+		r.Request = d.u64()
+		r.Dot.Actor = context[d.uvarintTo(uint64(len(context)-1))].Actor
+		r.Dot.Counter = d.uvarint()
+		r.RetryUntilMS = d.expiryMS()
+	}
+	return list
 }
 
 func (d *decoder) dot() version.Dot {
@@ -159,6 +212,9 @@ func (d *decoder) sibling(s *version.Sibling) {
 		if s.Request.IsZero() {
 			d.fail()
 		}
+	}
+	if f&sibRetryUntil != 0 {
+		s.RetryUntilMS = d.expiryMS()
 	}
 	if f&sibContentType != 0 {
 		s.ContentType = contentType(d.nonEmpty(core.MaxContentType))

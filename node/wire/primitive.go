@@ -157,8 +157,12 @@ func (d *decoder) number() int {
 // count reads the length of a list whose elements take at least each bytes. The result is bounded by the
 // remaining input, so it is safe to allocate.
 func (d *decoder) count(limit, each int) int {
-	n := d.uvarintTo(uint64(limit))
-	if n > uint64(len(d.b)/each) {
+	return d.fitting(d.uvarint(), limit, each)
+}
+
+// fitting is count for a number that was already read.
+func (d *decoder) fitting(n uint64, limit, each int) int {
+	if n > uint64(limit) || n > uint64(len(d.b)/each) {
 		d.fail()
 		return 0
 	}

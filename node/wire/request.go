@@ -22,6 +22,13 @@ const (
 	reqKnown  = reqID | reqContext | reqAfter | reqOwnerOnly | reqList | reqValues | reqReadFirst
 )
 
+// Flags in a request's second byte of flags.
+const (
+	reqIdempotent byte = 1 << iota
+	reqEarlier
+	reqMoreKnown = reqIdempotent | reqEarlier
+)
+
 // Flags of the strong part of a request.
 const (
 	rqsMatch byte = 1 << iota
@@ -122,7 +129,8 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
 		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values, reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
 		bitIf(hasStrong(r), reqStrong)
-	dst = append(dst, byte(r.Op), f, byte(r.R), byte(r.W), byte(r.PW), byte(r.Sloppy), r.Hops)
+	more := bitIf(r.Idempotent, reqIdempotent) | bitIf(r.Earlier != nil, reqEarlier)
+	dst = append(dst, byte(r.Op), f, more, byte(r.R), byte(r.W), byte(r.PW), byte(r.Sloppy), r.Hops)
 	dst = appendString(dst, r.Bucket)
 	dst = appendBytes(dst, r.Key)
 	if f&reqID != 0 {
@@ -133,6 +141,9 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	}
 	if f&reqAfter != 0 {
 		dst = appendContext(dst, &r.After)
+	}
+	if more&reqEarlier != 0 {
+		dst = sp.appendObject(dst, r.Earlier)
 	}
 	dst = appendDuration(appendDuration(dst, r.TTL), r.Timeout)
 	if list {
@@ -158,6 +169,8 @@ func (d *decoder) request(strong bool) *core.Request {
 	}
 	r := &core.Request{Op: core.Op(d.upTo(byte(ops)))}
 	f := d.flags(known)
+	more := d.flags(reqMoreKnown)
+	r.Idempotent = more&reqIdempotent != 0
 	isList := f&reqList != 0
 	if r.Op == 0 || r.Op == core.OpScan || isList != (r.Op == core.OpList) || f&reqValues != 0 && !isList {
 		d.fail()
@@ -180,6 +193,9 @@ func (d *decoder) request(strong bool) *core.Request {
 	}
 	if r.HasAfter = f&reqAfter != 0; r.HasAfter {
 		d.context(&r.After)
+	}
+	if more&reqEarlier != 0 {
+		r.Earlier = d.object()
 	}
 	r.TTL, r.Timeout = d.duration(), d.duration()
 	if isList {

@@ -2,6 +2,7 @@ package strong
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -55,6 +56,18 @@ type RequestID struct {
 
 // IsZero reports whether the request has no id.
 func (r RequestID) IsZero() bool { return r == RequestID{} }
+
+// In returns the id under which a bucket records the request. Buckets share a partition's completion records,
+// and one Idempotency-Key may be used in several of them. Applied twice, In gives r again.
+func (r RequestID) In(b hashring.BucketID) RequestID {
+	if r.IsZero() {
+		return r
+	}
+	const spread = 0x9e3779b97f4a7c15 // odd, so that different buckets give different ids
+	tail := r.Nonce[8:]
+	binary.BigEndian.PutUint64(tail, binary.BigEndian.Uint64(tail)^uint64(b)*spread)
+	return r
+}
 
 // Value is what a key holds after an entry has been applied. Immutable.
 type Value struct {

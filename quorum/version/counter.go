@@ -219,6 +219,9 @@ func WriteCounter(o *Object, seen Vector, s Sibling) *Object {
 	s.Tombstone = !s.Counter.Exists()
 	out := Write(o, seen, s)
 	out.Siblings = slices.DeleteFunc(out.Siblings, func(x Sibling) bool { return x.Counter != nil && x.Dot != s.Dot })
+	if o != nil {
+		out.Replaced = withDropped(out.Replaced, o.Siblings, out)
+	}
 	return out
 }
 

@@ -265,13 +265,13 @@ func TestObjectValid(t *testing.T) {
 		ok bool
 	}{
 		"empty":              {Object{}, true},
-		"two siblings":       {Object{seen, []Sibling{{Dot: Dot{1, 3}}, {Dot: Dot{2, 1}}}}, true},
-		"two by one actor":   {Object{seen, []Sibling{{Dot: Dot{1, 2}}, {Dot: Dot{1, 3}}}}, true},
-		"out of order":       {Object{seen, []Sibling{{Dot: Dot{2, 1}}, {Dot: Dot{1, 3}}}}, false},
-		"twice":              {Object{seen, []Sibling{{Dot: Dot{1, 3}}, {Dot: Dot{1, 3}}}}, false},
-		"not in the context": {Object{seen, []Sibling{{Dot: Dot{1, 4}}}}, false},
-		"counter 0":          {Object{seen, []Sibling{{Dot: Dot{1, 0}}}}, false},
-		"broken context":     {Object{Vector{{1, 0}}, nil}, false},
+		"two siblings":       {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{1, 3}}, {Dot: Dot{2, 1}}}}, true},
+		"two by one actor":   {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{1, 2}}, {Dot: Dot{1, 3}}}}, true},
+		"out of order":       {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{2, 1}}, {Dot: Dot{1, 3}}}}, false},
+		"twice":              {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{1, 3}}, {Dot: Dot{1, 3}}}}, false},
+		"not in the context": {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{1, 4}}}}, false},
+		"counter 0":          {Object{Context: seen, Siblings: []Sibling{{Dot: Dot{1, 0}}}}, false},
+		"broken context":     {Object{Context: Vector{{1, 0}}}, false},
 	} {
 		if c.o.Valid() != c.ok {
 			t.Errorf("%s: valid is %v", name, !c.ok)
@@ -332,7 +332,7 @@ func (h *history) lwwStep(t *rapid.T, kind int) {
 }
 
 func TestReduceLWWBreaksTiesByDot(t *testing.T) {
-	o := &Object{Vector{{1, 1}, {2, 1}, {3, 1}}, []Sibling{{Dot: Dot{1, 1}, HLC: 7}, {Dot: Dot{2, 1}, HLC: 7}, {Dot: Dot{3, 1}, HLC: 6}}}
+	o := &Object{Context: Vector{{1, 1}, {2, 1}, {3, 1}}, Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 7}, {Dot: Dot{2, 1}, HLC: 7}, {Dot: Dot{3, 1}, HLC: 6}}}
 	out, dropped := ReduceLWW(o)
 	if dropped != 2 || len(out.Siblings) != 1 || out.Siblings[0].Dot != (Dot{2, 1}) || !out.Context.Equal(o.Context) {
 		t.Errorf("%v, %d dropped", out, dropped)
@@ -364,9 +364,9 @@ func TestHashIsTheVersion(t *testing.T) {
 }
 
 func TestHashTellsContextFromSiblings(t *testing.T) {
-	one := &Object{Vector{{1, 1}, {2, 1}}, []Sibling{{Dot: Dot{1, 1}}}}
-	other := &Object{Vector{{1, 1}, {2, 1}}, []Sibling{{Dot: Dot{2, 1}}}}
-	none := &Object{Vector{{1, 1}, {2, 1}}, nil}
+	one := &Object{Context: Vector{{1, 1}, {2, 1}}, Siblings: []Sibling{{Dot: Dot{1, 1}}}}
+	other := &Object{Context: Vector{{1, 1}, {2, 1}}, Siblings: []Sibling{{Dot: Dot{2, 1}}}}
+	none := &Object{Context: Vector{{1, 1}, {2, 1}}}
 	if one.Hash() == other.Hash() || one.Hash() == none.Hash() {
 		t.Error("siblings do not tell in the hash")
 	}
@@ -380,7 +380,7 @@ func TestNewestAndMaxHLC(t *testing.T) {
 	if absent.Newest() != nil || absent.MaxHLC() != 0 || absent.Size() != 0 || absent.String() != "absent" {
 		t.Error("an absent object has something")
 	}
-	o := &Object{Vector{{1, 1}, {2, 1}}, []Sibling{{Dot: Dot{1, 1}, HLC: 9, Value: []byte("v")}, {Dot: Dot{2, 1}, HLC: 3, Tombstone: true}}}
+	o := &Object{Context: Vector{{1, 1}, {2, 1}}, Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 9, Value: []byte("v")}, {Dot: Dot{2, 1}, HLC: 3, Tombstone: true}}}
 	if o.Newest() != &o.Siblings[0] || o.MaxHLC() != 9 {
 		t.Errorf("newest of %v is %v", o, o.Newest())
 	}

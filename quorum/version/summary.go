@@ -6,6 +6,7 @@ import "slices"
 // can read a summary without the values, but never sends one or stores it as a record.
 func (o *Object) Summary() *Object {
 	out := o.Brief()
+	out.Replaced = o.Replaced
 	for i := range out.Siblings {
 		out.Siblings[i].Omitted += uint32(len(o.Siblings[i].Value))
 	}

@@ -145,13 +145,16 @@ func (r RequestID) IsZero() bool { return r == RequestID{} }
 
 // Sibling is one value, or one deletion, that nothing has overwritten yet.
 type Sibling struct {
-	Dot         Dot
-	HLC         HLC
-	Tombstone   bool
-	ExpiryMS    int64 // unix milliseconds, 0: never
-	Request     RequestID
-	ContentType string
-	Value       []byte
+	Dot       Dot
+	HLC       HLC
+	Tombstone bool
+	ExpiryMS  int64 // unix milliseconds, 0: never
+	Request   RequestID
+	// RetryUntilMS is set if Request comes from an Idempotency-Key. Until then, in Unix milliseconds, the write
+	// is remembered even if it is replaced or has expired (E16b).
+	RetryUntilMS int64
+	ContentType  string
+	Value        []byte
 	// Sum is the CRC-32C of Value, taken where the value entered the cluster and
 	// checked where it leaves it.
 	Sum uint32
@@ -168,6 +171,8 @@ type Sibling struct {
 type Object struct {
 	Context  Vector
 	Siblings []Sibling
+	// Replaced has the last writes with an Idempotency-Key that are no longer siblings, the newest first.
+	Replaced []Replaced
 }
 
 // Join merges two replicas of a key: a sibling stays if both hold it, or if the
@@ -180,6 +185,11 @@ func Join(a, b *Object) *Object {
 	case b == nil:
 		return a
 	}
+	return joinVersions(a, b).remembering(a).remembering(b)
+}
+
+// joinVersions joins the contexts and the siblings.
+func joinVersions(a, b *Object) *Object {
 	switch {
 	case covers(b, a):
 		return b
@@ -256,6 +266,7 @@ func Write(o *Object, seen Vector, s Sibling) *Object {
 				out.Siblings = append(out.Siblings, *old)
 			}
 		}
+		out.Replaced = withDropped(o.Replaced, o.Siblings, out)
 	}
 	out.Context = out.Context.Join(seen).appendWith(buf.context[:0], s.Dot)
 	at, _ := slices.BinarySearchFunc(out.Siblings, s.Dot, func(x Sibling, d Dot) int { return x.Dot.Compare(d) })
@@ -263,7 +274,7 @@ func Write(o *Object, seen Vector, s Sibling) *Object {
 	return out
 }
 
-// Brief returns o without its values, for the reply to a write.
+// Brief returns o without its values and its replaced writes, for the reply to a write.
 func (o *Object) Brief() *Object {
 	buf := new(small)
 	out := &buf.object
@@ -283,9 +294,16 @@ func ReduceLWW(o *Object) (out *Object, dropped int) {
 	if slices.ContainsFunc(o.Siblings, isCounter) {
 		newest := (&Object{Siblings: slices.DeleteFunc(slices.Clone(o.Siblings), isCounter)}).Newest()
 		kept := slices.DeleteFunc(slices.Clone(o.Siblings), func(s Sibling) bool { return !isCounter(s) && s.Dot != newest.Dot })
-		return &Object{Context: o.Context, Siblings: kept}, len(o.Siblings) - len(kept)
+		return o.keeping(kept), len(o.Siblings) - len(kept)
 	}
-	return &Object{Context: o.Context, Siblings: []Sibling{*o.Newest()}}, len(o.Siblings) - 1
+	return o.keeping([]Sibling{*o.Newest()}), len(o.Siblings) - 1
+}
+
+// keeping returns o with only some of its siblings. The others count as replaced.
+func (o *Object) keeping(kept []Sibling) *Object {
+	out := &Object{Context: o.Context, Siblings: kept}
+	out.Replaced = withDropped(o.Replaced, o.Siblings, out)
+	return out
 }
 
 // Newest returns the sibling with the greatest (HLC, dot), or nil if there is none.
@@ -325,7 +343,7 @@ func (o *Object) Size() int {
 	if o == nil {
 		return 0
 	}
-	n := 16 + 16*len(o.Context)
+	n := 16 + 16*len(o.Context) + 24*len(o.Replaced)
 	for i := range o.Siblings {
 		n += 64 + len(o.Siblings[i].ContentType) + len(o.Siblings[i].Value) + int(o.Siblings[i].Omitted) + o.Siblings[i].Counter.Size()
 	}
@@ -333,9 +351,9 @@ func (o *Object) Size() int {
 }
 
 // Valid reports whether the context is valid and the siblings are sorted by dot, unique, and covered by
-// the context. Every decoder must check this.
+// the context, as the replaced writes must be. Every decoder must check this.
 func (o *Object) Valid() bool {
-	if !o.Context.Valid() {
+	if !o.Context.Valid() || !o.validReplaced() {
 		return false
 	}
 	for i, s := range o.Siblings {
