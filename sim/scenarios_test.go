@@ -356,7 +356,7 @@ var basicScenarios = []scenario{
 			s.acked(s.a, "sloppy", "v2", wOf(3))
 			s.b.kill(true)
 			s.b.start()
-			s.run(3 * time.Second)
+			s.run(5 * time.Second) // its peers notice the lost connections after 3 s
 			s.acked(s.b, "sloppy", "v1", idOf(7), idempotent)
 			s.expect(s.get(s.b, "sloppy"), "v2")
 		}},
