@@ -94,7 +94,7 @@ func (b *Bucket) openStream(ctx context.Context, o WatchOptions, prefer *node, a
 		return err
 	}
 	// A short Timeout is meant for single keys. Opening takes several round trips between the nodes.
-	within, cancel := context.WithTimeout(ctx, max(c.cfg.Timeout, DefaultTimeout))
+	within, cancel := context.WithTimeout(ctx, max(c.timeout(), DefaultTimeout))
 	defer cancel()
 	if f := c.run(within, k); f != nil {
 		f.Op = "watch"

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -116,6 +117,35 @@ var watchScenarios = []scenario{
 		s.sees(x, "v1", 0)
 		s.sees(s.watching(s.y, "strict"), "v1", 0)
 	}},
+	{name: "W19 a source that has returned", about: "a new watch passes it over, and one that it served does not say synced until it has caught up",
+		bugs: []plant.Bug{plant.WatchIgnoresLag}, steps: func(s *script) {
+			old := s.watching(s.x, "strict")
+			old.leave()
+			s.cutOff(s.a)
+			s.run(10 * time.Second)
+			s.acked(s.b, "strict", "v1")
+			s.w.onSend = func(_, to *node, m *core.Message) verdict { // repair is slow
+				if to == s.a && slices.Contains([]core.Kind{core.MsgExchange, core.MsgHintNotice, core.MsgWrite}, m.Kind) {
+					return drop
+				}
+				return deliver
+			}
+			s.rejoin(s.a)
+			s.run(10 * time.Second)
+			if fresh := s.watching(s.y, "strict"); len(fresh.view) != 1 {
+				s.fail("a new watch has caught up without the key")
+			}
+			old.synced = false
+			old.connect(s.x)
+			s.counts(old, 1)
+			if old.synced {
+				s.fail("a resumed watch has caught up without the key")
+			}
+			s.w.onSend = nil
+			s.until(time.Minute, func() bool { return old.synced })
+			s.sees(old, "v1", 0)
+			s.counts(old, 0)
+		}},
 	{name: "W19 a source without space", about: "it misses writes, so the watcher changes to another owner", steps: func(s *script) {
 		x := s.watching(s.x, "strict")
 		s.a.space(+1)

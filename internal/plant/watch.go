@@ -10,9 +10,10 @@ const (
 	WatchSourceAlone    Bug = "watch-source-alone"    // N7: an eventual source that is cut off goes on serving polls
 	WatchPrimaryAlone   Bug = "watch-primary-alone"   // N7: a primary that is cut off lets polls wait
 	WatchTrustsCursor   Bug = "watch-trusts-cursor"   // N7: a resumed watch counts a partition as served before it has answered
+	WatchIgnoresLag     Bug = "watch-ignores-lag"     // N7: a watch has caught up although its source knows that it is behind
 )
 
 func watches() []Bug {
 	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery,
-		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor}
+		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor, WatchIgnoresLag}
 }

@@ -52,6 +52,7 @@ func (c *requests) continuePoll(q *poll) (*hashring.Bucket, Position) {
 		c.refusePoll(q, quorum.ReasonNotOwner)
 		return nil, Position{}
 	}
+	q.lags = c.behind(p)
 	here := Position{Open: true, Era: c.ring.Partitions[p].Loss, Index: c.part(p).staged, Store: c.cfg.Self, Boot: c.cfg.Boot, Purged: c.ring.Purge(p).Generation, Scan: at.Scan}
 	since := c.feed(p).journal.keep(q.bucket, here.Index, c.now.Mono)
 	gap := at.Store != here.Store || at.Boot != here.Boot || at.Index < since || at.Index > here.Index

@@ -130,7 +130,7 @@ func (c *requests) confirmSource(q *poll, bucket *hashring.Bucket) bool {
 }
 
 // checkContacts runs at each tick. It pings the other owners of the watched partitions, and ends the wait of polls that
-// this store may no longer serve.
+// this store may no longer serve, or that must be told that it is behind.
 func (c *requests) checkContacts() {
 	for s, known := range c.contacts { // order-free: entries are independent
 		if c.now.Mono >= known.pinged+contactFor { // no watched partition is shared with it any more
@@ -146,7 +146,7 @@ func (c *requests) checkContacts() {
 				continue
 			}
 			c.hearOwners(bucket, p, c.now.Mono) // only to ping them
-			if !c.receivesWrites(c.hearOwners(bucket, p, c.now.Mono-contactFor)) {
+			if !c.receivesWrites(c.hearOwners(bucket, p, c.now.Mono-contactFor)) || c.behind(p) {
 				c.feeds.wake(f)
 			}
 		}

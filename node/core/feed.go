@@ -83,6 +83,7 @@ type poll struct {
 	asked     uint64   // the index in the message
 	limit     int      // of the answer, in bytes
 	sinceMS   int64    // see WatchRequest.SinceMS
+	lags      bool     // this store is behind in the eventual partition (E18)
 	arrived   time.Duration
 	until     time.Duration // PollWait
 }
@@ -188,7 +189,7 @@ func (fs *feeds) tick(now time.Duration) {
 // nothingNew handles a poll for which nothing has changed up to position to.
 func (k *kernel) nothingNew(q *poll, to Position) {
 	switch {
-	case q.kind != PollWait, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
+	case q.kind != PollWait, q.lags, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
 		k.answerPoll(q, nil, to, false)
 	case k.feeds.waiting >= maxWaitingBytes/k.cfg.Shards:
 		k.refusePoll(q, quorum.ReasonOverloaded)
@@ -201,7 +202,8 @@ func (k *kernel) nothingNew(q *poll, to Position) {
 
 // answerPoll sends the changes up to position to. more means that the source has further ones.
 func (k *kernel) answerPoll(q *poll, rows []Row, to Position, more bool) {
-	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Rows: rows, Position: &to, More: more})
+	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Rows: rows, Position: &to,
+		More: more, Behind: q.lags})
 }
 
 // refusePoll says that this store cannot serve the poll now.

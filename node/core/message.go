@@ -38,7 +38,7 @@ const (
 	MsgSlice       Kind = 21 // one slice of a partition, for a backup: Scan, Values
 	MsgSliceReply  Kind = 22 // Slice, nil if the strong log is gone; or Reason
 	MsgPoll        Kind = 23 // the changes of a partition, for a watch: Poll, Position, Prefix, Gen, Limit, SinceMS
-	MsgPollReply   Kind = 24 // Gen, Rows, More and Position, which is nil for a reset; or Reason
+	MsgPollReply   Kind = 24 // Gen, Rows, More, Behind and Position, which is nil for a reset; or Reason
 	KindCount      Kind = 25
 )
 
@@ -105,7 +105,7 @@ type Message struct {
 	End     []byte // scan: exclusive upper bound; empty: none
 	Reverse bool   // scan: from End downwards
 
-	// Behind in a scan reply means that the sender may lack acknowledged writes (E18). Rows of an eventual bucket
+	// Behind in a scan or poll reply means that the sender may lack acknowledged writes (E18). Rows of an eventual bucket
 	// then include tombstones. For a strong bucket, Gen is the sender's applied index.
 	Behind bool
 

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -48,6 +49,9 @@ type watchPart struct {
 	following pollTrack
 	scanning  pollTrack
 	tries     int // failed polls since the last answer; rotates the choice of another source
+
+	// lagging lists the owners that have said that they are behind (E18), since the last answer from one that was not.
+	lagging []hashring.SID
 
 	tried   bool // a poll has been answered, or has failed
 	served  bool // a poll has been answered
@@ -292,14 +296,31 @@ func (o *watchOp) onMessage(m *Message) {
 		o.fail(p)
 	case m.Position == nil:
 		o.reset()
+	case m.Behind && o.passOver(m):
+		o.fail(p)
 	default:
-		p.answered(m)
+		p.answered(m, o.c.now.Mono)
 		o.add(Update{m.Partition, m.Rows, p.at})
 	}
 }
 
+// passOver reports whether to ignore the answer of an owner that is behind, and ask another. A watch keeps the source
+// that it has, because a change costs a scan. It takes a new one that is behind only if all are.
+func (o *watchOp) passOver(m *Message) bool {
+	p := &o.parts[m.Partition]
+	if p.at.Store == m.Position.Store && p.at.Boot == m.Position.Boot {
+		return false
+	}
+	if !slices.Contains(p.lagging, m.From) {
+		p.lagging = append(p.lagging, m.From)
+	}
+	mayBeBetter := func(s hashring.SID) bool { return o.c.notGone(s) && !slices.Contains(p.lagging, s) }
+	return slices.ContainsFunc(o.sources(m.Partition), mayBeBetter)
+}
+
 // answered takes the position that a source has returned.
-func (p *watchPart) answered(m *Message) {
+func (p *watchPart) answered(m *Message, now time.Duration) {
+	heldBefore := p.following.held
 	hasMore := m.More
 	if p.kind == PollScan {
 		hasMore = m.Position.Scan != 0
@@ -325,5 +346,16 @@ func (p *watchPart) answered(m *Message) {
 	p.tried = true
 	p.served = true
 	p.behind = m.More || p.kind == PollScan // the log has what a scan omits
-	p.synced = p.synced || !p.behind && p.at.Scan == 0
+	caughtUp := !p.behind && p.at.Scan == 0
+	if !m.Behind || plant.Is(plant.WatchIgnoresLag) {
+		p.lagging = nil
+		p.synced = p.synced || caughtUp
+		return
+	}
+	// The writes that the source lacks are held up. It is asked again and again until it has them.
+	p.following.held = cmp.Or(heldBefore, max(now, 1))
+	p.behind = true
+	if caughtUp {
+		p.due = now + maxPollPause
+	}
 }

@@ -231,6 +231,7 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 		m.Timeout = time.Duration(rapid.Int64().Draw(t, "wait"))
 	case core.MsgPollReply:
 		m.Gen, m.More = rapid.Uint64().Draw(t, "gen"), rapid.Bool().Draw(t, "more")
+		m.Behind = rapid.Bool().Draw(t, "behind")
 		if rapid.Bool().Draw(t, "position there") {
 			m.Position, m.Rows = genWatchPosition(t), append(genRows(t, true), core.Row{Key: []byte("k"), Strong: genStrongValue(t)})
 		}

@@ -17,6 +17,12 @@ const (
 	positionOpen = 1 << 2
 )
 
+// Flags of the reply to a poll.
+const (
+	replyHasPosition = 1 << iota
+	replyBehind
+)
+
 func appendPoll(dst []byte, m *core.Message) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(m.Poll)), m.Gen), uint64(m.Bucket))
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Limit)), uint64(m.SinceMS))
@@ -31,7 +37,7 @@ func (d *decoder) poll(m *core.Message) {
 }
 
 func (sp *splitter) appendPollReply(dst []byte, m *core.Message) []byte {
-	dst = append(binary.AppendUvarint(dst, m.Gen), bitIf(m.Position != nil, 1))
+	dst = append(binary.AppendUvarint(dst, m.Gen), bitIf(m.Position != nil, replyHasPosition)|bitIf(m.Behind, replyBehind))
 	if m.Position != nil {
 		dst = appendPosition(dst, m.Position)
 	}
@@ -39,7 +45,10 @@ func (sp *splitter) appendPollReply(dst []byte, m *core.Message) []byte {
 }
 
 func (d *decoder) pollReply(m *core.Message) {
-	if m.Gen = d.uvarint(); d.flags(1) != 0 {
+	m.Gen = d.uvarint()
+	flags := d.flags(replyHasPosition | replyBehind)
+	m.Behind = flags&replyBehind != 0
+	if flags&replyHasPosition != 0 {
 		m.Position = d.position()
 	}
 	m.Rows = d.rows(true, true)
