@@ -144,7 +144,7 @@ type standing struct {
 
 // lookout looks for a better node while a stream reports unavailable partitions. The stream's node may be the one that
 // is cut off, or the partitions may be down for everybody. Only another node can tell, so the lookout opens a second stream
-// at the same cursor and reads its first event. The watch keeps its own stream meanwhile, and loses nothing by the look.
+// at the same cursor and reads its first count. The watch keeps its own stream meanwhile, and loses nothing by the look.
 type lookout struct {
 	b       *Bucket
 	options WatchOptions
@@ -186,16 +186,16 @@ func (l *lookout) look(ctx context.Context) *node {
 		return nil
 	}
 	defer s.close()
-	if !s.events.Scan() {
-		return nil
+	for s.events.Scan() {
+		e := parseEvent(s.events.Bytes())
+		if e.name != EventProgress && e.name != EventSynced { // a reset may come first
+			continue
+		}
+		var there progressJSON
+		if json.Unmarshal(e.data, &there) == nil && there.Unavailable < l.latest.Load().unavailable {
+			return s.node
+		}
+		break
 	}
-	first := parseEvent(s.events.Bytes())
-	var there progressJSON // a reset counts as none: that node has heard from a source
-	if first.name == eventEnd || json.Unmarshal(first.data, &there) != nil {
-		return nil
-	}
-	if there.Unavailable >= l.latest.Load().unavailable {
-		return nil
-	}
-	return s.node
+	return nil
 }

@@ -56,6 +56,11 @@ func (c *call) watch() {
 	defer w.close()
 	c.leave()
 	first, f := w.pull(timeout)
+	if f == nil && first.Reset && !first.Open && !w.knowsHistory() {
+		// This node may only be cut off, and then the cursor is good at the others. It says reset once it has reached them.
+		foreign = true
+		first, f = w.pull(timeout)
+	}
 	if f == nil && !first.Open && !first.Reset {
 		f = api.Refuse(api.QuorumUnavailable, "not every partition had answered by the deadline")
 	}
@@ -103,7 +108,7 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 	if from.cluster == clusterTag(ring.Cluster) && from.bucket == w.bucket.ID {
 		w.req.From = from.at
 		w.req.History = from.history
-		if from.history != 0 && !ring.KnowsStart(from.history) { // this node may be behind, which is no reason for a reset
+		if !w.knowsHistory() { // this node may be behind, which is no reason for a reset
 			c.a.refresh.wait(c.ctx)
 		}
 	}
@@ -111,6 +116,11 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 		w.req.SinceMS = c.who.CreatedMS()
 	}
 	return w, cmp.Or(common.Timeout, openWithin), from.at != nil && w.req.From == nil, nil
+}
+
+// knowsHistory reports whether this node's ring has the start of the process that the cursor comes from.
+func (w *watcher) knowsHistory() bool {
+	return w.req.History == 0 || w.c.a.b.Ring().KnowsStart(w.req.History)
 }
 
 // parse reads the parameters and returns the cursor, which is zero if there is none.

@@ -159,3 +159,16 @@ func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
 		t.Errorf("the token counts %d requests, want one and one for each progress event", uses)
 	}
 }
+
+func TestANodeThatIsCutOffDoesNotVoidACursor(t *testing.T) {
+	for status, second := range map[int]core.Changes{503: {}, 200: {Open: true, Updates: newFake(t).opening()}} {
+		g := newGuarded(t)
+		g.b.pulls(func(int) {}, core.Changes{Reset: true}, second)
+		bucket, _ := g.b.ring.Bucket("fixed")
+		unknown := watchCursor{clusterTag(g.b.ring.Cluster), bucket.ID, make([]core.Position, len(g.b.ring.Partitions)), 77}
+		a := must(g.try(g.tls, g.allowing("read,list:*"), "GET /v1/watch/fixed?cursor="+unknown.text("fixed", nil), ""))
+		if a.StatusCode != status || strings.Contains(string(a.body), "event: reset") != (status == 200) {
+			t.Errorf("status %d, want %d, and a reset only with 200: %s", a.StatusCode, status, a.body)
+		}
+	}
+}
