@@ -1,6 +1,10 @@
 package main
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -58,4 +62,40 @@ func TestScheduledBackupsAfterADisaster(t *testing.T) {
 		t.Errorf("%+v, then %+v", refused, asked)
 	}
 	run(exitOK, empty, "get", "k")
+}
+
+// R9: the commands do the rest, name a missing file and say so with their exit code.
+func TestExitCodesWithAMissingFile(t *testing.T) {
+	t.Parallel()
+	c, err := testcluster.Start(1, func(c *node.Config) { c.Partitions = 2 })
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Stop() })
+	run := func(code int, says string, args ...string) {
+		t.Helper()
+		r := invoke(t, "", []string{"QUORATE_ADDRS=" + c.Endpoints[0]}, args...)
+		if r.code != code || !strings.Contains(r.out+r.err, says) {
+			t.Fatalf("%v: want code %d and %q, got %+v", args, code, says, r)
+		}
+	}
+	dir := t.TempDir()
+	run(exitOK, "", "bucket", "create", "other", "--timeout", "30s")
+	run(exitOK, "", "put", "k", "v", "--timeout", "30s")
+	run(exitOK, "", "put", "-b", "other", "k", "v", "--timeout", "30s")
+	run(exitOK, "is complete", "backup", "create", dir)
+	files, _ := filepath.Glob(filepath.Join(dir, "*", "default.*.data.zst"))
+	if len(files) != 1 || os.Remove(files[0]) != nil {
+		t.Fatalf("cannot remove %v", files)
+	}
+	missing := filepath.Base(files[0]) + " is missing"
+	run(exitOther, missing, "backup", "check", dir)
+	run(exitOther, missing, "restore", dir, "--bucket", "default=d2,other=o2", "--verify")
+	run(exitOK, "equal", "restore", dir, "--bucket", "other=o2", "--verify")
+	run(exitOK, "", "put", "-b", "o2", "k2", "v", "--timeout", "30s")
+	run(exitConflict, "differs from the backup", "restore", dir, "--bucket", "other=o2")
+
+	proxy := httptest.NewServer(http.NotFoundHandler())
+	defer proxy.Close()
+	run(exitUnavailable, "not a node's", "get", "k", "--addrs", proxy.URL)
 }

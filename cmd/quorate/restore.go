@@ -109,8 +109,12 @@ func (j *backupJob) choose(ctx context.Context, id string, buckets []string) (*b
 		}
 		return j.find(ctx, "") // for its error, or that of restoreTargets
 	case 1:
-		if all[0] != complete[0] {
-			j.noteSkipped(complete[0].ID, all[0].ID)
+		switch used, newest := complete[0], all[0]; {
+		case newest == used:
+		case newest.IsFinished():
+			j.note("using backup %s, because the newer one is partial; --id %s restores what that has", used.ID, newest.ID)
+		default:
+			j.noteSkipped(used.ID, newest.ID)
 		}
 		return complete[0], nil
 	}

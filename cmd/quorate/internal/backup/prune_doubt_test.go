@@ -243,3 +243,16 @@ func TestABackupWithoutProgressIsNotTakenForPruned(t *testing.T) {
 		t.Errorf("%d of %d files are left; %v", len(s.files), before, err)
 	}
 }
+
+// R9: a damaged manifest keeps a restore from choosing only if that backup may be the one to choose.
+func TestChoosingBesideADamagedManifest(t *testing.T) {
+	s := writeChain(t, 3)
+	s.files[path.Join(idOfDay(2), manifestName)] = []byte("damaged")
+	if current, err := Current(t.Context(), s, nil); err != nil || len(current) != 1 || current[0].ID != idOfDay(3) {
+		t.Errorf("with an older manifest damaged: %v, %v", current, err)
+	}
+	s.files[path.Join(idOfDay(3), manifestName)] = []byte("damaged")
+	if current, err := Current(t.Context(), s, nil); !errors.Is(err, ErrDamaged) {
+		t.Errorf("with the newest manifest damaged: %v, %v", current, err)
+	}
+}

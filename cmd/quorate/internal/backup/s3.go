@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"strings"
 	"time"
 
@@ -79,34 +80,50 @@ func (t onlyS3) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	genuine := true
-	switch {
-	case res.StatusCode == http.StatusNotFound:
-		genuine = beginningHas(res, "<Code>NoSuch")
-	case res.StatusCode != http.StatusOK:
-	case req.URL.Query().Has("list-type"):
-		genuine = beginningHas(res, "<ListBucket")
-	case req.Method == http.MethodPut && req.Header.Get("Content-Md5") != "": // an upload, not a request for credentials
-		genuine = res.Header.Get("ETag") != ""
-	default:
-		genuine = !strings.HasPrefix(res.Header.Get("Content-Type"), "text/html")
-	}
-	if !genuine {
+	if !fromS3(req, res) {
 		_ = res.Body.Close() // it is being discarded
 		return nil, fmt.Errorf("%s: %w", res.Status, errNotS3)
 	}
 	return res, nil
 }
 
-// beginningHas reports whether text occurs near the beginning of the body, which can still be read in full.
-func beginningHas(res *http.Response, text string) bool {
+// fromS3 reports whether a response has the form that S3 gives it. Other errors than 404 mislead nobody.
+func fromS3(req *http.Request, res *http.Response) bool {
+	switch {
+	case res.StatusCode == http.StatusNotFound:
+		return bytes.Contains(peek(res), []byte("<Code>NoSuch"))
+	case res.StatusCode != http.StatusOK:
+		return true
+	case req.URL.Query().Has("list-type"):
+		return listingRoot.Match(peek(res))
+	case req.Method == http.MethodPut && req.Header.Get("Content-Md5") != "": // an upload, not a request for credentials
+		return res.Header.Get("ETag") != ""
+	}
+	return !pageRoot.Match(peek(res))
+}
+
+var (
+	listingRoot = regexp.MustCompile(`<(\w+:)?List(Bucket|Objects)`)
+	pageRoot    = regexp.MustCompile(`(?i)^\s*<(!doctype )?html`)
+)
+
+// peek returns the beginning of the body, which can still be read in full.
+func peek(res *http.Response) []byte {
 	head, err := io.ReadAll(io.LimitReader(res.Body, sniffBytes))
+	rest := io.Reader(res.Body)
+	if err != nil { // the body itself would report its end the next time
+		rest = brokenReader{err}
+	}
 	res.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(head), res.Body), res.Body}
-	return err == nil && bytes.Contains(head, []byte(text))
+	}{io.MultiReader(bytes.NewReader(head), rest), res.Body}
+	return head
 }
+
+type brokenReader struct{ err error }
+
+func (r brokenReader) Read([]byte) (int, error) { return 0, r.err }
 
 func (s *s3Store) String() string { return "s3://" + path.Join(s.bucket, s.prefix) }
 

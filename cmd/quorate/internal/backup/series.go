@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 
@@ -81,6 +82,7 @@ func restoreSource(id, bucket string) string { return id + "/" + bucket }
 
 // Current returns the backups, newest first, in which one of the named buckets is not replaced by a newer backup
 // that is complete in all of them. No names means all buckets. The result may include backups that are not complete.
+// A damaged manifest is an error unless that backup is replaced.
 func Current(ctx context.Context, s Store, names []string) (current []*Manifest, err error) {
 	ids, err := IDs(ctx, s)
 	if err != nil {
@@ -88,9 +90,12 @@ func Current(ctx context.Context, s Store, names []string) (current []*Manifest,
 	}
 	h := newHistory()
 	for _, id := range slices.Backward(ids) {
-		m, err := Load(ctx, s, id)
-		if err != nil {
-			return nil, err
+		m, damage := Load(ctx, s, id)
+		if errors.Is(damage, ErrDamaged) {
+			m = outline(ctx, s, id)
+		}
+		if m == nil {
+			return nil, damage
 		}
 		complete := m.Complete(names...)
 		usable := map[string]bool{}
@@ -98,9 +103,23 @@ func Current(ctx context.Context, s Store, names []string) (current []*Manifest,
 			usable[b.Name] = complete
 		}
 		unreplaced := func(r rank) bool { return r.newer == 0 && selected(names, r.bucket) }
-		if slices.ContainsFunc(h.add(m, usable), unreplaced) {
-			current = append(current, m)
+		if !slices.ContainsFunc(h.add(m, usable), unreplaced) {
+			continue
 		}
+		if damage != nil {
+			return nil, damage
+		}
+		current = append(current, m)
 	}
 	return current, nil
+}
+
+// outline returns a backup's base, which tells which buckets it is about, or nil if that cannot be read.
+func outline(ctx context.Context, s Store, id string) *Manifest {
+	data, err := s.Get(ctx, path.Join(id, baseName))
+	if err != nil {
+		return nil
+	}
+	m, _ := decodeFile(s, id, baseName, data) // the caller has the manifest's error to report
+	return m
 }
