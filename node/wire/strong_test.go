@@ -340,7 +340,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
 		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3}, {core.Position{}, 8},
-		{core.Request{}, 35}, {core.Reply{}, 21}, {core.StrongReply{}, 9}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 38},
+		{core.Request{}, 35}, {core.Reply{}, 22}, {core.StrongReply{}, 9}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 39},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)
