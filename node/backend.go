@@ -120,7 +120,7 @@ func (b backend) Cluster(ctx context.Context) httpapi.ClusterStatus {
 		return out
 	}
 	out.RingVersion = ring.Version
-	if leader, _ := n.membership.Leader(); !leader.IsZero() {
+	if leader, _ := n.membership.Leader(); !leader.IsZero() && b.Alive(leader) { // a node without a vote remembers a dead leader
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node
 		}

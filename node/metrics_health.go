@@ -63,9 +63,9 @@ func partitionsIn(state string, count func(httpapi.PartitionHealth) int) metric 
 // raftMetrics describe this node's part in the Raft group. Only voters, and stores about to become voters,
 // have a term and a log.
 var raftMetrics = []metric{
-	flagGauge("raft_has_leader", "1 if this node knows a Raft leader. Only a voter's answer is always current.", func(n *Node) bool {
+	flagGauge("raft_has_leader", "1 if this node knows a Raft leader that is alive. Only a voter's answer is always current.", func(n *Node) bool {
 		leader, _ := n.membership.Leader()
-		return !leader.IsZero()
+		return !leader.IsZero() && backend{n}.Alive(leader)
 	}),
 	gauge("raft_is_leader", "1 if this node is the Raft leader.", func(s *snapshot) float64 { return oneIf(s.raft.Leader) }),
 	gauge("raft_is_voter", "1 if this node has a vote in the Raft group.", func(s *snapshot) float64 { return oneIf(s.raft.Voter) }),

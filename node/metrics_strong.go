@@ -30,6 +30,7 @@ var strongMetrics = append([]metric{
 	strongGauge("strong_in_flight", "Strong requests in progress in this store's replicas.", func(s *core.StrongStats) float64 { return float64(s.InFlight) }),
 	strongGauge("strong_waiting", "Strong requests waiting for a primary or another store.", func(s *core.StrongStats) float64 { return float64(s.Waiting) }),
 	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
+	strongGauge("strong_keys", "The part of quorate_keys that is in strong buckets.", func(s *core.StrongStats) float64 { return float64(s.Keys) }),
 	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *core.StrongStats) float64 { return float64(s.LogBytes) }),
 	gauge("strong_partitions_inactive", "Partitions without an active primary and a majority that this node can reach.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring, s.n.answers)) }),
 }, strongChangeMetrics()...)
@@ -121,6 +122,7 @@ func addStrong(t, s *core.StrongStats) {
 	t.Conflicts += s.Conflicts
 	t.Rebuilds += s.Rebuilds
 	t.LogBytes += s.LogBytes
+	t.Keys += s.Keys
 	for sid, lag := range s.Lags {
 		sum := t.Lags[sid]
 		addLag(&sum, &lag)

@@ -60,7 +60,7 @@ func TestMovesLeaveHeadroom(t *testing.T) {
 		n := b.nodes[0].node
 		synctest.Wait() // the node must not measure its disk meanwhile
 		n.space.room.Store(new(int64(1 << 30)))
-		if r := n.report(t.Context()); *r.Room != roomForMoves(1<<30, r.Disk) {
+		if r := n.report(b.t.Context()); *r.Room != roomForMoves(1<<30, r.Disk) {
 			t.Errorf("the node offers %d bytes of 1 GiB", *r.Room)
 		}
 	})

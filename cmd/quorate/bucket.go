@@ -187,7 +187,11 @@ func newBucketSet(a *app) *cobra.Command {
 			return err
 		}
 		r.Repeat = true
-		return a.bucketCall(c.Context(), r)
+		err = a.bucketCall(c.Context(), r)
+		if err == nil && c.Flags().Changed("n") {
+			a.sayWait(c.Context(), "moves")
+		}
+		return err
 	}}
 	bucketFlags(c.Flags(), true)
 	a.clientFlags(c, asTable)

@@ -151,22 +151,24 @@ func (n *tnode) restartWith(env ...string) {
 	n.ready()
 }
 
-// loseTheMajority kills two of three nodes, while many clients write one strong key at the third.
+// loseTheMajority kills two of three nodes, while many clients write one strong key at its primary, the third.
 func loseTheMajority(t *testing.T) *monitor {
 	nodes := startClusterEnv(t, 3, "QUORATE_MAX_IN_FLIGHT=1024") // so 256 writes of one key may wait
 	makeStrong(t, nodes[0])
 	awaitPrimaries(t, nodes, readyWithin)
 	m := monitorNodes(t, nodes)
+	keys := names("hot", 100)
+	key := keys[slices.IndexFunc(keys, func(key string) bool { return primaryOf(t, nodes[0], key) == nodes[0].name })]
 	nodes[1].kill()
 	nodes[2].kill()
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
-	for range 300 {
+	for range 400 {
 		clients.Go(func() {
 			pace := time.NewTicker(time.Second / 2)
 			defer pace.Stop()
 			for ; ctx.Err() == nil; <-pace.C {
-				_, _ = httpDo(t, http.MethodPut, "http://"+nodes[0].api+"/v1/kv/"+strongBucket+"/hot", "v") // it is meant to fail
+				_, _ = httpDo(t, http.MethodPut, "http://"+nodes[0].api+"/v1/kv/"+strongBucket+"/"+key, "v") // it is meant to fail
 			}
 		})
 	}

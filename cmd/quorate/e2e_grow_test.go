@@ -72,7 +72,12 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 	if code := nodes[0].exits(10 * time.Second); code != 0 || !strings.Contains(nodes[0].log.String(), "removed from its cluster") {
 		t.Errorf("n1 ended with %d", code)
 	}
-	command(0, "yes: ", "node", "stop-check", "n4")
+	waitFor(t, "the others have caught up", readyWithin, func() error {
+		if r := quorate(t, append([]string{"node", "stop-check", "n4"}, at...)...); r.code != 0 || !strings.Contains(r.out, "yes: ") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
 	command(exitConflict, "could not be read or written", "node", "stop-check", "n3", "n4")
 	if err := <-loaded; err != nil {
 		t.Errorf("%v:\n%s", err, lastLines(said.String(), 30))

@@ -267,6 +267,16 @@ func (o *operationRow) slowTo(moved int, took time.Duration) {
 	}
 }
 
+// sayWait tells the user if an operation that has just begun waits for a node. The change itself has succeeded,
+// so a failure to find that out is not an error.
+func (a *app) sayWait(ctx context.Context, id string) {
+	var o operationRow
+	_, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/operations/" + url.PathEscape(id)}, &o)
+	if err == nil && len(o.WaitingFor) > 0 {
+		a.sayNote(o.Note)
+	}
+}
+
 // sayNote prints an operation's note above the bar, which has no room for it.
 func (a *app) sayNote(note string) {
 	if note == "" {

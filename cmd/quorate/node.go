@@ -92,8 +92,12 @@ The drain is refused if the other nodes cannot hold the data or another node is 
 			if err != nil {
 				return err
 			}
-			if err := a.showNode(d, doc, fmt.Sprintf("node %s is draining: %d replicas move to other nodes; \"quorate ring moves\" shows the progress", d.Node, d.Places)); err != nil || !wait {
+			if err := a.showNode(d, doc, fmt.Sprintf("node %s is draining: %d replicas move to other nodes; \"quorate ring moves\" shows the progress", d.Node, d.Places)); err != nil {
 				return err
+			}
+			if !wait {
+				a.sayWait(c.Context(), d.Operation)
+				return nil
 			}
 			_, err = a.await(c.Context(), d.Operation)
 			return err

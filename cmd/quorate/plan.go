@@ -193,7 +193,7 @@ func (a *app) plan(ctx context.Context, o *capacityOptions) (err error) {
 	}
 	var notes []string
 	if o.cluster {
-		if notes, err = a.observe(ctx, o, doc.Costs); err != nil {
+		if notes, err = a.observe(ctx, o); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func (a *app) calibrate(ctx context.Context, o *capacityOptions, doc *capacityDo
 }
 
 // observe replaces the defaults in o with what a live cluster shows, and returns remarks on them.
-func (a *app) observe(ctx context.Context, o *capacityOptions, k capacity.Costs) ([]string, error) {
+func (a *app) observe(ctx context.Context, o *capacityOptions) ([]string, error) {
 	client, err := a.client()
 	if err != nil {
 		return nil, err
@@ -244,7 +244,7 @@ func (a *app) observe(ctx context.Context, o *capacityOptions, k capacity.Costs)
 	given := map[*pflag.Flag]string{}
 	o.flags.Visit(func(f *pflag.Flag) { given[f] = f.Value.String() })
 	var notes, more []string
-	o.w, notes = seen.Workload(o.w, k)
+	o.w, notes = seen.Workload(o.w)
 	o.c, more = seen.Cluster(o.c)
 	o.w.Days = 0
 	written := o.w.Written()

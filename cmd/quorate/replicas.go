@@ -31,6 +31,7 @@ progress.`,
 			if err != nil {
 				return err
 			}
+			a.sayWait(c.Context(), "moves")
 			g := grid{head: []string{"replicas", "becoming"}, nums: []int{1, 2}}
 			g.add(d.Replicas, cmp.Or(d.Becomes, d.Replicas))
 			return a.show(view{doc: doc, table: g.String, raw: g.raw})

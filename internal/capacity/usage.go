@@ -180,13 +180,6 @@ func (m model) disk(nodes int) Disk {
 	return d
 }
 
-// KeysIn returns how many keys of the workload take size bytes as records and index, on one replica.
-func (w Workload) KeysIn(size float64, k Costs) float64 {
-	w.Keys = 1
-	d := model{w, Cluster{Partitions: 1}, k}.disk(1)
-	return size / (d.Records + d.Index)
-}
-
 func (m model) addProcessor(u *Usage, s situation) {
 	k := m.k.of(m.w.Mode)
 	reads, writes := m.rates(s)

@@ -82,7 +82,7 @@ func (o *Observation) requests(label string) float64 {
 }
 
 // Workload returns w with what the cluster shows, and remarks on what it does not show.
-func (o *Observation) Workload(w capacity.Workload, k capacity.Costs) (capacity.Workload, []string) {
+func (o *Observation) Workload(w capacity.Workload) (capacity.Workload, []string) {
 	notes := []string{fmt.Sprintf("Rates and growth are those of %.0f s, and are taken as the daily average. All buckets count as one, with the ring's replicas.", o.seconds)}
 	w.Replicas = max(1, len(o.ring.Partitions[0].Replicas))
 	n := float64(w.Replicas)
@@ -93,16 +93,12 @@ func (o *Observation) Workload(w capacity.Workload, k capacity.Costs) (capacity.
 	if o.requests("mode=strong") > o.requests("mode=eventual") {
 		w.Mode = capacity.Strong
 	}
-	if keys := o.end["keys"]; keys > 0 && w.Mode == capacity.Eventual {
+	if keys := o.end["keys"] - o.end["strong_keys"]; keys > 0 && w.Mode == capacity.Eventual {
 		w.ValueBytes = max(0, math.Round(o.end["record_bytes"]/(keys+o.end["tombstones"])-capacity.RecordBytes))
 	} else if count := o.end["http_value_in_bytes_count"] + o.end["frames_value_in_bytes_count"]; count > 0 {
 		w.ValueBytes = math.Round((o.end["http_value_in_bytes_sum"] + o.end["frames_value_in_bytes_sum"]) / count)
 	}
 	w.Keys = o.end["keys"] / n
-	if o.end["strong_partitions"] > 0 {
-		w.Keys = max(w.Keys, math.Round(w.KeysIn((o.end["store_live_bytes"]-o.end["strong_log_bytes"])/n, k)))
-		notes = append(notes, "Nodes do not count the keys of strong buckets. Their number is estimated from the disk space in use, and their growth is not seen: give --growth.")
-	}
 	// Keys that arrive by repair are not growth, so growth is capped by the writes.
 	added := min(max(0, o.rise["keys"]/n), writes*(1-w.Deletes))
 	w.Growth = added / o.seconds * (24 * time.Hour).Seconds() * (w.KeyBytes + w.ValueBytes)
