@@ -43,7 +43,14 @@ type pruning struct {
 // It may run beside Create and other prunes (R7): it removes manifests first, and only then finds out which
 // files are still needed. It believes no single answer of the store that says that something is absent (R8).
 func (j *Job) Prune(ctx context.Context, keep int, keepMissing time.Duration) (removed []string, err error) {
-	p := &pruning{Job: j, keep: keep, keepMissing: keepMissing, files: newInventory(j.Store), kept: map[string]bool{}, needed: map[string]bool{}}
+	p := &pruning{
+		Job:         j,
+		keep:        keep,
+		keepMissing: keepMissing,
+		files:       newInventory(j.Store),
+		kept:        map[string]bool{},
+		needed:      map[string]bool{},
+	}
 	if err := p.decide(ctx); err != nil {
 		return nil, fmt.Errorf("nothing was removed: %w", err)
 	}

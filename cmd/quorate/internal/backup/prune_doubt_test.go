@@ -256,3 +256,10 @@ func TestChoosingBesideADamagedManifest(t *testing.T) {
 		t.Errorf("with the newest manifest damaged: %v, %v", current, err)
 	}
 }
+
+func TestABackupFromTheFutureAgesNoOther(t *testing.T) {
+	p := &pruning{keepMissing: 24 * time.Hour, newest: "29990101-000000.000"}
+	if p.givenUp(rank{newest: time.Now().UTC().Format(idLayout)}) {
+		t.Error("a bucket that was backed up just now is given up")
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/quoratedb/quorate/node/snapshot"
 )
 
 // R4: a bucket whose keys were all deleted is empty, whether or not their tombstones have been purged.
@@ -95,5 +97,16 @@ func TestRestoreKeepsTags(t *testing.T) {
 	r.do("POST", "/v1/buckets", `{"name":"t3","mode":"strong"}`)
 	if err := r.job().Restore(r.ctx, m, targets(m, "3"), false); !errors.Is(err, ErrConflict) {
 		t.Errorf("into a bucket without tags: %v", err)
+	}
+}
+
+func TestQuorumsFitASmallerCluster(t *testing.T) {
+	from := &Bucket{Bucket: snapshot.Bucket{N: 5, R: 2, W: 4}}
+	for owners, want := range map[int][2]int{1: {0, 0}, 2: {2, 0}, 4: {2, 4}} {
+		b := from.Bucket
+		(&Job{Note: t.Logf}).fit(&b, from, &snapshot.Source{Replicas: 5, Owners: owners})
+		if got := [2]int{b.R, b.W}; got != want {
+			t.Errorf("with %d nodes, r and w are %v, want %v", owners, got, want)
+		}
 	}
 }

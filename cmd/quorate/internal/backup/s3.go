@@ -58,7 +58,8 @@ func openS3(location string, getenv func(string) string) (Store, error) {
 			return nil, err
 		}
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.FileAWSCredentials{Profile: settings.profile}, &credentials.IAM{}})
+	fromFiles := &credentials.FileAWSCredentials{Profile: settings.profile}
+	keys := credentials.NewChainCredentials([]credentials.Provider{fromFiles, &credentials.IAM{}})
 	if id := getenv("AWS_ACCESS_KEY_ID"); id != "" {
 		keys = credentials.NewStaticV4(id, getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN"))
 	}
