@@ -22,7 +22,8 @@ func VersionETag(v strong.Version) string {
 	if v.IsZero() {
 		return ""
 	}
-	return string(AppendVersion(nil, v))
+	var scratch [64]byte
+	return string(AppendVersion(scratch[:0], v))
 }
 
 // unmatchable is a version that no key ever has. It represents ETags that this cluster cannot have issued.
