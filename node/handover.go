@@ -23,7 +23,7 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, n.roundTrip().Stretch(handOverTimeout, 24))
+	ctx, cancel := context.WithTimeout(ctx, n.roundTrip().Stretch(handOverTimeout, 28))
 	defer cancel()
 	voters := n.membership.Voters(ctx)
 	poll := time.NewTicker(handOverPoll)

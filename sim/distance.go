@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -16,12 +17,24 @@ import (
 // longestSpell is the most that the fault "late_packets" adds to one direction of a link.
 const longestSpell = 600 * time.Millisecond
 
+// longTrips are the round trips to choose from: between zones, across a continent, and the limit.
+var longTrips = []time.Duration{40 * time.Millisecond, 160 * time.Millisecond, distance.Limit, distance.Limit}
+
 // delayFaults change how long messages take, and lose none.
 var delayFaults = []class{
-	{name: "distance", about: "the nodes lie in two or three sites, with up to 300 ms of round trip between them", least: 2, off: true,
+	{name: "distance", about: "the nodes lie in two or three sites, with up to 300 ms of round trip between them", least: 2,
 		draw: drawDistance, begin: beginDistance},
-	{name: "late_packets", about: "all messages from or to some nodes are up to 600 ms late, in that direction only", least: 2, off: true,
+	{name: "late_packets", about: "all messages from or to some nodes are up to 600 ms late, in that direction only", least: 2,
 		draw: drawLatePackets, begin: beginLatePackets},
+}
+
+// drawRoundTrip gives one seed in eight a steady round trip between all nodes, unless the run names its faults.
+func drawRoundTrip(o *Options) time.Duration {
+	r := stream(o.Seed, forRoundTrip)
+	if o.Faults != nil || r.IntN(8) > 0 {
+		return 0
+	}
+	return longTrips[r.IntN(len(longTrips))]
 }
 
 // oneWay returns the delay that a message from one node to another has now, besides the random time of the
@@ -37,6 +50,17 @@ func (w *World) oneWay(from, to *node) time.Duration {
 // roundTrip returns the sum of both directions of a link.
 func (w *World) roundTrip(a, b *node) time.Duration {
 	return w.oneWay(a, b) + w.oneWay(b, a)
+}
+
+// slowStart returns the extra time for a message of so many bytes, as if its connection had been idle: TCP sends
+// ten packets, and twice as many with each further round trip.
+func (w *World) slowStart(from, to *node, bytes int) time.Duration {
+	const tenPackets = 14_600
+	trips := bits.Len(uint(bytes/tenPackets)+1) - 1
+	if trips == 0 {
+		return 0
+	}
+	return time.Duration(trips) * w.roundTrip(from, to)
 }
 
 // delayLink adds to the delay of one direction of a link. A negative amount takes that back.
@@ -97,8 +121,7 @@ func (w *World) delayWhere(f *Fault, by time.Duration, selects func(from, to *no
 
 // drawDistance sets f.X to the round trip in seconds.
 func drawDistance(f *Fault, r *rand.Rand, _ *Draw) {
-	trips := []time.Duration{40 * time.Millisecond, 160 * time.Millisecond, 300 * time.Millisecond, 300 * time.Millisecond}
-	f.X = trips[r.IntN(len(trips))].Seconds()
+	f.X = longTrips[r.IntN(len(longTrips))].Seconds()
 	f.For = between(r, 10*time.Second, 2*time.Minute)
 }
 

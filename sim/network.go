@@ -129,7 +129,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 		from, to = to, from
 	}
 	r := w.netRand
-	delay := w.oneWay(from, to) + around(r, w.draw.NetDelay)
+	delay := w.oneWay(from, to) + w.slowStart(from, to, len(b)) + around(r, w.draw.NetDelay)
 	if w.draw.NetTail > 0 && r.IntN(100) == 0 {
 		delay += between(r, 0, w.draw.NetTail)
 	}

@@ -170,6 +170,7 @@ func draw(o *Options) Draw {
 	if r.IntN(8) == 0 {
 		d.HintBytes = int64(200 + r.IntN(4000))
 	}
+	d.RoundTrip = drawRoundTrip(o)
 	d.drawWorkloads(o, r)
 	d.drawFaults(o, r)
 	d.PurgeEvery = pick(time.Second, 2*time.Second, 5*time.Second, 15*time.Second)

@@ -22,6 +22,7 @@ const (
 	forWatchers
 	forDelays
 	forSeeds
+	forRoundTrip
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

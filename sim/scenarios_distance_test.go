@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/distance"
@@ -72,6 +73,13 @@ var distanceScenarios = []scenario{
 		bugs: []plant.Bug{plant.StrongIndexInOneRoom}, draw: busyApart(160 * time.Millisecond), steps: everyRequestSucceeds},
 	{name: "300 ms of round trip", about: "every request of every workload succeeds, and no primary is replaced",
 		bugs: []plant.Bug{plant.ForwardsInOneRoom}, draw: busyApart(distance.Limit), steps: everyRequestSucceeds},
+	{name: "a large value at 300 ms", about: "a node that owns nothing can write a value that travels for longer than a forward may be old",
+		bugs: []plant.Bug{plant.LateValueSentAgain}, draw: apart(distance.Limit), steps: func(s *script) {
+			s.run(10 * time.Second)
+			for _, bucket := range []string{"strict", strongBucket} {
+				s.expect(s.put(s.x, bucket, bucket+" "+strings.Repeat("x", 200_000), within(10*time.Second)), "applied")
+			}
+		}},
 	{name: "the shortest lease at 300 ms", about: "the primary holds its lease all the time, so lease reads take no round trip",
 		draw: func(d *Draw) {
 			apart(distance.Limit)(d)

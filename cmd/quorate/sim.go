@@ -217,7 +217,7 @@ func simText(r *sim.Result) string {
 	g.add("trace hash", r.TraceHash)
 	g.add("cluster", fmt.Sprintf("%d nodes of %d shards, %d partitions, %d replicas", d.Nodes, d.Shards, d.Partitions, d.Replicas))
 	g.add("models", fmt.Sprintf("network %v (1%% of messages up to %v more), sync %v, event %v, dead after %v, hint budget %s",
-		d.NetDelay, d.NetTail, d.SyncTime, d.StepTime, d.DeadAfter, orDefault(d.HintBytes)))
+		d.NetDelay+d.RoundTrip/2, d.NetTail, d.SyncTime, d.StepTime, d.DeadAfter, orDefault(d.HintBytes)))
 	g.add("workloads", workloadsOf(d))
 	g.add("fault classes", orNone(strings.Join(d.Faults, ", ")))
 	g.add("operations", fmt.Sprintf("%d: %d reads (%d unanswered), %d writes acked, %d refused, %d unknown", r.Operations, r.Outcomes.Reads,

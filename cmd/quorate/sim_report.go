@@ -134,7 +134,7 @@ func drawn(d *sim.Draw) (out []report.Pair) {
 	add("workloads", workloadsOf(d))
 	add("fault classes", orNone(strings.Join(d.Faults, ", ")))
 	add("fault interval", d.FaultEvery)
-	add("network", fmt.Sprintf("%v, 1%% of messages up to %v more", d.NetDelay, d.NetTail))
+	add("network", fmt.Sprintf("%v, 1%% of messages up to %v more", d.NetDelay+d.RoundTrip/2, d.NetTail))
 	add("sync", d.SyncTime)
 	add("CPU time per event", d.StepTime)
 	add("failure detection time", d.DeadAfter)

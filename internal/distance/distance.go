@@ -8,7 +8,10 @@
 // RoundTrip: it is a constant that leaves room for Limit.
 package distance
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // Limit is the longest round trip between two nodes at which everything works with the default settings.
 const Limit = 300 * time.Millisecond
@@ -34,6 +37,19 @@ func None() RoundTrip { return 0 }
 // Stretch returns the usual timeout, or the time of so many round trips if that is longer.
 func (r RoundTrip) Stretch(usual time.Duration, trips int) time.Duration {
 	return max(usual, time.Duration(r)*time.Duration(trips))
+}
+
+// firstWindow is what TCP sends before it waits for an answer, on a connection that is new or was idle.
+const firstWindow = 14 << 10
+
+// TripsToSend returns the round trips that a value of so many bytes may take longer than a small message. TCP
+// doubles its window with each round trip, and a large value may first need a connection of its own.
+func TripsToSend(bytes int) int {
+	if bytes <= firstWindow {
+		return 0
+	}
+	const toConnect = 3
+	return toConnect + bits.Len(uint(bytes/firstWindow))
 }
 
 // Widen returns how many requests to keep in flight: usual in one room, most at Limit, and in proportion between.

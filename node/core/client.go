@@ -16,6 +16,7 @@ type requests struct {
 	fallbackOrder  *hashring.FallbackCache  // derived from the ring
 	echoes         map[hashring.SID]Echo    // the last clock reading from each store
 	contacts       map[hashring.SID]contact // with the other owners of watched partitions
+	kept           keptForwards
 	hedger         hedger
 	held           []*sharedPut // their messages are not sent yet
 	claims         claims
@@ -34,12 +35,18 @@ func (c *requests) resetPeers() {
 func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // a client is waiting, so its latency counts
 	r := m.Request
+	if isRepeat(m) {
+		r = c.kept.take(forwardID{m.From, m.ID})
+	}
 	switch {
+	case r == nil: // there was no room for it, so the forwarder must send it again
+		c.decline(to, m.Partition, quorum.ReasonLate)
 	case r.Op == OpDelete && !r.HasContext: // the forwarder must first read what it deletes
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	case bucket == nil || c.stale(m):
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case c.late(m):
+		c.kept.keep(m, c.now.Mono)
 		c.decline(to, m.Partition, quorum.ReasonLate)
 	case len(c.ops) >= MaxOps, c.draining:
 		c.decline(to, m.Partition, quorum.ReasonOverloaded)

@@ -247,6 +247,7 @@ func (c *Core) dropSpentTimers() {
 func (c *Core) tick() {
 	c.timers.add((c.now.Mono/tickEvery+1)*tickEvery, 0, 0)
 	c.expireParked()
+	c.requests.kept.expire(c.now.Mono)
 	c.strong.shed()
 	c.pace.sample(c.now.Mono)
 	c.hot.tick(c.cfg.HotRate)

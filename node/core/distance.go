@@ -20,8 +20,19 @@ func DeadlineAt(trip distance.RoundTrip) time.Duration {
 
 func (k *kernel) defaultDeadline() time.Duration { return DeadlineAt(k.now.RoundTrip) }
 
-// lateAfter returns how long an owner has to answer before a spare or a fallback is asked.
-func (k *kernel) lateAfter() time.Duration { return k.now.RoundTrip.Stretch(lateAfter, 3) }
+// defaultDeadlineOf adds the time for a large value to travel to an owner, and from there to the others.
+func (k *kernel) defaultDeadlineOf(r *Request) time.Duration {
+	if k.now.RoundTrip == 0 {
+		return DefaultDeadline
+	}
+	return k.now.RoundTrip.Stretch(DefaultDeadline, defaultDeadlineTrips+2*distance.TripsToSend(r.carried()))
+}
+
+// lateAfter returns how long an owner has to answer before a spare or a fallback is asked, if so many
+// bytes must travel to it or from it.
+func (k *kernel) lateAfter(bytes int) time.Duration {
+	return k.now.RoundTrip.Stretch(lateAfter, 3+distance.TripsToSend(bytes))
+}
 
 // parkedFor returns how long to wait for a newer ring, which takes a new connection to fetch.
 func (k *kernel) parkedFor() time.Duration { return k.now.RoundTrip.Stretch(parkedFor, 12) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 )
@@ -64,7 +65,7 @@ func (o *forwardOp) next() {
 			o.copies = append(o.copies, forwardCopy{to: s})
 			f = &o.copies[len(o.copies)-1]
 		}
-		o.send(f)
+		o.send(f, false)
 		return
 	}
 	for _, s := range o.untried {
@@ -74,11 +75,18 @@ func (o *forwardOp) next() {
 	o.exhausted()
 }
 
-func (o *forwardOp) send(f *forwardCopy) {
+// send sends a copy. A repeat leaves out the value, which the owner has kept.
+func (o *forwardOp) send(f *forwardCopy, repeat bool) {
 	o.to, f.sent, f.echo, f.done, f.lost = f.to, o.c.now.Mono, o.c.echoes[f.to], false, false
 	r := *o.req
 	r.Hops++
-	o.c.send(&Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo})
+	m := &Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo}
+	f.repeat = repeat
+	if repeat {
+		m.Same = true
+		m.Request = r.withoutValues()
+	}
+	o.c.send(m)
 	o.patientUntil = o.c.now.Mono + o.c.forwardAfter(o.req)
 	o.c.timers.add(o.patientUntil, o.id, timerLate)
 }
@@ -168,7 +176,9 @@ func (o *forwardOp) onMessage(m *Message) {
 	case f.done, f.before(m.Echo):
 	case m.Reason == quorum.ReasonLate && !f.lateOnce && o.to == f.to:
 		f.lateOnce = true
-		o.send(f)
+		o.send(f, o.req.worthKeeping())
+	case m.Reason == quorum.ReasonLate && f.repeat && o.to == f.to: // the owner may have had no room for the value
+		o.send(f, false)
 	default:
 		f.done, f.lateTwice = true, m.Reason == quorum.ReasonLate
 		o.giveUp(f.to, m.Reason)
@@ -255,5 +265,6 @@ func (c *requests) forwardAfter(r *Request) time.Duration {
 	if r.identified() { // it may wait for a running claim and then for its own, and two owners would spoil each other's
 		return c.now.RoundTrip.Stretch(forwardAfter, 10)
 	}
-	return c.now.RoundTrip.Stretch(forwardAfter, 6) // its own round trip, lateAfter, and one to a fallback
+	// Its own round trip, lateAfter, and one to a fallback. The value travels to the owner, and from there on.
+	return c.now.RoundTrip.Stretch(forwardAfter, 6+2*distance.TripsToSend(r.carried()))
 }

@@ -98,9 +98,9 @@ func (g *getOp) gather() {
 	g.c.timers.add(g.deadline, g.id, timerDeadline)
 	if len(pl.full) > g.policy.Need {
 		g.c.timers.add(g.c.now.Mono+g.c.hedger.hedgeAfter(g.waiting()), g.id, timerHedge)
-		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(), g.id, timerLate)
+		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(g.c.turns.size), g.id, timerLate)
 	} else {
-		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(), g.id, timerRetry)
+		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(g.c.turns.size), g.id, timerRetry)
 	}
 	g.pump()
 }
@@ -237,7 +237,7 @@ func (g *getOp) onTimer(k timerKind) {
 				g.tally.More()
 			}
 		}
-		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(), g.id, timerRetry)
+		g.c.timers.add(g.c.now.Mono+g.c.lateAfter(g.c.turns.size), g.id, timerRetry)
 		g.pump()
 	case timerRetry: // a large reply is dropped when its outbox is full
 		if g.repair == nil && !g.stalled {

@@ -58,6 +58,7 @@ type forwardCopy struct {
 	echo      Echo // the echo it carried
 	done      bool // answered or declined
 	lost      bool // its connection was lost
+	repeat    bool // it was sent without its value (late_values.go)
 	lateOnce  bool // declined as late once before
 	lateTwice bool // declined as late twice in a row
 }

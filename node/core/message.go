@@ -84,7 +84,8 @@ type Message struct {
 	// Unless in a read is the Object.Hash of the asker's copy, or 0. A replica with that
 	// version replies Same instead of an Object (E17).
 	Unless uint64
-	Same   bool
+	// Same in a forward marks a repeat: its request is the one that the owner has kept (late_values.go).
+	Same bool
 	// Timeout is the time left until the client's deadline: forward, write, read, scan. In a write it
 	// marks a new value (E9): the coordinator of a last-write-wins bucket sets it, repairs do not.
 	Timeout time.Duration

@@ -99,7 +99,7 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	} else {
 		c.part(pl.partition).wasFallback = true
 	}
-	c.timers.add(o.started+c.lateAfter(), o.id, timerLate)
+	c.timers.add(o.started+c.lateAfter(r.carried()), o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump()
 }

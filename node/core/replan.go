@@ -110,7 +110,7 @@ func (o *putOp) replan() {
 	if o.local = o.local[:0]; leads {
 		o.local = append(o.local, localCopy{seq: seq})
 	}
-	o.c.timers.add(o.c.now.Mono+o.c.lateAfter(), o.id, timerLate)
+	o.c.timers.add(o.c.now.Mono+o.c.lateAfter(o.object.Size()), o.id, timerLate)
 	o.c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump()
 }

@@ -59,7 +59,8 @@ func (c *Core) route(to origin, r *Request) {
 func (c *Core) routeForward(m *Message) {
 	switch bucket, ok := c.ring.Bucket(m.Request.Bucket); {
 	case ok && predatesBucket(m, bucket.ID), // the earlier bucket may have had another mode
-		ok && !c.placesAlike(m, bucket):
+		ok && !c.placesAlike(m, bucket),
+		ok && bucket.Mode == hashring.Strong && isRepeat(m): // it lacks its value, so it must not pass for a write
 		c.decline(origin{from: m.From, id: m.ID}, m.Partition, quorum.ReasonStaleEpoch)
 	case ok && bucket.Mode == hashring.Strong:
 		c.strong.onForward(m, bucket)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -22,7 +23,7 @@ func (o *strongOp) forward(to hashring.SID) {
 	}
 	left := o.deadline - o.c.now.Mono
 	id := o.c.addOp(o)
-	resendAt := o.c.now.Mono + o.c.strongResendAfter()
+	resendAt := o.c.now.Mono + o.c.strongResendAfter(o.req)
 	o.copies = append(o.copies, strongCopy{id, to, resendAt})
 	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - o.c.strongMargin(left)})
 	if o.repeatable() {
@@ -180,8 +181,8 @@ func (o *strongOp) onDurable() {}
 
 // strongResendAfter returns how long a primary has to answer a forward, which may wait for a running
 // confirmation round and then for its own.
-func (c *strongDriver) strongResendAfter() time.Duration {
-	return c.now.RoundTrip.Stretch(strongResendAfter, 6)
+func (c *strongDriver) strongResendAfter(r *Request) time.Duration {
+	return c.now.RoundTrip.Stretch(strongResendAfter, 6+2*distance.TripsToSend(r.carried()))
 }
 
 // strongMargin returns by how much a forward's deadline precedes the request's, given the time that is left.

@@ -131,7 +131,7 @@ func (t *timers) popHeap() timer {
 func (k *kernel) deadlineOf(r *Request) time.Duration {
 	t := r.Timeout
 	if t <= 0 {
-		t = k.defaultDeadline()
+		t = k.defaultDeadlineOf(r)
 	}
 	return k.now.Mono + min(t, MaxDeadline)
 }

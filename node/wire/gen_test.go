@@ -297,7 +297,7 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 	if k == core.MsgRead {
 		m.Unless = rapid.Uint64().Draw(t, "unless")
 	}
-	m.Same = k == core.MsgReadReply && m.Object == nil && rapid.Bool().Draw(t, "same")
+	m.Same = (k == core.MsgForward || k == core.MsgReadReply && m.Object == nil) && rapid.Bool().Draw(t, "same")
 	if k == core.MsgScan || k == core.MsgHintPull {
 		m.Cursor, m.Limit = bytesOf(t, "cursor", 0, 30), uint32(rapid.IntRange(0, MaxRows).Draw(t, "limit"))
 	}

@@ -28,6 +28,7 @@ const (
 var messageFlags = [core.KindCount]byte{
 	core.MsgRead:      msgFallback | msgUnless,
 	core.MsgReadReply: msgObject | msgFallback | msgSame,
+	core.MsgForward:   msgSame,
 	core.MsgScan:      msgValues | msgEnd | msgReverse,
 	core.MsgScanReply: msgMore,
 	core.MsgHintPage:  msgMore,
@@ -271,6 +272,7 @@ func (d *decoder) body(m *core.Message, strong bool) {
 			d.fail()
 		}
 	case core.MsgForward:
+		m.Same = f&msgSame != 0
 		m.Timeout = d.duration()
 		m.Echo = d.echo()
 		m.Request = d.request(strong)

@@ -1,0 +1,93 @@
+package core
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+)
+
+// A large value travels for longer than a forward may be old (late.go): over a long distance TCP needs many round
+// trips for it. Sending it again would be late again. So the owner keeps the request that it declines as late, and
+// the forwarder repeats it without the value, which is quick. The repeat must pass the same test of age as any
+// forward, and a kept request does nothing by itself, so E16 holds as before.
+
+const (
+	// leastKept is the size of the smallest value that is kept. A smaller one hardly lengthens its message.
+	leastKept = 256
+	// maxKeptBytes and maxKept bound a shard's kept requests. Beyond them the forwarder sends the value again.
+	maxKeptBytes = 16 << 20
+	maxKept      = 4096
+	// keptFor is how long a repeat may take to arrive. After forwardFor it would be late anyway.
+	keptFor = forwardOver
+)
+
+// keptForwards holds the requests of forwards that were declined as late.
+type keptForwards struct {
+	byID  map[forwardID]keptForward
+	bytes int
+}
+
+type forwardID struct {
+	from hashring.SID
+	id   uint64
+}
+
+type keptForward struct {
+	req   *Request
+	until time.Duration
+}
+
+// carried returns the bytes of the values that a request carries to other nodes.
+func (r *Request) carried() int {
+	if r.Restore != nil {
+		return r.Restore.Values.Size()
+	}
+	return r.valueBytes()
+}
+
+// worthKeeping reports whether an owner keeps the request if it comes late.
+func (r *Request) worthKeeping() bool {
+	return r.carried() >= leastKept && !plant.Is(plant.LateValueSentAgain)
+}
+
+// withoutValues returns what a repeat must carry to reach the kept request.
+func (r *Request) withoutValues() *Request { return &Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key} }
+
+// isRepeat reports whether a forward stands for the request that its receiver has kept.
+func isRepeat(m *Message) bool { return m.Same }
+
+// keep holds the request of a late forward, if it is worth it and there is room.
+func (k *keptForwards) keep(m *Message, now time.Duration) {
+	size := m.Request.carried()
+	if !m.Request.worthKeeping() || k.bytes+size > maxKeptBytes || len(k.byID) >= maxKept {
+		return
+	}
+	if k.byID == nil {
+		k.byID = map[forwardID]keptForward{}
+	}
+	id := forwardID{m.From, m.ID}
+	k.take(id)
+	k.byID[id] = keptForward{m.Request, now + keptFor}
+	k.bytes += size
+}
+
+// take removes and returns a kept request, or nil.
+func (k *keptForwards) take(id forwardID) *Request {
+	kept, ok := k.byID[id]
+	if !ok {
+		return nil
+	}
+	delete(k.byID, id)
+	k.bytes -= kept.req.carried()
+	return kept.req
+}
+
+// expire drops the requests whose repeat has not come.
+func (k *keptForwards) expire(now time.Duration) {
+	for id, kept := range k.byID { // order-free: it only drops
+		if now >= kept.until {
+			k.take(id)
+		}
+	}
+}
