@@ -147,7 +147,7 @@ func (c *memConn) Write(p []byte) (n int, err error) {
 			return n, syscall.EPIPE
 		}
 		if k := min(len(p)-n, pipeBytes-h.held); k > 0 {
-			h.put(p[n:n+k], c.net.delay())
+			h.put(p[n:n+k], c.net.delay(h.from, h.to))
 			h.wake.Broadcast()
 			n += k
 		}

@@ -25,6 +25,7 @@ type memNet struct {
 	cuts  map[[2]string]bool
 	loss  float64       // of packets, between 0 and 1
 	slow  time.Duration // most that anything is on its way; 0: no time
+	apart time.Duration // the steady delay, one way, between hosts that are not clients of the test itself
 	port  uint16        // the last one of a dialler
 }
 
@@ -99,12 +100,21 @@ func (n *memNet) heal() {
 // isCut is called under the mutex.
 func (n *memNet) isCut(from, to string) bool { return n.cuts[[2]string{from, to}] }
 
-// delay returns a random latency for each send. It requires the mutex.
-func (n *memNet) delay() time.Duration {
+// delay returns the latency of one send. It requires the mutex.
+func (n *memNet) delay(from, to string) time.Duration {
 	if n.slow == 0 {
+		return n.distance(from, to)
+	}
+	return n.distance(from, to) + rand.N(n.slow)
+}
+
+// distance returns the steady delay between two hosts. The test's own clients, from 10.0.0.100 on, are near all.
+func (n *memNet) distance(from, to string) time.Duration {
+	isClient := func(ip string) bool { return len(ip) == len(clientIP) }
+	if from == to || isClient(from) || isClient(to) {
 		return 0
 	}
-	return rand.N(n.slow)
+	return n.apart
 }
 
 // after calls f under the mutex, later.
@@ -192,6 +202,13 @@ func (l *memListener) close() {
 
 // dial blocks while either direction is cut, like a retransmitted SYN.
 func (h *memHost) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if oneWay := h.net.distance(h.ip, host(tcpAddr(addr))); oneWay > 0 {
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("dial %s: %w", addr, ctx.Err())
+		case <-time.After(4 * oneWay): // a round trip for TCP, and one that stands for TLS
+		}
+	}
 	for {
 		c, isCut, err := h.tryDial(addr)
 		if !isCut {
@@ -279,7 +296,7 @@ func (g *memGossip) WriteTo(b []byte, addr string) (time.Time, error) {
 		return now, nil
 	}
 	p := &memberlist.Packet{Buf: slices.Clone(b), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(g.addr()))}
-	if d := n.delay(); d > 0 {
+	if d := n.delay(g.host.ip, ip); d > 0 {
 		n.after(d, func() { to.gossip.take(p) })
 	} else {
 		to.gossip.take(p)
