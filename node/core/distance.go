@@ -36,3 +36,11 @@ func (k *kernel) lateAfter(bytes int) time.Duration {
 
 // parkedFor returns how long to wait for a newer ring, which takes a new connection to fetch.
 func (k *kernel) parkedFor() time.Duration { return k.now.RoundTrip.Stretch(parkedFor, 12) }
+
+// carried returns the bytes of the values that a request carries to other nodes.
+func (r *Request) carried() int {
+	if r.Restore != nil {
+		return r.Restore.Values.Size()
+	}
+	return r.valueBytes()
+}

@@ -38,14 +38,6 @@ type keptForward struct {
 	until time.Duration
 }
 
-// carried returns the bytes of the values that a request carries to other nodes.
-func (r *Request) carried() int {
-	if r.Restore != nil {
-		return r.Restore.Values.Size()
-	}
-	return r.valueBytes()
-}
-
 // worthKeeping reports whether an owner keeps the request if it comes late.
 func (r *Request) worthKeeping() bool {
 	return r.carried() >= leastKept && !plant.Is(plant.LateValueSentAgain)
