@@ -42,7 +42,12 @@ func TestNodeCommands(t *testing.T) {
 		"POST /v1/nodes/n1:decommission": note(problemReply(409, "conflict", "not_applied")),
 		"GET /v1/operations":             jsonReply(movesDoc),
 		"GET /v1/operations/drain-n4": func(w http.ResponseWriter, r *http.Request) {
-			if looks.Add(1)%2 == 1 {
+			look := looks.Add(1)
+			if look <= 2 {
+				_, _ = io.WriteString(w, `{"id":"drain-n4","state":"running","left":12,"waiting_for":["n4"],"note":"n4 is down: start it"}`)
+				return
+			}
+			if look%2 == 0 {
 				_, _ = io.WriteString(w, `{"id":"drain-n4","kind":"drain","state":"running","left":12,"moving":8,"bytes_left":10,"rate_bytes":10,"eta_ms":1000}`)
 				return
 			}
@@ -60,8 +65,8 @@ func TestNodeCommands(t *testing.T) {
 		code int
 		says string
 	}{
-		{"node drain n4", 0, "node n4 is draining: 12 replicas move"},
-		{"node drain n4 --wait", 0, "done: 12 replicas moved"},
+		{"node drain n4", 0, "12 replicas move to other nodes; \"quorate ring moves\" shows the progress\nn4 is down: start it"},
+		{"node drain n4 --wait", 0, "n4 is down: start it\nwaiting for n4: 0 of 12 replicas moved\ndone: 12 replicas moved"},
 		{"node undrain n4", 0, "still has 5 replicas"},
 		{"node remove n4 --yes", 0, "its data directory can be deleted"},
 		{"node remove n1", exitConflict, "as planted"},

@@ -1,6 +1,6 @@
 # Each alert has a line in deploy/RUNBOOK.md. "job" stands for one cluster.
 #
-# An alert must not resolve because its source can no longer be scraped. So the last line of its expression keeps
+# An alert must not resolve because its source can no longer be scraped. So the last part of its expression keeps
 # it firing while that node, or the whole cluster, is silent. Its value is then 1, so no summary shows a value.
 groups:
   - name: quorate
@@ -16,15 +16,18 @@ groups:
         labels: {via: redis}
         expr: sum by (job, instance, code) (rate(quorate_redis_requests_total{op!="other"}[5m]))
 
-      # Service discovery drops the target of a node that has gone, so "up == 0" is not enough. A node counts as
-      # silent for an hour after that, and a cluster for a day.
-      - record: instance:quorate_silent:bool
-        expr: group by (job, instance) (last_over_time(up{job=~"quorate.*"}[1h])) unless on (job, instance) up == 1
-      - record: job:quorate_silent:bool
-        expr: group by (job) (last_over_time(up{job=~"quorate.*"}[1d])) unless on (job) up == 1
+      # Service discovery drops the target of a node that has gone, so "up == 0" is not enough. A node is expected
+      # for an hour after that, and a cluster for a day. Each alert compares these with "up" itself: a failed
+      # scrape may be stored between the evaluations of two rules.
+      - record: instance:quorate_expected:bool
+        expr: group by (job, instance) (last_over_time(up{job=~"quorate.*"}[1h]))
+      - record: job:quorate_expected:bool
+        expr: group by (job) (last_over_time(up{job=~"quorate.*"}[1d]))
 
       - alert: QuorateClusterUnreachable
-        expr: job:quorate_silent:bool or (absent(up{job=~"quorate.*"}) unless on () job:quorate_silent:bool)
+        expr: |
+          job:quorate_expected:bool unless on (job) up == 1
+          or (absent(up{job=~"quorate.*"}) unless on () job:quorate_expected:bool)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -42,7 +45,8 @@ groups:
       - alert: QuorateNodeDown
         expr: |
           max by (job) (quorate_members_down) > 0
-          or group by (job) (ALERTS{alertname="QuorateNodeDown",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateNodeDown",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -52,7 +56,8 @@ groups:
       - alert: QuorateNodeNotReady
         expr: |
           quorate_ready == 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateNodeNotReady",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateNodeNotReady",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -62,7 +67,8 @@ groups:
       - alert: QuoratePartitionsBelowQuorum
         expr: |
           max by (job) (sum by (job, instance) (quorate_partitions{state=~"below_quorum|lost"})) > 0
-          or group by (job) (ALERTS{alertname="QuoratePartitionsBelowQuorum",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuoratePartitionsBelowQuorum",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -72,7 +78,8 @@ groups:
       - alert: QuorateNoRaftLeader
         expr: |
           max by (job) (quorate_raft_is_leader) == 0
-          or group by (job) (ALERTS{alertname="QuorateNoRaftLeader",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateNoRaftLeader",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -82,7 +89,8 @@ groups:
       - alert: QuorateFrequentElections
         expr: |
           sum by (job) (increase(quorate_raft_became_leader_total[30m])) > 5
-          or group by (job) (ALERTS{alertname="QuorateFrequentElections",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateFrequentElections",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         labels: {severity: warning}
         annotations:
           summary: "The Raft leader of {{ $labels.job }} keeps changing."
@@ -91,7 +99,8 @@ groups:
       - alert: QuorateNoPrimary
         expr: |
           min by (job) (quorate_strong_partitions_inactive) > 0
-          or group by (job) (ALERTS{alertname="QuorateNoPrimary",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateNoPrimary",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -102,7 +111,8 @@ groups:
         expr: |
           sum by (job) (instance_code:quorate_requests:rate5m{code=~"overloaded|quorum_unavailable|primary_unavailable|read_quorum_timeout|write_quorum_timeout|replica_failure|primary_changed|insufficient_storage|clock_skew|internal"})
             / sum by (job) (instance_code:quorate_requests:rate5m) > 0.01
-          or group by (job) (ALERTS{alertname="QuorateRequestsFailing",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateRequestsFailing",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -112,7 +122,8 @@ groups:
       - alert: QuorateSlowRequests
         expr: |
           quorate_foreground_p99_seconds > 0.25
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateSlowRequests",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateSlowRequests",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -122,7 +133,8 @@ groups:
       - alert: QuorateHotKeyThrottled
         expr: |
           rate(quorate_hot_key_relieved_total{by="throttled"}[5m]) > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateHotKeyThrottled",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateHotKeyThrottled",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -132,7 +144,8 @@ groups:
       - alert: QuorateDiskFull
         expr: |
           quorate_disk_full == 1
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDiskFull",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDiskFull",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -142,7 +155,8 @@ groups:
       - alert: QuorateDiskFilling
         expr: |
           predict_linear(quorate_disk_free_bytes[6h], 24 * 3600) < quorate_disk_reserve_bytes
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDiskFilling",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDiskFilling",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -152,7 +166,8 @@ groups:
       - alert: QuorateHintsOverflow
         expr: |
           increase(quorate_hints_dropped_total[15m]) + increase(quorate_hints_refused_total[15m]) > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateHintsOverflow",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateHintsOverflow",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot keep all hints for a node that is away."
@@ -161,7 +176,8 @@ groups:
       - alert: QuorateRepairBehind
         expr: |
           min_over_time(quorate_repair_debt_keys[1h]) > 0 and quorate_repair_behind_seconds > 3600
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateRepairBehind",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateRepairBehind",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: warning}
         annotations:
           summary: "Replicas at {{ $labels.instance }} have differed for an hour."
@@ -170,7 +186,8 @@ groups:
       - alert: QuorateNodeNotRemoved
         expr: |
           max by (job) (quorate_partitions_absent) > 0
-          or group by (job) (ALERTS{alertname="QuorateNodeNotRemoved",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job) (ALERTS{alertname="QuorateNodeNotRemoved",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 1d
         labels: {severity: warning}
         annotations:
@@ -180,7 +197,8 @@ groups:
       - alert: QuorateDataDamaged
         expr: |
           increase(quorate_damaged_records_total[1h]) + increase(quorate_strong_rebuilds_total[1h]) > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDataDamaged",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateDataDamaged",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} found damaged data and is repairing it."
@@ -189,7 +207,8 @@ groups:
       - alert: QuorateRecordsLost
         expr: |
           quorate_lost_records > 0 or increase(quorate_mended_short_total[1h]) > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateRecordsLost",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateRecordsLost",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: critical}
         annotations:
           summary: "Several replicas of a key at {{ $labels.instance }} are damaged."
@@ -198,7 +217,8 @@ groups:
       - alert: QuoratePossibleLoss
         expr: |
           delta(quorate_partitions_possible_loss[1h]) > 0 or delta(quorate_strong_partitions_possible_loss[1h]) > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuoratePossibleLoss",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuoratePossibleLoss",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reports that an operator has given up data."
@@ -207,7 +227,8 @@ groups:
       - alert: QuorateClockWrong
         expr: |
           abs(quorate_clock_ahead_seconds) > 0.5
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateClockWrong",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateClockWrong",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -217,7 +238,8 @@ groups:
       - alert: QuorateCertificateExpiring
         expr: |
           quorate_trust_certificate_expiring == 1
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateCertificateExpiring",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateCertificateExpiring",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -227,7 +249,8 @@ groups:
       - alert: QuorateTrustFilesUnusable
         expr: |
           quorate_trust_reload_failing == 1
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateTrustFilesUnusable",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateTrustFilesUnusable",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -237,7 +260,8 @@ groups:
       - alert: QuorateTokenExpiring
         expr: |
           min by (job, who) (quorate_access_token_expiry_seconds) > 0 < 7 * 86400
-          or group by (job, who) (ALERTS{alertname="QuorateTokenExpiring",alertstate="firing"} and on (job) job:quorate_silent:bool)
+          or group by (job, who) (ALERTS{alertname="QuorateTokenExpiring",alertstate="firing"}
+            and on (job) job:quorate_expected:bool unless on (job) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -247,7 +271,8 @@ groups:
       - alert: QuorateForeignCluster
         expr: |
           quorate_foreign_clusters > 0
-          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateForeignCluster",alertstate="firing"} and on (job, instance) instance:quorate_silent:bool)
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateForeignCluster",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
