@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -96,7 +97,8 @@ func (op *operator) send(n *node, r core.Request, then func(*core.Reply)) {
 	c := &call{client: &client{id: len(w.load.clients) + 1}, node: n, req: &r, op: -1, began: w.now, ring: n.ring}
 	c.then = func() { then(c.reply) }
 	r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
-	w.after(core.DefaultDeadline+replyGrace, event{kind: evGiveUp, p: c})
+	r.Timeout = cmp.Or(r.Timeout, core.DeadlineAt(n.farthest))
+	w.after(r.Timeout+replyGrace, event{kind: evGiveUp, p: c})
 	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(core.Event{Request: &r})
 }
 

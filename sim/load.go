@@ -459,7 +459,7 @@ func (l *load) overdue(w *World, c *call) {
 	if c.req.Timeout == 0 && n.farthestSince >= c.began {
 		return // the default deadline has changed meanwhile
 	}
-	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+core.DefaultDeadline || n.disk.stalled > c.began {
+	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+core.DeadlineAt(n.farthest) || n.disk.stalled > c.began {
 		return
 	}
 	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, formatRequest(c), c.began)})
