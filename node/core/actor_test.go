@@ -275,3 +275,16 @@ func TestADeleteThatReadIsNotOlderThanWhatItRead(t *testing.T) {
 	w.expect("deleted", w.show(w.del("d", "lww", "k", rOf(1), wOf(1))), "applied")
 	w.expect("the older one does not come up", w.settle("lww", "k"), "key_not_found")
 }
+
+// E9: in a last-write-wins bucket a delete wins over an earlier write, even one that its read did not reach.
+func TestADeleteThatFindsNothingStillWins(t *testing.T) {
+	w := newWorld(t, "abc", 1)
+	w.view("a", "a")
+	w.view("b", "bc")
+	w.view("c", "bc")
+	w.fate = all(cut(drop, "a", "bc"), cut(drop, "bc", "a"))
+	w.expect("put", w.show(w.put("a", "lww", "k", "v", wOf(1))), "applied")
+	w.run(10 * time.Millisecond)
+	w.expect("delete", w.show(w.del("b", "lww", "k")), "applied")
+	w.expect("the delete came later", w.settle("lww", "k"), "key_not_found")
+}

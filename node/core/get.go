@@ -456,6 +456,7 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 
 // readThenWrite handles a delete without a context. It deletes what R owners hold, and writes nothing if
 // they hold nothing, unless it has an Idempotency-Key: its retry must not delete what is written next (E16b).
+// In a last-write-wins bucket it writes too, because it must win over an earlier write that its read has missed (E9).
 // A restore that merges does the opposite: it writes nothing if they hold a value.
 // The client's node does the read, so that a forwarded write can always be minted immediately (late.go).
 func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
@@ -469,6 +470,7 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 	}
 	deadline := c.deadlineOf(r)
 	c.read(to, r, pl, policy, func(g *getOp, code Code) {
+		needsTombstone := r.Idempotent || pl.bucket.Conflict == hashring.LWW && !IsStripe(r.Key)
 		switch {
 		case code != OK:
 			reply := g.reply(code)
@@ -477,7 +479,7 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 				reply.Code = QuorumUnavailable
 			}
 			c.answer(to, reply)
-		case r.Restore == nil && g.object == nil && !r.Idempotent, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
+		case r.Restore == nil && g.object == nil && !needsTombstone, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
 			reply := g.reply(OK)
 			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
 			c.answer(to, reply)

@@ -223,7 +223,8 @@ type Reply struct {
 	Object *version.Object
 	// Context goes to the client even if it covers nothing. The zero value means no context.
 	Context version.Context
-	// NothingWritten marks a DELETE without a context or an Idempotency-Key that found the key on no replica.
+	// NothingWritten marks a DELETE without a context or an Idempotency-Key that found the key on no replica. In a
+	// last-write-wins bucket such a DELETE writes too.
 	NothingWritten bool
 	// Shared marks a write that shared its messages with another write of its key (K1).
 	Shared bool

@@ -212,7 +212,8 @@ paths:
       summary: Delete a key
       description: |
         Idempotent. With Quorate-Context, deletes exactly what the client saw. Without it, first reads from r owners and deletes
-        what they hold; if none has the key, a tombstone is written only with an Idempotency-Key. In a strong bucket, If-Match deletes only the given version.
+        what they hold; if none has the key, a tombstone is written only with an Idempotency-Key or in a last-write-wins bucket.
+        In a strong bucket, If-Match deletes only the given version.
       parameters:
         - {$ref: '#/components/parameters/w'}
         - {$ref: '#/components/parameters/pw'}
