@@ -67,10 +67,10 @@ const (
 
 // Values that never change, shared by all replies; net/http only reads them.
 var (
-	valNoStore     = []string{"no-store, " + noTransform}
-	valNoTransform = []string{noTransform}
-	valSameOrigin  = []string{sameOrigin}
-	valDeny        = []string{deny}
+	valNoStore    = []string{"no-store, " + noTransform}
+	valCacheRules = []string{cacheRules}
+	valSameOrigin = []string{sameOrigin}
+	valDeny       = []string{deny}
 )
 
 // Every reply has three headers for those who stand between the node and its client.
@@ -78,20 +78,23 @@ const (
 	// noTransform asks proxies not to compress. One that does changes the ETag, so that no compare-and-set
 	// succeeds, and holds the events of a watch back.
 	noTransform = "no-transform"
+	// cacheRules also makes a cache ask the node each time. Without a rule it may choose how long to keep a
+	// reply, and would answer a linearizable read with an old value.
+	cacheRules = "no-cache, " + noTransform
 	// sameOrigin keeps a browser from giving the reply to another origin's script, image or style sheet.
 	sameOrigin = "same-origin"
 	// deny does the same for frames and objects.
 	deny = "DENY"
 
 	// protectLines are these headers for the fast path.
-	protectLines = hdrCacheControl + ": " + noTransform + "\r\n" +
+	protectLines = hdrCacheControl + ": " + cacheRules + "\r\n" +
 		hdrResourcePolicy + ": " + sameOrigin + "\r\n" +
 		hdrFrameOptions + ": " + deny + "\r\n"
 )
 
 // protect sets the headers of protectLines.
 func protect(h http.Header) {
-	h[hdrCacheControl] = valNoTransform
+	h[hdrCacheControl] = valCacheRules
 	h[hdrResourcePolicy] = valSameOrigin
 	h[hdrFrameOptions] = valDeny
 }

@@ -38,6 +38,9 @@ func TestEveryReplyForbidsChangesAndEmbedding(t *testing.T) {
 		if !strings.Contains(h.Get("Cache-Control"), "no-transform") {
 			t.Errorf("%s: Cache-Control is %q", target, h.Get("Cache-Control"))
 		}
+		if rules := h.Get("Cache-Control"); !strings.Contains(rules, "no-cache") && !strings.Contains(rules, "no-store") {
+			t.Errorf("%s: a cache may answer in the node's place: Cache-Control is %q", target, rules)
+		}
 		if h.Get("Cross-Origin-Resource-Policy") != "same-origin" || h.Get("X-Frame-Options") != "DENY" {
 			t.Errorf("%s: another origin may embed the reply: %v", target, h)
 		}

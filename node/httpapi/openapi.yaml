@@ -17,7 +17,8 @@ info:
     **Bodies.** JSON bodies are `application/json`. A missing Content-Type and the form type that `curl -d` sends by default are
     also treated as JSON. Unknown members are rejected. Requests from a web page of another origin return 403.
 
-    **Proxies.** Responses carry `Cache-Control: no-transform`. A proxy that compresses them all the same rewrites the ETag, so that
+    **Proxies.** Responses carry `Cache-Control: no-cache, no-transform`.
+    A proxy that compresses them all the same rewrites the ETag, so that
     If-Match never holds; the 412 then says so.
 
     **Credentials.** A node with `--trust` serves HTTPS and requires `Authorization: Bearer SECRET` or a client certificate on every
