@@ -68,7 +68,8 @@ func (a *app) export(ctx context.Context, e *transfer.Export, file string) (err 
 	if err == nil || incomplete {
 		fmt.Fprintf(a.stderr, "exported %d keys\n", keys)
 	}
-	if incomplete && exitCode(err) != exitAuth {
+	code := exitCode(err)
+	if incomplete && code != exitAuth && code != exitNotFound {
 		return &coded{exitUnavailable, err}
 	}
 	return err

@@ -31,7 +31,7 @@ type Export struct {
 	// Progress is called after each page with the number of keys so far.
 	Progress func(keys int64)
 
-	// Deleted is set by Run to the buckets that were deleted while it ran.
+	// Deleted is set by Run to the buckets that were deleted while it ran. A bucket that Buckets names is a gap instead.
 	Deleted []string
 
 	keys    int64
@@ -75,7 +75,7 @@ func (e *Export) Run(ctx context.Context, out io.Writer) (keys int64, err error)
 		}
 		switch {
 		case missing == nil:
-		case hasCode(missing, "bucket_not_found"):
+		case hasCode(missing, "bucket_not_found") && len(e.Buckets) == 0:
 			e.Deleted = append(e.Deleted, b.Name)
 			gaps = append(gaps, dump.Gap{Bucket: b.Name, Reason: "it was deleted during the export", Deleted: true})
 		default:
