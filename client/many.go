@@ -18,7 +18,7 @@ type Got struct {
 
 // GetMany reads many keys independently, not as a snapshot, and returns the results in the order of keys.
 // It rejects the single-key options ReadAfter and IfNoneMatch. A non-nil error means that nothing was
-// sent.
+// sent. A nil error does not mean that any key was read: check the Err of each result.
 func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) ([]Got, error) {
 	k := b.call(opMulti, "")
 	for _, o := range opts {
@@ -194,7 +194,8 @@ type operationJSON struct {
 
 // Batch writes many keys in few requests. It is not atomic: it returns one result per operation, in order.
 // Operations on the same key run in order. Options apply to all operations; With, IdempotencyKey, IfMatch
-// and IfAbsent are rejected (see Operation). A non-nil error means that nothing was sent.
+// and IfAbsent are rejected (see Operation). A non-nil error means that nothing was sent. A nil error does not
+// mean that any operation succeeded: check the Err of each result.
 //
 // Each operation has an idempotency key of its own, and is retried like a Put or Delete. The *Error of one
 // that fails has that key.

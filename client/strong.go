@@ -179,6 +179,9 @@ func Stripes(n int) WriteOption { return stripesOption(count(n)) }
 // delta is added at most once. Increment fails with ErrConflict if the key holds another kind of value or
 // the counter would overflow.
 //
+// Once any caller has used Stripes on the counter, the result is only a part of the sum, with or without that
+// option. Read the sum with Counter.
+//
 // In an eventual bucket, the result is the value that the coordinating replica knows, and the idempotency
 // key needs a majority of the key's replicas. With NoIdempotencyKey, W replicas suffice.
 func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ...WriteOption) (*Counter, error) {

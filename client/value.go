@@ -55,7 +55,8 @@ type Value struct {
 	Receipt Receipt
 	Node    string // the coordinating node
 
-	// TTL is the time that a value in a strong bucket had left, or 0 if it does not expire.
+	// TTL is the time that a value in a strong bucket had left, or 0 if it does not expire. A read in an eventual
+	// bucket does not report it: there it is always 0, even if the value expires.
 	TTL time.Duration
 
 	// Stale is set by Consistency(Stale). The value is then the committed state at log index Applied of
