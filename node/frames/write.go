@@ -1,6 +1,7 @@
 package frames
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -255,6 +256,9 @@ func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 	r := &x.rep
 	*r = wire.ClientReply{RequestID: p.req.ID, Status: uint16(row.Status), Outcome: f.Outcome(p.op.Write()), Retryable: row.Retryable,
 		Code: row.Name, Detail: f.Detail, RetryAfter: f.RetryAfter(), Quorum: f.HasQuorum()}
+	if f.Code == api.PreconditionFailed { // the client may have read its ETag through a proxy
+		r.Detail = cmp.Or(api.RewrittenETag(p.match), r.Detail)
+	}
 	if f.Reply == nil {
 		x.local(ring)
 		return
