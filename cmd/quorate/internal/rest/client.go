@@ -138,7 +138,6 @@ func ParseAddrs(list []string, creds *Credentials) ([]string, error) {
 // The error is a *Problem, *Unreachable, *Lost or a context error.
 func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 	var last error
-	unknown := false
 	for _, addr := range c.Failed.order(c.Addrs, time.Now()) {
 		began := time.Now()
 		reply, err := c.attempt(ctx, addr, r)
@@ -151,11 +150,10 @@ func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 		if ctx.Err() != nil && last == nil && !isLost(err) {
 			return nil, err
 		}
-		if unknown = unknown || outcomeUnknown(err); settled(r, err) {
+		if settled(r, err) {
 			return nil, err
 		}
-		// A definite rejection does not resolve the unknown outcome of an earlier attempt.
-		if last == nil || !unknown || outcomeUnknown(err) {
+		if last == nil || supersedes(err, last) {
 			last = err
 		}
 		if !next(r, err) {
@@ -163,6 +161,21 @@ func (c *Client) Do(ctx context.Context, r Request) (*Reply, error) {
 		}
 	}
 	return nil, last
+}
+
+// supersedes reports whether the error of a later attempt should be reported in place of an earlier one.
+func supersedes(later, earlier error) bool {
+	switch {
+	case outcomeUnknown(later):
+		return true
+	case outcomeUnknown(earlier): // a definite rejection does not resolve it
+		return false
+	}
+	// One node's silence says less than another's answer. Callers take silence for the loss of the whole cluster.
+	_, answered := errors.AsType[*Problem](earlier)
+	_, away := errors.AsType[*Unreachable](later)
+	silent := away || isLost(later)
+	return !answered || !silent
 }
 
 func isLost(err error) bool {

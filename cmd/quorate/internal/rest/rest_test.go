@@ -121,6 +121,33 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
+// Tools give up once no node answers. A node that is down must not make a failure of one partition look like that.
+func TestSilenceDoesNotHideAnotherNodesAnswer(t *testing.T) {
+	refusing := httptest.NewServer(answer(503, "quorum_unavailable", NotApplied))
+	defer refusing.Close()
+	cut := httptest.NewServer(answer(0, "", ""))
+	defer cut.Close()
+	gone := httptest.NewServer(http.NotFoundHandler())
+	gone.Close()
+	for _, c := range []struct {
+		name   string
+		silent string
+		write  bool
+		want   string
+	}{
+		{"a read that is lost", cut.URL, false, "quorum_unavailable"},
+		{"a read that is not sent", gone.URL, false, "quorum_unavailable"},
+		{"a write that is not sent", gone.URL, true, "quorum_unavailable"},
+		{"a write that is lost", cut.URL, true, "may or may not"},
+	} {
+		cl := Client{Addrs: []string{refusing.URL, c.silent}, HTTP: NewHTTP(1, nil), Timeout: 5 * time.Second}
+		_, err := cl.Do(t.Context(), Request{Method: http.MethodPost, Path: "/x", Write: c.write})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
 func TestRedirectIsNotFollowed(t *testing.T) {
 	s := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusMovedPermanently))
 	defer s.Close()
