@@ -113,7 +113,7 @@ func (e *Export) buckets(ctx context.Context) ([]*bucket, error) {
 func (e *Export) bucket(ctx context.Context, w *dump.Writer, b *bucket) (missing, err error) {
 	properties := b.Properties
 	if b.strong() { // the others follow from the cluster
-		properties = dump.Properties{Mode: b.Mode, Tags: b.Tags}
+		properties = dump.Properties{Mode: b.Mode, Tags: b.Tags, TTLMS: b.TTLMS}
 	}
 	if err := w.Write(dump.Record{Bucket: b.Name, Properties: &properties}); err != nil {
 		return nil, err

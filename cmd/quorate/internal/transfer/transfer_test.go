@@ -193,12 +193,13 @@ func TestExportThenImport(t *testing.T) {
 	})
 }
 
-func TestImportKeepsTags(t *testing.T) {
+func TestImportKeepsTagsAndTTL(t *testing.T) {
 	t.Parallel()
 	from, to, want := newName(), newName(), map[string]string{"{t}a": "[x]"}
-	mustImport(t, Rules{Bucket: from}, `{"properties":{"mode":"strong","tags":true}}`+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
+	properties := `{"properties":{"mode":"strong","tags":true,"ttl_ms":9000000}}`
+	mustImport(t, Rules{Bucket: from}, properties+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
 	mustImport(t, Rules{Bucket: to}, holds(t, from, want), all(want, Written))
-	if b, err := getBucket(t.Context(), newClient(nil), to); err != nil || !b.Tags {
+	if b, err := getBucket(t.Context(), newClient(nil), to); err != nil || !b.Tags || b.TTLMS != 9000000 {
 		t.Fatal(b, err)
 	}
 }
