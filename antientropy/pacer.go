@@ -92,6 +92,9 @@ func NewPacer(cfg PaceConfig) *Pacer {
 // Rate returns the current rate in bytes per second.
 func (p *Pacer) Rate() int64 { return p.rate }
 
+// SetTarget replaces PaceConfig.Target from the next Sample on.
+func (p *Pacer) SetTarget(target Duration) { p.cfg.Target = target }
+
 // Sample adjusts the rate to the p99 of the n foreground requests in the window that just ended. Call it
 // about once a second. A window without requests counts as below the target.
 func (p *Pacer) Sample(now, p99 Duration, n uint64) {

@@ -63,8 +63,9 @@ func (n *Node) watchSpace() {
 
 // clientsSlow reports whether the clients' p99 in the last second exceeded the operator's target on any shard.
 func (n *Node) clientsSlow() bool {
+	target := core.RepairTargetAt(n.cfg.RepairTarget, n.roundTrip())
 	return n.cfg.RepairTarget > 0 && slices.ContainsFunc(n.router.shards, func(s *shard) bool {
 		stats := s.stats.Load()
-		return stats != nil && stats.Repair.P99 > n.cfg.RepairTarget
+		return stats != nil && stats.Repair.P99 > target
 	})
 }

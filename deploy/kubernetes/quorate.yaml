@@ -87,9 +87,10 @@ spec:
             - {name: gossip, containerPort: 7401}
             - {name: gossip-udp, containerPort: 7401, protocol: UDP}
             - {name: peer, containerPort: 7402}
-          # Probes need neither TLS nor credentials. A pod counts as started once all its replicas are full,
-          # which holds back rolling updates and evictions; refilling a lost disk may take hours. Readiness
-          # does not ask for that, or moving replicas could take all pods out of the Service at once.
+          # Probes need neither TLS nor credentials. A pod counts as started once all its replicas are full
+          # and have caught up, for which it needs other pods. That holds back rolling updates and evictions;
+          # refilling a lost disk may take hours. Readiness does not ask for it, or moving replicas could take
+          # all pods out of the Service at once.
           startupProbe:
             httpGet: {path: "/readyz?sync", port: api}
             periodSeconds: 5

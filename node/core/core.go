@@ -249,7 +249,7 @@ func (c *Core) tick() {
 	c.expireParked()
 	c.requests.kept.expire(c.now.Mono)
 	c.strong.shed()
-	c.pace.sample(c.now.Mono)
+	c.pace.sample(c.now.Mono, c.now.RoundTrip)
 	c.hot.tick(c.cfg.HotRate)
 	c.strong.scrubTick()
 	c.strong.spreadTick()

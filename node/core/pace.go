@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/internal/distance"
 )
 
 // The default floor fills a store of a few GB within an hour under any load. The default ceiling is below
@@ -15,10 +16,21 @@ const (
 	defaultRepairCeiling = 128 << 20
 )
 
+// repairTargetTrips covers the slowest common request, an eventual DELETE at a node that owns nothing, with a
+// margin for the histogram's bins.
+const repairTargetTrips = 6
+
+// RepairTargetAt returns the clients' p99 above which background work yields, where nodes are that far apart. An
+// idle cluster would miss a target below its round trips, and the work would never leave its floor (G1).
+func RepairTargetAt(target time.Duration, trip distance.RoundTrip) time.Duration {
+	return trip.Stretch(target, repairTargetTrips)
+}
+
 // pacing holds the shard's pacer, the work waiting for it, and its input: the latencies of the client
 // requests coordinated here.
 type pacing struct {
 	pacer   *antientropy.Pacer
+	target  time.Duration     // the operator's limit on the clients' p99
 	work    map[uint64]func() // by ticket
 	tickets uint64
 	asked   bool          // work was queued since the last grant
@@ -40,7 +52,7 @@ func newPacing(cfg *Config) pacing {
 		target = defaultRepairTarget
 	}
 	return pacing{pacer: antientropy.NewPacer(antientropy.PaceConfig{Target: target, Floor: pick(cfg.RepairFloor, defaultRepairFloor),
-		Ceiling: pick(cfg.RepairCeiling, defaultRepairCeiling)}), work: map[uint64]func(){}}
+		Ceiling: pick(cfg.RepairCeiling, defaultRepairCeiling)}), target: target, work: map[uint64]func(){}}
 }
 
 // pay runs do once the pacer grants the estimated bytes, possibly later in this step. The caller corrects
@@ -75,9 +87,10 @@ func (k *kernel) grant() {
 }
 
 // sample reports the current latency window to the pacer and starts a new one.
-func (g *pacing) sample(now time.Duration) {
+func (g *pacing) sample(now time.Duration, trip distance.RoundTrip) {
 	p99, n := g.took.p99()
 	g.p99 = p99
+	g.pacer.SetTarget(RepairTargetAt(g.target, trip))
 	g.pacer.Sample(now, p99, n)
 	g.took = latencies{}
 	g.asked = g.asked || len(g.work) > 0

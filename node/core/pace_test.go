@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/internal/distance"
 )
 
 // The histogram's p99 is the true one, a quarter too high at most.
@@ -39,6 +40,30 @@ func TestLatencies(t *testing.T) {
 	}
 }
 
+// The round trips between distant nodes do not hold repair at its floor, but what it adds to them does.
+func TestPaceDoesNotTakeDistanceForLoad(t *testing.T) {
+	const trip = 40 * time.Millisecond
+	g := newPacing(&Config{})
+	now := time.Second
+	rateAfterMinute := func(took time.Duration) int64 {
+		for range 60 {
+			for range 100 {
+				g.took.add(took)
+			}
+			now += time.Second
+			g.charge(antientropy.ClassRefill, g.pacer.Rate())
+			g.sample(now, distance.Of(trip))
+		}
+		return g.pacer.Rate()
+	}
+	if rate := rateAfterMinute(3 * trip); rate != defaultRepairCeiling {
+		t.Errorf("while requests take three round trips, the rate is %d, want the ceiling", rate)
+	}
+	if rate := rateAfterMinute(5 * trip); rate != defaultRepairFloor {
+		t.Errorf("once they take five, the rate is %d, want the floor", rate)
+	}
+}
+
 // While clients wait longer than the target, repair falls to the floor, and it rises
 // again when they do not. What a shard reads and ships keeps to the rate.
 func TestPaceFollowsClients(t *testing.T) {
@@ -52,7 +77,7 @@ func TestPaceFollowsClients(t *testing.T) {
 		}
 		now += time.Second
 		g.charge(antientropy.ClassScrub, g.pacer.Rate()) // all of it was used
-		g.sample(now)
+		g.sample(now, 0)
 		return g.pacer.Rate()
 	}
 	if window(time.Millisecond, 10) <= 1<<20 {
