@@ -106,15 +106,15 @@ const defaultAddr = "127.0.0.1:7400"
 
 const (
 	defaultTimeout = 5 * time.Second
-	// defaultRingTimeout allows for several calls between distant nodes: for the newest ring, for the commit, and
-	// to spread the result.
-	defaultRingTimeout = 2 * defaultTimeout
+	// defaultLongTimeout allows for several calls between distant nodes: for the newest ring, for the commit, and
+	// to spread the result. It also allows for the round trips that TCP needs to carry a large value that far.
+	defaultLongTimeout = 2 * defaultTimeout
 )
 
 // clientFlags adds the flags shared by all commands that contact nodes.
 func (a *app) clientFlags(c *cobra.Command, formats string) {
 	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
-	c.Flags().DurationVar(&a.timeout, "timeout", defaultTimeout, "request timeout; twice the default for changes of the ring")
+	c.Flags().DurationVar(&a.timeout, "timeout", defaultTimeout, "request timeout; twice the default for changes of the ring and large values")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmpty(c) }
 	a.outputFlag(c, formats)
 }
@@ -179,7 +179,7 @@ func (a *app) clientFor(conns int) (*rest.Client, error) {
 	}
 	c := &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout, Failed: &a.failed}
 	if a.timeout == defaultTimeout {
-		c.RingTimeout = defaultRingTimeout
+		c.LongTimeout = defaultLongTimeout
 	}
 	return c, nil
 }

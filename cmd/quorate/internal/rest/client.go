@@ -21,6 +21,8 @@ const (
 	bodyMax = 32 << 20
 	// dialTimeout limits the time to connect to one node.
 	dialTimeout = 2 * time.Second
+	// largeValue is the size in bytes from which a new connection needs more than three round trips for a value.
+	largeValue = 128 << 10
 )
 
 // Client tries Addrs in order until a node answers. Nodes that have failed lately come last.
@@ -28,8 +30,8 @@ type Client struct {
 	Addrs   []string // base URLs, see ParseAddrs
 	HTTP    *http.Client
 	Timeout time.Duration // per attempt; also sent as Quorate-Timeout
-	// RingTimeout replaces Timeout for requests that change the ring, if it is longer.
-	RingTimeout time.Duration
+	// LongTimeout replaces Timeout for requests that change the ring or put a large value, if it is longer.
+	LongTimeout time.Duration
 	Failed      *FailedNodes // shared by all clients of a command; with nil, every request begins at Addrs[0]
 }
 
@@ -51,6 +53,11 @@ func (r *Request) changesRing() bool {
 		}
 	}
 	return r.Write
+}
+
+// putsLargeValue reports whether r writes one large value. Unlike a batch, that cannot be split if it is too slow.
+func (r *Request) putsLargeValue() bool {
+	return r.Method == http.MethodPut && len(r.Body) >= largeValue
 }
 
 // Reply is a successful response or a response with siblings.
@@ -242,8 +249,8 @@ func (c *Client) open(ctx context.Context, addr string, r Request) (*http.Respon
 		full += "?" + r.Query.Encode()
 	}
 	timeout := c.Timeout
-	if r.changesRing() {
-		timeout = max(timeout, c.RingTimeout)
+	if r.changesRing() || r.putsLargeValue() {
+		timeout = max(timeout, c.LongTimeout)
 	}
 	// The node times out first. The margin leaves time for its error to arrive.
 	ctx, cancel := context.WithTimeout(ctx, timeout+time.Second)
