@@ -15,6 +15,7 @@ const (
 	maxPerPeer = 8                // led with one peer
 	idleFor    = 10 * time.Second // between two exchanges of a pair that is in sync
 	againAfter = time.Second      // after an incomplete exchange
+	hurriedFor = 2 * time.Second  // between the beginnings of two exchanges of a pair that is hurried
 	staggerMax = 3 * againAfter   // maximum extra delay after finding the peer busy
 	backOffMax = time.Minute      // after failures, doubled from againAfter
 	// servedFor is how long a silent peer's exchange stays admitted. A live peer resends after
@@ -58,6 +59,7 @@ type pairState struct {
 	met       uint64 // newest ticket met
 	covered   uint64 // newest ticket met, if damaged records are disregarded
 	returned  bool
+	hurried   bool // its next turn is not skipped
 	open      bool
 	retry     bool // the last exchange was refused or cut off
 	differed  uint64
@@ -148,6 +150,17 @@ func (s *Schedule) Want(now Duration, pair Pair) (ticket uint64, ok bool) {
 	return p.urgent, true
 }
 
+// Hurry brings the pair's next routine exchange forward, to hurriedFor after its last turn. It does not shorten the
+// pause after a refusal or a failure.
+func (s *Schedule) Hurry(pair Pair) {
+	p := s.find(pair)
+	if p == nil || p.running || p.retry {
+		return
+	}
+	p.hurried = true
+	p.ready = min(p.ready, p.began+hurriedFor)
+}
+
 // Met reports whether a complete, thorough exchange has run since the ticket was issued.
 func (s *Schedule) Met(pair Pair, ticket uint64) bool {
 	p := s.find(pair)
@@ -205,7 +218,7 @@ func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 		return false
 	}
 	wasEqual := p.everEqual && !p.retry && !p.open
-	if !wasEqual || p.returned || p.urgent > p.met {
+	if !wasEqual || p.returned || p.hurried || p.urgent > p.met {
 		return false
 	}
 	if p.turns++; every <= 1 || (p.turns+p.Partition)%uint32(every) == 0 {
@@ -219,6 +232,7 @@ func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 // release ends the pair's turn.
 func (s *Schedule) release(p *pairState) {
 	p.running = false
+	p.hurried = false
 	s.running = slices.DeleteFunc(s.running, func(o *pairState) bool { return o == p })
 }
 

@@ -117,6 +117,22 @@ var watchScenarios = []scenario{
 		s.sees(x, "v1", 0)
 		s.sees(s.watching(s.y, "strict"), "v1", 0)
 	}},
+	{name: "W19 a source that one owner cannot reach", about: "it fetches that owner's writes from the third within seconds",
+		bugs: []plant.Bug{plant.WatchWaitsForRepair}, steps: func(s *script) {
+			x := s.watching(s.x, "strict")
+			s.cut(s.c, s.a, s.x, s.y) // no fallback can pass a hint on
+			s.run(5 * time.Second)
+			for i := range 5 {
+				value := fmt.Sprint("v", i)
+				s.acked(s.c, "strict", value)
+				written := s.w.now
+				s.sees(x, value, 0)
+				if took := s.w.now - written; took > 6*time.Second {
+					s.fail("a write was reported after %v", took)
+				}
+			}
+			s.reconnect(s.c, s.a, s.x, s.y)
+		}},
 	{name: "W19 a source that has returned", about: "a new watch passes it over, and one that it served does not say synced until it has caught up",
 		bugs: []plant.Bug{plant.WatchIgnoresLag}, steps: func(s *script) {
 			old := s.watching(s.x, "strict")

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -25,6 +26,9 @@ type contact struct {
 	lowSpace bool          // the store refuses writes (D3)
 }
 
+// silent reports whether a ping has gone unanswered for contactFor.
+func (k contact) silent(now time.Duration) bool { return k.waiting != 0 && now >= k.waiting+contactFor }
+
 // ownersHeard is a partition's owners, as their answers to pings show them. The counts include this store.
 type ownersHeard struct {
 	need     int  // for a strict read
@@ -44,13 +48,12 @@ func (c *requests) hearOwners(bucket *hashring.Bucket, p uint32, since time.Dura
 			continue
 		}
 		known := c.ping(s, p, since)
-		silent := known.waiting != 0 && c.now.Mono >= known.waiting+contactFor
 		switch {
 		case known.answered != 0 && known.answered >= since:
 			heard.answered++
 			heard.possible++
 			heard.hasRoom = heard.hasRoom || !known.lowSpace
-		case c.notGone(s) && !silent:
+		case c.notGone(s) && !known.silent(c.now.Mono):
 			heard.possible++
 		}
 	}
@@ -129,6 +132,22 @@ func (c *requests) confirmSource(q *poll, bucket *hashring.Bucket) bool {
 	return false
 }
 
+// fetchAroundCuts keeps comparing a partition with the owners that answer, while another one runs but does not reach
+// this store. The writes which that one coordinates are acknowledged without this store, and neither a hint nor a mark
+// may get through. A routine exchange would bring them only after up to 40 s.
+func (c *requests) fetchAroundCuts(bucket *hashring.Bucket, p uint32) {
+	owners := c.ring.Full(p, c.ring.Counted(bucket, p))
+	unheard := func(s hashring.SID) bool { return c.contacts[s].silent(c.now.Mono) && c.alive(s) }
+	if !slices.ContainsFunc(owners, unheard) || plant.Is(plant.WatchWaitsForRepair) {
+		return
+	}
+	for _, s := range owners {
+		if s != c.cfg.Self && !c.contacts[s].silent(c.now.Mono) {
+			c.hurry(p, s)
+		}
+	}
+}
+
 // checkContacts runs at each tick. It pings the other owners of the watched partitions, and ends the wait of polls that
 // this store may no longer serve, or that must be told that it is behind.
 func (c *requests) checkContacts() {
@@ -146,6 +165,7 @@ func (c *requests) checkContacts() {
 				continue
 			}
 			c.hearOwners(bucket, p, c.now.Mono) // only to ping them
+			c.fetchAroundCuts(bucket, p)
 			if !c.receivesWrites(c.hearOwners(bucket, p, c.now.Mono-contactFor)) || c.behind(p) {
 				c.feeds.wake(f)
 			}

@@ -12,6 +12,7 @@ type requests struct {
 	route      func(origin, *Request)      // restarts a request, whose bucket may have another mode by now
 	overBudget func()                      // called when the hints exceed their budget
 	behind     func(partition uint32) bool // whether this store may lack writes of an eventual partition
+	hurry      func(uint32, hashring.SID)  // has a partition compared with another owner soon
 
 	fallbackOrder  *hashring.FallbackCache  // derived from the ring
 	echoes         map[hashring.SID]Echo    // the last clock reading from each store

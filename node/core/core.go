@@ -42,6 +42,7 @@ func New(cfg Config, eng Engine) *Core {
 	c.lag = newLagTracker(k, &c.repair)
 	c.handoff = handoff{kernel: k, repair: &c.repair, onMissed: c.lag.fallBehind, catchUps: map[pullKey]*catchUp{}, owed: map[uint32]int{}}
 	c.requests.behind = c.eventualBehind
+	c.requests.hurry = c.repair.hurry
 	c.purge = purger{kernel: k, repair: &c.repair, partitions: map[uint32]*purgePart{}, rounds: map[uint32]*roundRun{}}
 	c.fill = filler{kernel: k, repair: &c.repair}
 	c.leave = leaver{kernel: k, repair: &c.repair}

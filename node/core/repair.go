@@ -126,6 +126,14 @@ func (c *repairer) tick() {
 	c.repairNext()
 }
 
+// hurry has the trees of p that this store shares with peer compared soon.
+func (c *repairer) hurry(p uint32, peer hashring.SID) {
+	for _, n := range c.sharedWith(p, peer) {
+		c.sched.Hurry(antientropy.Pair{Partition: p, N: n, Peer: peer})
+	}
+	c.due = c.due || c.on
+}
+
 // ticket identifies a request for a complete, thorough exchange that starts after the request.
 type ticket struct {
 	pair antientropy.Pair
