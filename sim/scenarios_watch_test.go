@@ -133,6 +133,18 @@ var watchScenarios = []scenario{
 			}
 			s.reconnect(s.c, s.a, s.x, s.y)
 		}},
+	{name: "W19 a watch that cannot open", about: "one partition without a position holds up all, and all count as unavailable",
+		draw: func(d *Draw) { d.Partitions = 16 }, steps: func(s *script) {
+			s.cut(s.x, s.a, s.b, s.c)
+			s.cut(s.y, s.a, s.b, s.c)
+			s.run(10 * time.Second)
+			x := s.w.newWatcher(stream(1, forWatchers), "strict", "")
+			x.connect(s.x)
+			s.run(10 * time.Second)
+			s.counts(x, 16)
+			s.reconnect(s.x, s.a, s.b, s.c)
+			s.reconnect(s.y, s.a, s.b, s.c)
+		}},
 	{name: "W19 a source that has returned", about: "a new watch passes it over, and one that it served does not say synced until it has caught up",
 		bugs: []plant.Bug{plant.WatchIgnoresLag}, steps: func(s *script) {
 			old := s.watching(s.x, "strict")

@@ -129,6 +129,10 @@ func (o *watchOp) survey() watchSurvey {
 			s.unavailable++
 		}
 	}
+	// No partition is followed until all have a position (N1), so one that cannot get it holds up the others.
+	if !s.open && s.unavailable > 0 {
+		s.unavailable = len(o.parts)
+	}
 	return s
 }
 
