@@ -132,10 +132,18 @@ func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
 
 // downAdvice says how to stop waiting for the nodes that are down. Others may need them to fill or to catch up.
 func downAdvice(nodes []nodeRow) (advice string) {
+	down, members := 0, 0
 	for _, n := range nodes {
+		if n.State != "retired" {
+			members++
+		}
 		if n.word() == "down" || n.word() == "stopped" {
+			down++
 			advice += "; " + startOrRemove(n.Name)
 		}
+	}
+	if 2*down > members { // they may all be healthy, and must not be given up on one node's word
+		return "; the node that answered reaches too few others and may be cut off: ask another with --addrs, or start those that are down"
 	}
 	return advice
 }

@@ -130,8 +130,17 @@ func (j *Job) damagedFiles(ctx context.Context, part *Part) error {
 const clockMargin = 10 * time.Second
 
 // Verify returns the contents of a bucket in the backup and in the cluster. It leaves out values that may have
-// expired while it ran.
+// expired while it ran. The error is Gaps if other buckets can still be compared.
 func (j *Job) Verify(ctx context.Context, t Target) (inBackup, inCluster Contents, err error) {
+	inBackup, inCluster, err = j.bothContents(ctx, t)
+	_, named := errors.AsType[Gaps](err)
+	if err != nil && !named && (bucketIsGone(err) || j.canGoOn(ctx, err)) {
+		err = Gaps{{t.Name, wholeBucket, err}}
+	}
+	return inBackup, inCluster, err
+}
+
+func (j *Job) bothContents(ctx context.Context, t Target) (inBackup, inCluster Contents, err error) {
 	src, err := j.source(ctx)
 	if err != nil {
 		return inBackup, inCluster, err

@@ -94,6 +94,11 @@ func TestABucketThatIsDeletedMeanwhile(t *testing.T) {
 
 	r.wantGaps(deleting("e2").Restore(r.ctx, m, targets(m, "2"), false), "e2 -1")
 	r.wantEqual(targets(m, "2")[1])
+
+	for range 2 { // it goes during the first comparison, and is gone before the second
+		_, _, err = deleting("s2").Verify(r.ctx, targets(m, "2")[1])
+		r.wantGaps(err, "s2 -1")
+	}
 }
 
 // A node that is behind must not make a backup leave a bucket out.

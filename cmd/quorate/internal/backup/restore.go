@@ -134,7 +134,7 @@ func (j *Job) bucketOf(ctx context.Context, name string, state hashring.Restore)
 func (j *Job) compareRestored(ctx context.Context, t Target) error {
 	j.Note("bucket %s has already been restored from this backup; comparing them", t.Name)
 	j.Parts.Add(int64(len(t.From.Parts)))
-	stored, live, err := j.Verify(ctx, t)
+	stored, live, err := j.bothContents(ctx, t)
 	if err != nil || stored == live {
 		return err
 	}
