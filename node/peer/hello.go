@@ -21,7 +21,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var magic = [4]byte{0xf1, 'q', 'r', 't'} // no text protocol starts with 0xf1
 
 const (
-	prefaceVersion = 1
+	prefaceVersion = 2
 	prefaceHead    = 8
 	maxBody        = 2048 // of a preface, with space for future fields
 	minBody        = 16 + 16 + 8 + 2 + 2 + 16 + 1 + 2
