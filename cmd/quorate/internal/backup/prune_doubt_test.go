@@ -156,6 +156,21 @@ func TestPruneBelievesNoSingleAbsence(t *testing.T) {
 	}
 }
 
+// R8: prune has further defences, but other commands would take such a backup for pruned and choose an older one.
+func TestAListedManifestIsNotTakenForAbsent(t *testing.T) {
+	chain := writeChain(t, 1)
+	load := func(falseReads int) (*Manifest, error) {
+		l := &liar{Store: chain, to: falseReads, gets: true, shown: func(all int) int { return all }}
+		return Load(t.Context(), l, idOfDay(1))
+	}
+	if m, err := load(1); err != nil || !m.IsFinished() {
+		t.Errorf("after one false answer: got %+v, %v, want the finished backup", m, err)
+	}
+	if m, err := load(1000); err == nil {
+		t.Errorf("while no file is found: got %+v, want an error", m)
+	}
+}
+
 // notes collects the lines of Job.Note.
 type notes struct {
 	mu   sync.Mutex
