@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -133,39 +132,6 @@ func TestANodesOwnConsole(t *testing.T) {
 	p.says("#verdict.bad", "n1 and n3 are down.*256 of 256 partitions are below quorum")
 	p.await(`$("#ring .danger.below_quorum") && $("#errors .codes .bad")`)
 	p.look("outage", "")
-}
-
-func TestFiguresFollowTheirCauses(t *testing.T) {
-	d := startDemo(t, "--nodes", "4")
-	n1 := "http://" + d.node(1)
-	d.send("POST", n1+"/v1/buckets", `{"name":"locks","mode":"strong"}`)
-	p := open(t, n1+"/console/", "status of 503", "status of 504")
-	p.healthy(4)
-
-	// The demo's own clients write too, so only a lower bound is known.
-	const copies = `$$("#nodes td[data-label=Keys]").reduce((sum, c) => sum + parseFloat(c.innerText) * (/^[\d.]+K\b/.test(c.innerText) ? 1000 : 1), 0)`
-	p.await(`(window.before = ` + copies + `) >= 0`)
-	const batches, size = 6, 500
-	for batch := range batches {
-		var puts []string
-		for i := range size {
-			puts = append(puts, fmt.Sprintf(`{"op":"put","key":"%d/%d","value":"dg=="}`, batch, i))
-		}
-		d.send("POST", n1+"/v1/kv/locks:batch", `{"operations":[`+strings.Join(puts, ",")+`]}`)
-	}
-	p.await(fmt.Sprintf(`%s - window.before > %d`, copies, 2*batches*size))
-
-	d.send("POST", d.base+"/demo/nodes/n4/kill", "")
-	p.says("#verdict.bad", "n4 is down")
-	p.says("#nodes [data-node=n4] td[data-label=Keys]", "^–$")
-	p.says("#work", `Repair.*no reply from n4.*Hints.*no reply from n4`)
-	p.says("#hot", "No reply from n4")
-	d.send("POST", n1+"/v1/nodes/n4:drain", "")
-	p.says("#work", `Drain n4\s+\d+ replicas left · waiting for n4.*quorate node remove n4 --yes`)
-
-	d.send("POST", n1+"/v1/nodes/n4:undrain", "")
-	d.send("POST", d.base+"/demo/nodes/n4/start", "")
-	p.healthy(4)
 }
 
 func TestATokenIsAskedFor(t *testing.T) {

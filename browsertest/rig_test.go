@@ -107,13 +107,14 @@ func (s *transcript) String() string {
 type demo struct {
 	t      *testing.T
 	port   int
+	dir    string // with a data directory for each node
 	output transcript
 	base   string // of its own console
 }
 
 func startDemo(t *testing.T, args ...string) *demo {
-	d := &demo{t: t, port: freePorts(t)}
-	cmd := exec.Command(*binary, append([]string{"demo", "--api-port", strconv.Itoa(d.port), "--dir", t.TempDir()}, args...)...)
+	d := &demo{t: t, port: freePorts(t), dir: t.TempDir()}
+	cmd := exec.Command(*binary, append([]string{"demo", "--api-port", strconv.Itoa(d.port), "--dir", d.dir}, args...)...)
 	cmd.Stdout, cmd.Stderr = &d.output, &d.output
 	check(t, cmd.Start())
 	t.Cleanup(func() {
@@ -159,6 +160,24 @@ func (d *demo) printed(pattern string) string {
 
 // node returns the API address of a node, counting from 1.
 func (d *demo) node(i int) string { return "127.0.0.1:" + strconv.Itoa(d.port+10*(i-1)) }
+
+// serve runs node i, which the demo must not be running, with flags that the demo does not offer. It returns a
+// function that kills the node.
+func (d *demo) serve(i int, flags ...string) (kill func()) {
+	name := "n" + strconv.Itoa(i)
+	address := func(node, offset int) string { return "127.0.0.1:" + strconv.Itoa(d.port+10*(node-1)+offset) }
+	args := []string{"serve", "--name", name, "--data", filepath.Join(d.dir, name),
+		"--api", d.node(i), "--gossip", address(i, 1), "--peer", address(i, 2), "--join", address(1, 1)}
+	cmd := exec.Command(*binary, append(args, flags...)...)
+	cmd.Stdout, cmd.Stderr = &d.output, &d.output
+	check(d.t, cmd.Start())
+	kill = sync.OnceFunc(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it reports the signal
+	})
+	d.t.Cleanup(kill)
+	return kill
+}
 
 // send repeats a request until it succeeds.
 func (d *demo) send(method, url, body string) {
