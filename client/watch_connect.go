@@ -31,6 +31,9 @@ const (
 	// node. The delay doubles with each look that finds none.
 	minLookDelay = 4 * time.Second
 	maxLookDelay = 30 * time.Second
+	// nodesPerLook is how many nodes one look asks. The first may be the current node again, which the client knows both
+	// as an endpoint and from the ring, and the second may be cut off together with it.
+	nodesPerLook = 3
 )
 
 // errSilent is why a stream was given up after watchSilence.
@@ -177,13 +180,26 @@ func (l *lookout) note(ctx context.Context, e *Event) {
 	})
 }
 
-// look asks one other node, and returns it if it has fewer unavailable partitions than the current one.
+// look asks other nodes in turn, and returns the first that has fewer unavailable partitions than the current one.
 func (l *lookout) look(ctx context.Context) *node {
+	asked := []*node{l.current.node}
+	for range nodesPerLook {
+		n, better := l.ask(ctx, asked)
+		if better {
+			return n
+		}
+		asked = append(asked, n)
+	}
+	return nil
+}
+
+// ask opens a stream, at a node outside avoid if there is one, and compares its first count with the current one.
+func (l *lookout) ask(ctx context.Context, avoid []*node) (n *node, better bool) {
 	options := l.options
 	options.Cursor = l.latest.Load().cursor
-	s, f := l.b.openStream(ctx, options, nil, l.current.node)
+	s, f := l.b.openStream(ctx, options, nil, avoid...)
 	if f != nil {
-		return nil
+		return s.node, false
 	}
 	defer s.close()
 	for s.events.Scan() {
@@ -192,10 +208,7 @@ func (l *lookout) look(ctx context.Context) *node {
 			continue
 		}
 		var there progressJSON
-		if json.Unmarshal(e.data, &there) == nil && there.Unavailable < l.latest.Load().unavailable {
-			return s.node
-		}
-		break
+		return s.node, json.Unmarshal(e.data, &there) == nil && there.Unavailable < l.latest.Load().unavailable
 	}
-	return nil
+	return s.node, false
 }
