@@ -250,6 +250,22 @@ var repairScenarios = []scenario{
 		s.a.clock.offMS += 3_600_000
 		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
 	}},
+	{name: "a delete goes to a fallback after its owner has staged it", about: "both copies replace what it has read, and the owner's may be lost",
+		steps: func(s *script) {
+			s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
+			s.run(time.Second)
+			s.acked(s.x, "solo", "v0")
+			s.hang(time.Minute, s.a)
+			c := s.ask(s.x, core.OpDelete, "solo", "", within(10*time.Second))
+			s.run(50 * time.Millisecond)
+			s.cut(s.x, s.a)
+			s.expect(s.wait(c), "applied")
+			s.cutPower(s.a)
+			s.reconnect(s.x, s.a)
+			s.a.start()
+			s.run(20 * time.Second)
+			s.expectMissing(s.get(s.a, "solo"))
+		}},
 	{name: "a write planned before its owner was lost", about: "it uses the quorum of its plan, not that of a newer ring", steps: func(s *script) {
 		s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
 		s.run(time.Second)

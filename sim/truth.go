@@ -295,8 +295,12 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	case !a.deletes:
 		m.covers = held
 	default: // a delete without a context reads first, so it may replace versions from any store
-		for _, c := range t.anywhere(kt) {
-			if o.Context.Covers(c.dot) && !holds(o, c.dot) {
+		read := t.anywhere(kt)
+		for _, earlier := range a.mints { // an earlier copy of this delete has removed what it read from one store
+			read = append(read, earlier.covers...)
+		}
+		for _, c := range read {
+			if o.Context.Covers(c.dot) && !holds(o, c.dot) && !slices.Contains(m.covers, c) {
 				m.covers = append(m.covers, c)
 			}
 		}
